@@ -65,11 +65,14 @@ export const between = (
   },
 });
 
-/** A number that travels as a whole one, `scale` times as large. */
-export const scaled = (field: Field<number>, scale: number, max: number): Field<number> => ({
+/** Up to here a whole number is the same again after it was divided and multiplied. */
+const SCALED_MAX = 2 ** 50;
+
+/** A number that travels as a whole one, `scale` times as large. One above `max` counts as `max`, on both sides. */
+export const scaled = (field: Field<number>, scale: number, max = SCALED_MAX): Field<number> => ({
   ...field,
   write: (writer, value) => field.write(writer, Math.min(max, Math.round(value * scale))),
-  read: (reader) => field.read(reader) / scale,
+  read: (reader) => Math.min(max, field.read(reader)) / scale,
 });
 
 /** One byte. */

@@ -58,7 +58,7 @@ const phase: Field<Phase> = {
     return PHASES[number] ?? `${LATER_PHASE}${number}`;
   },
 };
-const weight = scaled(varint, WEIGHT_SCALE, Number.MAX_SAFE_INTEGER);
+const weight = scaled(varint, WEIGHT_SCALE);
 const zonePart = text(ZONE_BYTES_MAX);
 const RECORD: Field<MemberRecord> = struct({
   id: node,

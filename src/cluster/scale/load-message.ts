@@ -25,7 +25,7 @@ const part = scaled(u16, 1000, 0xffff);
 const SPAN = struct<LoadSpan>({
   busy: part,
   memory: part,
-  requests: scaled(varint, 60, Number.MAX_SAFE_INTEGER),
+  requests: scaled(varint, 60),
 });
 
 export interface LoadQuestion {
@@ -58,7 +58,7 @@ export const LOAD_ANSWER = message(
     memoryBytes: whole,
     hints: varint,
     settledSeconds: whole,
-    idleCores: scaled(varint, 100, Number.MAX_SAFE_INTEGER),
+    idleCores: scaled(varint, 100),
   }),
   FORMAT,
 );
