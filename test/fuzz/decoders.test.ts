@@ -9,14 +9,15 @@ import "../../src/bun/native-kernels.ts";
 import { DecodeError } from "../../src/base/byte-reader.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { crc32 } from "../../src/kernels/kernels.ts";
+import { freshSeed } from "../support/fresh-seeds.ts";
 import { readSource, type SourceText } from "../support/source-text.ts";
 import { coverageComplaints } from "./coverage.ts";
 import { decoder, type Decoder } from "./decoder.ts";
 import { DECODERS } from "./decoders.ts";
 import { DecoderRun, Finding } from "./run.ts";
 
-/** Fresh damage in every run; a finding names its input, so the seed need not be known. */
-const SEED = Number(process.env["HUTCH_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+/** Fresh damage for every commit; a finding names its input, so the seed need not be known. */
+const SEED = freshSeed();
 const INPUTS = 700;
 /** Of one decoder, on a machine that is busy. */
 const TIMEOUT_MS = 60_000;

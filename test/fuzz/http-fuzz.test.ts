@@ -1,10 +1,11 @@
 /** Damaged requests, to a whole node in virtual time and, byte by byte, to the real server (named cases: `test/http`). */
 import { beforeAll, describe, expect, test } from "bun:test";
 import "../../src/bun/native-kernels.ts";
+import { freshSeed } from "../support/fresh-seeds.ts";
 import { HttpRun, unpackPages } from "./http-run.ts";
 import { SocketRun } from "./socket-run.ts";
 
-const SEED = Number(process.env["HUTCH_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = freshSeed();
 const NODES = 3;
 const REQUESTS = 300;
 const CONNECTIONS = 400;

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { BUGS, type Edit } from "./bugs.ts";
-import { freshSeeds } from "../support/fresh-seeds.ts";
+import { freshSeed } from "../support/fresh-seeds.ts";
 import { hunt } from "./hunt.ts";
 import { bugOf, planted } from "./planted-source.ts";
 
@@ -34,7 +34,7 @@ const QUICK = [
 ] as const;
 
 describe("the simulator bites", () => {
-  test.each(QUICK[freshSeeds(1)[0]! % QUICK.length]!)(
+  test.each(QUICK[freshSeed() % QUICK.length]!)(
     "%s is found",
     async (bug) => {
       const { found } = await hunt({ ...HUNT, bug });

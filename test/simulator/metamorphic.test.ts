@@ -3,13 +3,14 @@
  * changes. `HUTCH_SEEDS=150` tries ten seeds, `bun run fuzz --metamorphic` as many as wanted.
  */
 import { describe, expect, test } from "bun:test";
+import { freshSeed } from "../support/fresh-seeds.ts";
 import { metamorphicRun } from "./metamorphic/run.ts";
 import { PLAIN, type Subject, type Variant, VARIANTS } from "./metamorphic/subjects.ts";
 
 const SEEDS = Math.max(1, Math.round(Number(process.env["HUTCH_SEEDS"] ?? 15) / 15));
 /** Of one seed, on a machine that is busy. */
 const TIMEOUT_MS = 600_000;
-const FIRST = Number(process.env["HUTCH_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const FIRST = freshSeed();
 
 describe("metamorphic", () => {
   test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(

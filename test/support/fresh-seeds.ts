@@ -5,11 +5,11 @@
 const FIXED = 1000;
 
 export function freshSeeds(count: number): number[] {
-  const base = seedBase();
+  const base = freshSeed();
   return Array.from({ length: count }, (_, i) => base + i);
 }
 
-function seedBase(): number {
+export function freshSeed(): number {
   const given = process.env["HUTCH_SEED_BASE"];
   if (given !== undefined) return Number(given);
   const told = Bun.spawnSync(["git", "rev-parse", "HEAD"], { cwd: import.meta.dir });
