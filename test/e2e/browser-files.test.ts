@@ -11,6 +11,8 @@ import { freePort, hutch, NodeProcess } from "./node-process.ts";
 setDefaultTimeout(60_000);
 
 const FILE_BYTES = 20_000_000;
+/** Browsers tell of progress every 50 ms or so; over loopback the whole file may be gone by then. */
+const LINE = { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput: FILE_BYTES };
 const PAGE = `<input type="file"><script type="module">
   import { HutchClient } from "/client.js";
   globalThis.mediaAt = (url, options) => new HutchClient({ urls: [url], ...options }).bucket("media");
@@ -48,6 +50,9 @@ describe.skipIf(browserPath === undefined)("a page with hutch/client", () => {
     ]);
     await hutch(["buckets", "set", "media", "--value-bytes-max", "64MiB", "--url", node.url]);
     page = await browser.newPage();
+    const tools = await page.context().newCDPSession(page);
+    await tools.send("Network.enable");
+    await tools.send("Network.emulateNetworkConditions", LINE);
     await page.goto(origin);
     await page.setInputFiles("input", film);
     await page.waitForFunction("globalThis.file?.() !== undefined");
