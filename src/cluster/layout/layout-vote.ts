@@ -11,8 +11,12 @@
  * member promises is on its disk before it answers. (Lamport, Paxos Made Simple, 2001.)
  *
  * A member whose promise was lost to damage has no vote until it has asked what the others have promised and accepted,
- * when all ballots of that time are over, and heard so many that each majority that it was part of has somebody among
- * them.
+ * when all ballots of that time are over. Then one of two things gives it back:
+ *
+ *   enough remember   each majority that it was part of has a member that tells what it has kept
+ *   nobody has won    all members answer, twice, and none has a newer layout. The winner of a vote uses the layout at
+ *                     once, so the lost votes have decided nothing. Without this, members that have lost their promises
+ *                     together would wait for each other for ever
  */
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import { OneByOne } from "../../base/one-by-one.ts";
@@ -199,8 +203,9 @@ export class LayoutVotes {
     this.recovering?.cancel();
   }
 
-  /** False where damage hides it: then it is about to be said. */
+  /** False for a version that has been decided, and where damage hides it: then it is about to be said. */
   private isAbstaining(version: number): boolean {
+    if (version !== this.node.view.state.nextVersion) return false;
     const known = attempt(CorruptionError, () => this.promised(version));
     return known?.promised.round === ABSTAINING;
   }
@@ -213,33 +218,38 @@ export class LayoutVotes {
     return this.promise(nextVersion, highest, undefined);
   }
 
-  private recoverLater(version: number): void {
+  private recoverLater(version: number, haveAllAnswered = false): void {
+    this.recovering?.cancel();
     if (this.isStopped) return;
     this.recovering = this.node.clock.after(RECOVER_AFTER_MS, () => {
-      this.recover(version).catch(() => this.recoverLater(version));
+      this.recover(version, haveAllAnswered).catch(() => this.recoverLater(version));
     });
   }
 
-  /** Takes over what the others tell; until enough members that have kept their promises do, this one has no vote. */
-  private async recover(version: number): Promise<void> {
-    const { newest, removed, nextVersion } = this.node.view.state;
-    if (nextVersion !== version || !this.isAbstaining(version)) return;
+  /**
+   * Takes over what the others tell, or asks again later.
+   *
+   * @param hadAllAnswered in the round before. One round is too few: a proposer that stood still may answer before it
+   *   counts its votes, and a winner may pass its layout on to a member that has answered already, and die
+   */
+  private async recover(version: number, hadAllAnswered: boolean): Promise<void> {
+    if (!this.isAbstaining(version)) return;
+    const { newest, removed } = this.node.view.state;
     const voters = newest.members.map(({ id }) => id).filter((id) => !removed.has(id));
     const others = voters.filter((id) => id !== this.node.id);
     const about = { baseVersion: newest.version, baseHash: layoutHash(newest), ballot: NO_BALLOT };
     const answers = await this.askAll(others, { kind: "tell", ...about });
-    const kept = answers.filter(
-      ({ isGranted, promised }) => isGranted && promised.round !== ABSTAINING,
-    );
-    // Every majority that this member was part of has then somebody who has told.
+    const told = answers.filter(({ isGranted }) => isGranted);
+    const kept = told.filter(({ promised }) => promised.round !== ABSTAINING);
     const needed = Math.floor(voters.length / 2) + 1;
-    if (others.length - kept.length > needed - 2) return this.recoverLater(version);
+    const doEnoughRemember = others.length - kept.length < needed - 1;
+    const haveAllAnswered = told.length === others.length;
+    const hasNobodyWon = hadAllAnswered && haveAllAnswered;
+    if (!doEnoughRemember && !hasNobodyWon) return this.recoverLater(version, haveAllAnswered);
     let ballot = NO_BALLOT;
     for (const { promised } of kept) if (order(promised, ballot) > 0) ballot = promised;
-    const accepted = highestOf(kept);
     await this.turns.run(async () => {
-      if (this.node.view.state.nextVersion === version)
-        await this.promise(version, ballot, accepted);
+      if (this.isAbstaining(version)) await this.promise(version, ballot, highestOf(kept));
     });
   }
 

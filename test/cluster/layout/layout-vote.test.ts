@@ -48,6 +48,7 @@ class Assembly {
   private readonly disks: Store[];
   private readonly prng: Prng;
   readonly clock = new ManualClock();
+  readonly views: { state: LayoutState }[] = [];
   lossRate: number;
   callCount = 0;
   readonly isDown = new Set<string>();
@@ -63,7 +64,7 @@ class Assembly {
   restart(index: number): void {
     const node = {
       id: idOf(index),
-      view: { state: this.state },
+      view: (this.views[index] ??= { state: this.state }),
       store: this.disks[index]!,
       peers: this.peers(),
       clock: this.clock,
@@ -182,6 +183,72 @@ test("a member whose promise was lost has no vote before it has asked the others
   assembly.isDown.add(idOf(0));
   const { layout } = await assembly.run(assembly.votes[3]!.elect(other));
   expect(layoutHash(layout)).toBe(layoutHash(first));
+});
+
+test.each([
+  [1, 1],
+  [2, 2],
+  [2, 3],
+  [3, 3],
+  [3, 4],
+  [3, 5],
+])("where %d of %d members have lost their promises, all vote again", async (lost, count) => {
+  const assembly = new Assembly(7, count, 0);
+  for (const votes of assembly.votes.slice(0, lost)) await votes.abstain();
+  const wanted = { layout: layoutOf(6, 2, assembly.state.newest), lost: [] };
+  // One round of answers is not enough.
+  await assembly.pass(6000);
+  const early = assembly.run(assembly.votes[0]!.elect(wanted));
+  await expect(early).rejects.toMatchObject({ code: "layout-conflict" });
+  await assembly.pass(15_000);
+  const { layout } = await assembly.run(assembly.votes[0]!.elect(wanted));
+  expect(layoutHash(layout)).toBe(layoutHash(wanted.layout));
+});
+
+test.each(["is away", "has the new layout", "takes it after it has answered once"])(
+  "members that have lost their promises choose no second content while the winner %s",
+  async (how) => {
+    const assembly = new Assembly(8, 3, 0);
+    const [winner, second, third] = assembly.votes;
+    const first = layoutOf(6, 2, assembly.state.newest);
+    // The winner's own vote is lost on its way: only the other two have accepted.
+    winner!.answer = () => Promise.reject(new Error("its disk is full"));
+    await assembly.run(winner!.elect({ layout: first, lost: [] }));
+    assembly.restart(0);
+    await second!.abstain();
+    await third!.abstain();
+    if (how === "takes it after it has answered once") await assembly.pass(6000);
+    if (how === "is away") assembly.isDown.add(idOf(0));
+    else assembly.views[0]!.state = assembly.state.withLayout(first, []);
+    await assembly.pass(60_000);
+    const other = { layout: layoutOf(5, 2, assembly.state.newest), lost: [] };
+    const attempt = assembly.run(second!.elect(other));
+    await expect(attempt).rejects.toMatchObject({ code: "layout-conflict" });
+  },
+);
+
+test("members that have lost their promises together take over what the one that remembers has accepted", async () => {
+  const assembly = new Assembly(9, 3, 0);
+  const first = layoutOf(6, 2, assembly.state.newest);
+  await assembly.run(assembly.votes[0]!.elect({ layout: first, lost: [] }));
+  await assembly.votes[1]!.abstain();
+  await assembly.votes[2]!.abstain();
+  await assembly.pass(15_000);
+  assembly.isDown.add(idOf(0));
+  const other = { layout: layoutOf(5, 2, assembly.state.newest), lost: [] };
+  const { layout } = await assembly.run(assembly.votes[1]!.elect(other));
+  expect(layoutHash(layout)).toBe(layoutHash(first));
+});
+
+test("a member that loses its promise twice waits from the second time on, and asks once", async () => {
+  const assembly = new Assembly(10, 3, 0);
+  await assembly.votes[0]!.abstain();
+  await assembly.pass(4000);
+  await assembly.votes[0]!.abstain();
+  await assembly.pass(4000);
+  expect(assembly.callCount).toBe(0);
+  await assembly.pass(60_000);
+  expect(assembly.callCount).toBe(2);
 });
 
 test("a member that has stopped asks nobody for what it has forgotten, also where it was asking", async () => {
