@@ -15,7 +15,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { admitted } from "../node/take-state.ts";
+import { admitted, notOwner } from "../node/take-state.ts";
 import { holdsTree } from "./held-trees.ts";
 import { isSuspectState } from "../replica/replica-rules.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
@@ -155,6 +155,8 @@ export class ManyMerge {
     const source = { node: from, purpose: "exchange", ownedSince } as const;
     try {
       const place = node.locate(key);
+      // The partition may have gone to others, and been dropped here, while this one waited for its turn.
+      if (!node.isOwner(place)) throw notOwner(node, place);
       const options = { encoded: record, isFromPeer: true, source };
       await node.replica.merge(place, decodeRecord(record), options);
       this.changed++;

@@ -110,6 +110,8 @@ export class Restorer {
   async offer(internalKey: Uint8Array, record: Uint8Array): Promise<void> {
     const { node } = this;
     const place = node.locate(internalKey);
+    // The partition may have gone to others, and been dropped here, since the record was read.
+    if (!node.isOwner(place)) return;
     const source = { node: node.id, purpose: "exchange", ownedSince: 0 } as const;
     const merging = { encoded: record, source, isHealing: true };
     try {

@@ -330,6 +330,8 @@ export class LayoutManager {
   private async dropForeign(): Promise<void> {
     const { version } = this.current.newest;
     if (this.droppedFor === version) return;
+    // A write that began under a retired layout still takes this node for an owner, and would store behind the drop.
+    await this.node.writes.olderEnded();
     await this.handover.dropForeign();
     this.droppedFor = version;
   }

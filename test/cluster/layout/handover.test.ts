@@ -1,9 +1,13 @@
 /** What a change of the ring does with what a node keeps of others. */
-import { expect, test } from "bun:test";
-import { CorruptionError } from "../../../src/base/errors.ts";
-import { hex } from "../../../src/base/bytes.ts";
+import { describe, expect, test } from "bun:test";
+import { CorruptionError, HutchError } from "../../../src/base/errors.ts";
+import { hex, utf8 } from "../../../src/base/bytes.ts";
+import { joinActor } from "../../../src/causality/actor.ts";
+import { ManyMerge } from "../../../src/cluster/anti-entropy/merge-many.ts";
+import { Restorer } from "../../../src/cluster/healing/restorer.ts";
 import { Handover } from "../../../src/cluster/layout/handover.ts";
 import { LayoutManager } from "../../../src/cluster/layout/layout-manager.ts";
+import { encodeState } from "../../../src/cluster/replica/join-states.ts";
 import { ClusterView } from "../../../src/cluster/view/cluster-view.ts";
 import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
 import { assignLayout } from "../../../src/ring/assignment.ts";
@@ -13,6 +17,7 @@ import { ManualClock } from "../../support/manual-clock.ts";
 import { settle } from "../../support/many-nodes.ts";
 
 const SELF = hex(new Uint8Array([1, 2, 3, 4, 5, 6, 7, 8]));
+const RECORD = encodeState([{ actor: joinActor(SELF, 1), counterMax: 1, values: [] }]);
 
 /** One of five nodes, so that some partitions are not its own. */
 function viewOfFive(): ViewHolder {
@@ -93,4 +98,66 @@ test("a node that stops while it drops what is left over does not acknowledge th
   dropping.resolve();
   await settle();
   expect(acknowledged).toEqual([]);
+});
+
+describe("nothing is stored behind the drop of a partition", () => {
+  test("the drop waits for writes that are under way, and not for later ones", async () => {
+    const clock = new ManualClock();
+    const node = makeLocalNode({ clock, views: viewOfFive() });
+    let drops = 0;
+    // It stays at the drop.
+    const dropForeign = () => new Promise(() => drops++);
+    const handover = { dropForeign, stop: () => undefined };
+    const layouts = new LayoutManager(node, handover as never, {} as never);
+    const older = node.writes.enter();
+    layouts.start();
+    clock.advance(1);
+    await settle();
+    expect(drops).toBe(0);
+    node.writes.enter();
+    node.writes.leave(older);
+    await settle();
+    layouts.stop();
+    expect(drops).toBe(1);
+  });
+
+  /** A node that owns a key, and the keys that it has merged. */
+  function owner() {
+    const node = makeLocalNode({ views: viewOfFive() });
+    const places = Array.from({ length: 50 }, (_, i) =>
+      node.placeOf(node.bucket("b"), utf8(`${i}`)),
+    );
+    const place = places.find((each) => node.isOwner(each))!;
+    const merged: Uint8Array[] = [];
+    node.replica.merge = ({ internalKey }) => void merged.push(internalKey);
+    const drop = () => node.leftOver.begin(place.partition);
+    return { node, key: place.internalKey, merged, drop };
+  }
+
+  test.each([false, true])("a suspect state of an exchange (dropped: %p)", async (isDropped) => {
+    const { node, key, merged, drop } = owner();
+    node.pace.rest = () => Promise.resolve();
+    node.replica.join = () => {
+      if (isDropped) drop();
+      throw new HutchError("suspect-state", "the others have to be asked");
+    };
+    const options = { from: "a".repeat(16), ownedSince: 0, deadlineMs: Infinity };
+    const entries = [{ key, record: RECORD }];
+    const { unsettled } = await new ManyMerge(node, entries, options).run();
+    expect([merged, unsettled]).toEqual(isDropped ? [[], [0]] : [[key], []]);
+  });
+
+  test.each([false, true])("a state that damage has left (dropped: %p)", async (isDropped) => {
+    const { node, key, merged, drop } = owner();
+    const restorer = new Restorer(
+      node,
+      { side: {} } as never,
+      {} as never,
+      {} as never,
+      {} as never,
+    );
+    if (isDropped) drop();
+    await restorer.offer(key, RECORD);
+    expect(merged).toEqual(isDropped ? [] : [key]);
+  });
 });
