@@ -31,6 +31,8 @@ export interface ScrubResult {
   readonly tables: number;
   readonly bytes: number;
   readonly damaged: number;
+  /** Not among `tables`: there was no descriptor or no space to verify them. */
+  readonly postponed: number;
 }
 
 /** Of the run that was asked for, or else of the steady round. Times are Unix ms, 0 for never. */
@@ -112,7 +114,7 @@ export class Scrubber {
   ): Promise<ScrubResult> {
     const tables = this.openTables();
     const run = { tables: tables.length, bytes: bytesOf(tables), tablesDone: 0, bytesDone: 0 };
-    const result = { tables: 0, bytes: 0, damaged: 0 };
+    const result = { tables: 0, bytes: 0, damaged: 0, postponed: 0 };
     this.requested = run;
     try {
       for (const table of tables) {
@@ -121,12 +123,13 @@ export class Scrubber {
         run.tablesDone++;
         run.bytesDone += dataBytesOf(table.metadata);
         onProgress(this.progress);
-        if (found === "gone") continue;
+        if (found === "postponed") result.postponed++;
+        if (found === "gone" || found === "postponed") continue;
         result.tables++;
         result.bytes += dataBytesOf(table.metadata);
         if (found === "damaged") result.damaged++;
       }
-      if (!this.isStopped) this.ended();
+      if (!this.isStopped && result.postponed === 0) this.ended();
     } finally {
       if (this.requested === run) this.requested = undefined;
     }
@@ -163,7 +166,7 @@ export class Scrubber {
     for (let table = this.due(); table !== undefined; table = this.due()) {
       const found = await this.verify(table, this.tables.options.scrubBytesPerSecond);
       // What could not be looked at now has its turn at the next look.
-      if (this.isStopped || found === "gone") return;
+      if (this.isStopped || found === "gone" || found === "postponed") return;
       // Not "now": a look that comes late, and a pause, are caught up with.
       this.turnsMs = Math.min(this.turnsMs + this.spacingMs(table), this.nowMs);
       const isNew = (open: Table): boolean => this.verifiedMs(open) > this.roundStartedMs;
@@ -193,11 +196,11 @@ export class Scrubber {
     return this.tables.views.current.levels.flat();
   }
 
-  /** `gone`: replaced meanwhile, or there is no descriptor or no space to do it now. */
+  /** `gone`: replaced meanwhile; `postponed`: there is no descriptor or no space to do it now. */
   private async verify(
     table: Table,
     bytesPerSecond: number,
-  ): Promise<"sound" | "damaged" | "gone"> {
+  ): Promise<"sound" | "damaged" | "gone" | "postponed"> {
     try {
       return await this.tables.changes.run(() => this.read(table, bytesPerSecond));
     } catch (error) {
@@ -208,7 +211,7 @@ export class Scrubber {
       }
       if (!isPassing(error)) throw error;
       this.tables.ports.logger.warn("scrub_postponed", { reason: messageOf(error) });
-      return "gone";
+      return "postponed";
     }
   }
 

@@ -44,9 +44,11 @@ function pairsInWords({ done, total, differing, failed }: RepairRound): string {
 const READING_SHARE = 0.9;
 
 export async function scrubAlone(store: Store): Promise<string> {
-  const { tables, bytes, damaged } = await store.scrub();
-  if (damaged === 0) return `tables are sound: ${tables} (${bytes} bytes)`;
-  throw new HutchError("data-corrupt", `${damaged} of ${tables} tables are damaged`);
+  const { tables, bytes, damaged, postponed } = await store.scrub();
+  if (damaged > 0)
+    throw new HutchError("data-corrupt", `${damaged} of ${tables} tables are damaged`);
+  if (postponed > 0) throw notAllVerified(postponed, tables);
+  return `tables are sound: ${tables} (${bytes} bytes)`;
 }
 
 export async function scrubAndHeal(
@@ -54,19 +56,30 @@ export async function scrubAndHeal(
   healer: Healer,
   onProgress: OnProgress,
 ): Promise<string> {
-  const { tables, bytes, damaged } = await store.scrub((progress) =>
+  const { tables, bytes, damaged, postponed } = await store.scrub((progress) =>
     onProgress(READING_SHARE * shareOf(progress), tablesInWords(progress)),
   );
   const read = `tables read: ${tables} (${bytes} bytes), ${damaged} damaged`;
   onProgress(READING_SHARE, read);
   if (store.lostRanges.length > 0) await healer.healNow();
-  if (store.lostRanges.length === 0) return damaged === 0 ? read : `${read} and healed`;
+  if (store.lostRanges.length === 0) {
+    if (postponed > 0) throw notAllVerified(postponed, tables);
+    return damaged === 0 ? read : `${read} and healed`;
+  }
   const left =
     healer.report().state === "lost"
       ? ", and no other node has a copy"
       : " until they can be fetched from the other owners";
   const ranges = `${store.lostRanges.length} key ranges are lost`;
   throw new HutchError("data-corrupt", `${read}; ${ranges}${left}`);
+}
+
+function notAllVerified(postponed: number, verified: number): HutchError {
+  return new HutchError(
+    "unavailable",
+    `Cannot verify ${postponed} of ${postponed + verified} tables: the disk is full, or too many ` +
+      "files are open; want that mended, and the scrub again",
+  );
 }
 
 function shareOf({ bytes, bytesDone }: ScrubProgress): number {

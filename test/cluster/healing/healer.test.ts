@@ -9,7 +9,7 @@ import type { KeyRange } from "../../../src/cluster/keyspace/key-scan.ts";
 import { piecesOf } from "../../../src/cluster/healing/lost-pieces.ts";
 import { OwnTable } from "../../../src/cluster/keyspace/own-table.ts";
 import { systemKey } from "../../../src/cluster/keyspace/replica-store.ts";
-import { scrubAndHeal } from "../../../src/cluster/admin/upkeep.ts";
+import { scrubAlone, scrubAndHeal } from "../../../src/cluster/admin/upkeep.ts";
 import { viewOfOne } from "../../../src/cluster/view/alone.ts";
 import type { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
@@ -392,6 +392,23 @@ test("a scrub on request finds damage that nobody has read, heals it and says so
   world.isAlone = true;
   damageOf(world.disk).flipBit(world.tables().at(-1)!, 8 * 40);
   await expect(scrub()).rejects.toThrow("no other node has a copy");
+});
+
+test("a scrub that could not open the tables does not call them sound", async () => {
+  const world = await filled();
+  const { store } = world.opened;
+  const scrubs = [
+    () => scrubAlone(store),
+    () => scrubAndHeal(store, world.healer, () => undefined),
+  ];
+  const count = world.tables().length;
+  world.disk.faults.openFilesMax = 0;
+  for (const scrub of scrubs)
+    await expect(scrub()).rejects.toThrow(`Cannot verify ${count} of ${count} tables`);
+  expect(store.scrubProgress.lastFullAt).toBe(0);
+  world.disk.faults.openFilesMax = Infinity;
+  for (const scrub of scrubs) expect(await scrub()).toContain(`: ${count} (`);
+  expect(store.scrubProgress.lastFullAt).toBeGreaterThan(0);
 });
 
 test("piecesOf() covers every lost range without a gap", () => {
