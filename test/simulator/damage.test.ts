@@ -112,6 +112,21 @@ describe("tables", () => {
     expectAllAlone(cluster, 0, written);
   });
 
+  test("a node joins after two of three members have lost all their tables", () => {
+    const { cluster, written } = stored("votes");
+    for (const index of [0, 1]) {
+      cluster.crash(index);
+      damageAll(cluster, index, "empty");
+      cluster.restart(index);
+      cluster.waitFor("it is back", () => cluster.isStarted(index), 10_000);
+      cluster.world.run(1000);
+    }
+    cluster.add();
+    expectWhole(cluster);
+    expect(cluster.clusterOf(0).view.layout.members).toHaveLength(4);
+    expectAll(cluster, written);
+  });
+
   test("a write over a damaged key, and a deletion of one, hold", () => {
     const { cluster, written } = stored("over damage");
     cluster.crash(1);
