@@ -121,3 +121,55 @@ test("a machine for which no time passed, as where it is moved, is heard again a
     expect(cluster.request(node, `/v1/kv/b/k${node}`, sent).status).toBe(204);
   }
 });
+
+describe("a minter whose machine sleeps does not write over what was acknowledged meanwhile (seed 752000149)", () => {
+  const ALL = { "X-Consistency": "ALL" };
+  const PATH = "/v1/kv/b/k";
+
+  /** Three nodes with a key that the last writer wins; the node that mints its writes, and another one. */
+  function withKey() {
+    const cluster = new SimCluster("minter asleep", { nodes: 3 }).form();
+    const properties = { method: "PUT", body: JSON.stringify({ conflicts: "lww" }) };
+    const json = { "Content-Type": "application/json" };
+    expect(
+      cluster.request(0, "/v1/buckets/b", { ...properties, headers: json }).status,
+    ).toBeLessThan(300);
+    cluster.quiesce();
+    expect(cluster.request(0, PATH, { method: "PUT", body: "first", headers: ALL }).status).toBe(
+      204,
+    );
+    const minted = (i: number): number => cluster.clusterOf(i).local.replica.counters.minted;
+    const minter = cluster.present.find((i) => minted(i) > 0)!;
+    return { cluster, minter, other: (minter + 1) % 3 };
+  }
+
+  test.each([
+    ["has taken the write", 900],
+    ["has taken the write", 3000],
+    ["finds the write when it wakes", 900],
+    ["finds the write when it wakes", 3000],
+  ])("it %s, and sleeps %d ms", (when, sleepMs) => {
+    const { cluster, minter, other } = withKey();
+    const { store, clock } = cluster.clusterOf(minter).local;
+    const { admit } = store;
+    const fallAsleep = () => cluster.machines[minter]!.sleep(sleepMs);
+    if (when === "finds the write when it wakes") fallAsleep();
+    else
+      store.admit = () => {
+        store.admit = admit;
+        cluster.after(1, fallAsleep);
+        return clock.sleep(5);
+      };
+    const sleptAtMs = cluster.nowMs;
+    const older = cluster.request(other, PATH, { method: "PUT", body: "older" });
+    expect(older.status).toBe(204);
+    // With a context the node that takes a write mints it itself.
+    const context = older.headers.get("X-Causal-Context")!;
+    const newer = { method: "PUT", body: "newer", headers: { "X-Causal-Context": context } };
+    expect(cluster.request(other, PATH, newer).status).toBe(204);
+    expect(cluster.nowMs).toBeLessThan(sleptAtMs + sleepMs);
+    cluster.world.run(sleepMs);
+    cluster.quiesce();
+    expect(cluster.request(other, PATH, { headers: ALL }).text).toBe("newer");
+  });
+});

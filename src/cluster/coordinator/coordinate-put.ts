@@ -144,7 +144,8 @@ export class WriteCoordination {
     }
     if (!isOwner) await this.leaseActor(write);
     // Nothing has been sent yet, and by now the write may be in other hands.
-    if (this.node.clock.monoMs() >= write.mintByMonoMs)
+    const { clock } = this.node;
+    if (clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs)
       throw unavailable("write", 0, request.consistency.w);
     const replication = new Replication(this.shared, set, place, request, deadlineMonoMs);
     if (!isOwner) this.standIn(replication, place);

@@ -294,7 +294,9 @@ export class Coordinator implements Mechanism {
     const place = this.node.placeOf(bucket, key);
     const nowMs = clock.monoMs();
     const deadlineMonoMs = nowMs + request.timeoutMs;
-    return { place, key, request, deadlineMonoMs, mintByMonoMs: nowMs + mintWithinMs };
+    const mintByMonoMs = nowMs + mintWithinMs;
+    const mintByWallMs = clock.wallMs() + mintWithinMs;
+    return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
   }
 
   /** A write begins; `stop`, and a change of the ring, wait until it says `leave` with what it gets here. */

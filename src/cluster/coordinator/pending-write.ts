@@ -13,6 +13,8 @@ export interface PendingWrite {
   readonly deadlineMonoMs: number;
   /** Nothing is minted from then on: the node that sent it here may have given it to another one. */
   readonly mintByMonoMs: number;
+  /** The same moment on the wall clock, which goes on while the machine sleeps. */
+  readonly mintByWallMs: number;
 }
 
 /** What the client gets, and what `CoordinatedReply` says besides. */

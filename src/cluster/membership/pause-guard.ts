@@ -16,6 +16,8 @@ import { MachineSleep } from "../pacing/machine-sleep.ts";
 export const BEAT_MS = 50;
 /** A longer gap is a pause. */
 export const PAUSE_MS = 1000;
+/** So is a sleep of the machine from this length on: no deadline has counted it, so what has queued up looks young. */
+const NAP_MS = 50;
 
 export class PauseGuard {
   readonly #clock: Clock;
@@ -28,7 +30,7 @@ export class PauseGuard {
   constructor(clock: Clock, onPause: (gapMs: number) => void) {
     this.#clock = clock;
     this.#onPause = onPause;
-    this.#sleep = new MachineSleep(clock);
+    this.#sleep = new MachineSleep(clock, NAP_MS);
     this.#lastBeatMs = clock.monoMs();
   }
 
@@ -41,8 +43,9 @@ export class PauseGuard {
   /** To be called before an inbound message is looked at. */
   check(): void {
     const nowMs = this.#clock.monoMs();
-    const gapMs = nowMs - this.#lastBeatMs + this.#sleep.since(this.#clock.wallMs(), nowMs);
-    if (this.#timer === undefined || gapMs <= PAUSE_MS) return;
+    const sleptMs = this.#sleep.since(this.#clock.wallMs(), nowMs);
+    const gapMs = nowMs - this.#lastBeatMs + sleptMs;
+    if (this.#timer === undefined || (gapMs <= PAUSE_MS && sleptMs < NAP_MS)) return;
     this.#lastBeatMs = nowMs;
     this.#onPause(gapMs);
   }

@@ -4,17 +4,17 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 
-/** A shorter sleep is told with the next one. */
-const NAP_MS = 1000;
-
 export class MachineSleep {
   private readonly clock: Clock;
+  private readonly napMs: number;
   /** The wall clock less the monotonic one, when the time since boot was looked at last. */
   private apartMs: number;
   private sleptMs: number;
 
-  constructor(clock: Clock) {
+  /** @param napMs a shorter sleep is told with the next one */
+  constructor(clock: Clock, napMs: number) {
     this.clock = clock;
+    this.napMs = napMs;
     this.apartMs = clock.wallMs() - clock.monoMs();
     this.sleptMs = clock.sleptMs?.() ?? 0;
   }
@@ -22,7 +22,7 @@ export class MachineSleep {
   /** Milliseconds that the machine has slept since it was asked last, give or take some hundredths of a second. */
   since(wallMs: number, monoMs: number): number {
     const apartMs = wallMs - monoMs;
-    if (Math.abs(apartMs - this.apartMs) < NAP_MS) return 0;
+    if (Math.abs(apartMs - this.apartMs) < this.napMs) return 0;
     this.apartMs = apartMs;
     const beforeMs = this.sleptMs;
     this.sleptMs = this.clock.sleptMs?.() ?? 0;

@@ -16,6 +16,8 @@ import { MachineSleep } from "../pacing/machine-sleep.ts";
 
 export const STEP_MS_MAX = 10_000;
 export const STEP_ACCEPTED_AFTER_MS = 60_000;
+/** Far below a step, and far above the error with which sleep is measured. */
+const NAP_MS = 1000;
 
 export class TrustedClock {
   private readonly clock: Clock;
@@ -32,7 +34,7 @@ export class TrustedClock {
     this.clock = clock;
     this.logger = logger;
     this.onStep = onStep;
-    this.sleep = new MachineSleep(clock);
+    this.sleep = new MachineSleep(clock, NAP_MS);
     this.lastMs = clock.wallMs();
     this.lastMonoMs = clock.monoMs();
   }

@@ -87,6 +87,17 @@ describe("PauseGuard", () => {
     expect(gaps).toEqual([3_600_000]);
   });
 
+  test("a short sleep is a pause, too; the error with which sleep is measured is none", () => {
+    const { loop, guard, gaps } = start();
+    loop.turn(100);
+    loop.steppedMs += 5000;
+    loop.asleepMs += 20;
+    guard.check();
+    loop.asleepMs += 300;
+    guard.check();
+    expect(gaps).toEqual([300]);
+  });
+
   test("a gap of a second is none yet", () => {
     const { loop, guard, gaps } = start();
     loop.stand(1000);
