@@ -15,9 +15,9 @@ import type { NodeId } from "../../gossip/member.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { admitted, notOwner } from "../node/take-state.ts";
+import { admitted } from "../node/take-state.ts";
 import { holdsTree } from "./held-trees.ts";
-import { isSuspectState } from "../replica/replica-rules.ts";
+import { isSuspectState, notOwner } from "../replica/replica-rules.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 
@@ -156,7 +156,7 @@ export class ManyMerge {
     try {
       const place = node.locate(key);
       // The partition may have gone to others, and been dropped here, while this one waited for its turn.
-      if (!node.isOwner(place)) throw notOwner(node, place);
+      if (!node.isOwner(place)) throw notOwner(node.view, place);
       const options = { encoded: record, isFromPeer: true, source };
       await node.replica.merge(place, decodeRecord(record), options);
       this.changed++;

@@ -131,7 +131,7 @@ export class Handover {
     }
   }
 
-  /** Deletes what is not this node's. To be called while one layout is active. */
+  /** Deletes what is this node's in no active layout. */
   dropForeign(): Promise<void> {
     const { view, id } = this.node;
     return this.dropAll((partition, n) => !view.holders(partition, n).includes(id));

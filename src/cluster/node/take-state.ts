@@ -1,10 +1,9 @@
 /** A state from another node on its way into this node's copy of the key. */
 import { readSent } from "../../base/byte-reader.ts";
-import { HutchError } from "../../base/errors.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
-import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { MergeMessage, PeerReply } from "../peers/peer-messages.ts";
+import { notOwner } from "../replica/replica-rules.ts";
 import type { Store } from "../../storage/store.ts";
 import type { LocalNode } from "./local-node.ts";
 
@@ -41,7 +40,7 @@ function merge(
   from: NodeId,
 ): PeerReply | Promise<PeerReply> {
   const place = node.locate(internalKey);
-  if (!node.isOwner(place)) throw notOwner(node, place);
+  if (!node.isOwner(place)) throw notOwner(node.view, place);
   const incoming = recordIn(record);
   const source = { node: from, purpose, ownedSince: 0 };
   // What comes from another cluster is older than deletions of this one that it has nothing to do with.
@@ -76,13 +75,4 @@ async function untilAdmitted(
 /** Throws `bad-request` for what is no state. */
 export function recordIn(record: Uint8Array): Record {
   return readSent(() => decodeRecord(record), "Cannot read the state: ");
-}
-
-export function notOwner({ view }: LocalNode, { partition }: KeyPlace): HutchError {
-  const { version } = view.layout;
-  return new HutchError(
-    "not-owner",
-    `Cannot store the state: partition ${partition} is not this node's in layout ${version}`,
-    { data: { partition, layoutVersion: version } },
-  );
 }

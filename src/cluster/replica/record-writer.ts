@@ -57,8 +57,8 @@ export class RecordWriter {
   readonly store: Store;
   /** The node's own, behind which its ceiling on disk never falls. */
   readonly clock: HybridClock;
+  readonly views: ViewHolder;
   private readonly buckets: Buckets;
-  private readonly views: ViewHolder;
   private readonly stamps: WriteStamps;
   private readonly ceiling: ClockCeiling;
   private readonly unsettled = new JointWait<readonly KeyPlace[]>(

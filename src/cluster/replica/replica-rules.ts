@@ -5,12 +5,23 @@ import { newestDot } from "../../causality/provenance.ts";
 import { type Record, copyPayload } from "../../causality/record.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import { VALUE_BYTES_MAX } from "../../storage/store.ts";
+import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
 import { type RememberedWrite, recall } from "./idempotency.ts";
 import { asCorruption } from "../keyspace/replica-store.ts";
 
 /** The latest timestamp in a state, as a dot or as the time of a value. */
 export function newestTick(record: Record): number {
   return Math.max(newestDot(record), maxHlc(record));
+}
+
+export function notOwner(view: ClusterView, { partition }: KeyPlace): HutchError {
+  const { version } = view.layout;
+  return new HutchError(
+    "not-owner",
+    `Cannot store the state: partition ${partition} is not this node's in layout ${version}`,
+    { data: { partition, layoutVersion: version } },
+  );
 }
 
 export function fromTheFuture(driftMaxMs: number): HutchError {

@@ -46,6 +46,7 @@ import {
   fromTheFuture,
   newestTick,
   notAsExpected,
+  notOwner,
   ownedRecord,
   recallStored,
   refuseOversized,
@@ -347,12 +348,20 @@ export class Replica {
     options: MergeOptions = PLAIN_MERGE,
   ): Promise<void> | undefined {
     const preparing = untilStorable(this.store, incoming);
-    if (preparing !== undefined) return preparing.then(() => this.merge(place, incoming, options));
+    if (preparing !== undefined)
+      return preparing.then(() => this.mergeLate(place, incoming, options));
     try {
       return this.mergeUnasked(place, incoming, options);
     } catch (thrown) {
       return this.consider(thrown, place, incoming, options);
     }
+  }
+
+  /** While the disk was prepared, the key may have gone to others and been dropped here. */
+  private async mergeLate(place: KeyPlace, incoming: Record, options: MergeOptions): Promise<void> {
+    const { view } = this.writer.views;
+    if (!view.holdersOf(place).includes(view.self)) throw notOwner(view, place);
+    await this.merge(place, incoming, options);
   }
 
   /**

@@ -14,7 +14,8 @@ import { stateDigest } from "../../kernels/kernels.ts";
 import { type StoreRead, WriteBatch } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { notOwner, recordIn } from "../node/take-state.ts";
+import { recordIn } from "../node/take-state.ts";
+import { notOwner } from "../replica/replica-rules.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import type { Promised } from "../replica/terms.ts";
 import { type OwnersWord, YES } from "./strong-messages.ts";
@@ -79,7 +80,7 @@ export class StrongCopy {
   }
 
   private expectWord(place: KeyPlace): void {
-    if (!this.node.isOwner(place)) throw notOwner(this.node, place);
+    if (!this.node.isOwner(place)) throw notOwner(this.node.view, place);
     const { silence } = this;
     if (silence === undefined) return;
     throw new HutchError("unavailable", `Cannot answer for a strong key: ${silence}`);

@@ -28,7 +28,7 @@ import { encodeState } from "../replica/join-states.ts";
 import { KeyEvidence } from "./key-evidence.ts";
 import type { MergeGate, MergeOptions, StateSource } from "../replica/merge-gate.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { notOwner } from "../node/take-state.ts";
+import { notOwner } from "../replica/replica-rules.ts";
 import type { PartitionFacts } from "./partition-facts.ts";
 import { type Verdict, isContinuous, verdictOf } from "./provenance-verdict.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
@@ -185,7 +185,7 @@ export class Suspects implements MergeGate {
   private async merge(place: KeyPlace, record: Record, options: MergeOptions): Promise<void> {
     if (record.length === 0) return;
     // While the others were asked, the key may have gone to another node.
-    if (!this.node.isOwner(place)) throw notOwner(this.node, place);
+    if (!this.node.isOwner(place)) throw notOwner(this.node.view, place);
     const { encoded: _, ...rest } = options;
     const how = { ...rest, isVerified: true };
     await this.node.replica.merge(place, record, how);
