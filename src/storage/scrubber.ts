@@ -118,7 +118,7 @@ export class Scrubber {
     this.requested = run;
     try {
       for (const table of tables) {
-        if (this.isStopped) break;
+        this.tables.failStop.refuseStopped();
         const found = await this.verify(table, bytesPerSecond);
         run.tablesDone++;
         run.bytesDone += dataBytesOf(table.metadata);

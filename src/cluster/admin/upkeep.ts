@@ -47,8 +47,7 @@ export async function scrubAlone(store: Store): Promise<string> {
   const { tables, bytes, damaged, postponed } = await store.scrub();
   if (damaged > 0)
     throw new HutchError("data-corrupt", `${damaged} of ${tables} tables are damaged`);
-  if (postponed > 0) throw notAllVerified(postponed, tables);
-  return `tables are sound: ${tables} (${bytes} bytes)`;
+  return unlessPostponed(`tables are sound: ${tables} (${bytes} bytes)`, postponed);
 }
 
 export async function scrubAndHeal(
@@ -62,10 +61,8 @@ export async function scrubAndHeal(
   const read = `tables read: ${tables} (${bytes} bytes), ${damaged} damaged`;
   onProgress(READING_SHARE, read);
   if (store.lostRanges.length > 0) await healer.healNow();
-  if (store.lostRanges.length === 0) {
-    if (postponed > 0) throw notAllVerified(postponed, tables);
-    return damaged === 0 ? read : `${read} and healed`;
-  }
+  if (store.lostRanges.length === 0)
+    return unlessPostponed(damaged === 0 ? read : `${read} and healed`, postponed);
   const left =
     healer.report().state === "lost"
       ? ", and no other node has a copy"
@@ -74,11 +71,13 @@ export async function scrubAndHeal(
   throw new HutchError("data-corrupt", `${read}; ${ranges}${left}`);
 }
 
-function notAllVerified(postponed: number, verified: number): HutchError {
-  return new HutchError(
+/** Throws `unavailable` where `done` is not all there is to say. */
+function unlessPostponed(done: string, postponed: number): string {
+  if (postponed === 0) return done;
+  throw new HutchError(
     "unavailable",
-    `Cannot verify ${postponed} of ${postponed + verified} tables: the disk is full, or too many ` +
-      "files are open; want that mended, and the scrub again",
+    `Cannot verify ${postponed} of the tables: the disk is full, or too many files are open; ` +
+      `want that mended, and the scrub again (of the others: ${done})`,
   );
 }
 

@@ -404,7 +404,7 @@ test("a scrub that could not open the tables does not call them sound", async ()
   const count = world.tables().length;
   world.disk.faults.openFilesMax = 0;
   for (const scrub of scrubs)
-    await expect(scrub()).rejects.toThrow(`Cannot verify ${count} of ${count} tables`);
+    await expect(scrub()).rejects.toThrow(`Cannot verify ${count} of the tables`);
   expect(store.scrubProgress.lastFullAt).toBe(0);
   world.disk.faults.openFilesMax = Infinity;
   for (const scrub of scrubs) expect(await scrub()).toContain(`: ${count} (`);
