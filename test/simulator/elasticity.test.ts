@@ -299,7 +299,124 @@ test("a node that is cut off in the middle of its leave stays until somebody kno
   }
 });
 
+describe("a change that is refused leaves later ones possible", () => {
+  const LAYOUT = "/v1/cluster/layout";
+  function weigh(cluster: SimCluster, node: number, weight: number, force = false): number {
+    post(cluster, node, `${LAYOUT}/stage`, { changes: [{ id: "n1", weight }] });
+    const version = cluster.clusterOf(node).view.state.nextVersion;
+    return post(cluster, node, `${LAYOUT}/apply`, { version, force }).status;
+  }
+
+  /** n4 leaves, and a revert wins its vote when all have synced without it. */
+  function revertedLate(): SimCluster {
+    const cluster = formed("late revert", { nodes: 4 });
+    cluster.mayEnd.add(3);
+    const { handover } = cluster.clusterOf(3).ring;
+    const { run } = handover;
+    handover.run = async () => false;
+    expect(post(cluster, 0, "/v1/cluster/nodes/n4/leave").status).toBe(202);
+    const { layouts, local } = cluster.clusterOf(0);
+    const { elect } = layouts.votes;
+    layouts.votes.elect = async (wanted) => {
+      layouts.votes.elect = elect;
+      const chosen = await layouts.votes.elect(wanted);
+      handover.run = run;
+      while (layouts.current.readLayout.version < 2) await local.clock.sleep(10);
+      return chosen;
+    };
+    expect(post(cluster, 0, `${LAYOUT}/revert`).text).toContain("Cannot bring back node");
+    return cluster;
+  }
+
+  test("a revert that came too late is passed over when the node has left", () => {
+    const cluster = revertedLate();
+    cluster.world.run(NOTICE_MS);
+    expect(weigh(cluster, 1, 2)).toBe(202);
+    cluster.world.run(NOTICE_MS);
+    expect(versionOf(cluster)).toBe(3);
+  });
+
+  test("force overrules it where the node dies before it has left", () => {
+    const cluster = revertedLate();
+    cluster.crash(3);
+    cluster.world.run(NOTICE_MS);
+    expect(post(cluster, 0, "/v1/cluster/nodes/n4/remove").text).toContain("Cannot bring back");
+    expect(post(cluster, 0, "/v1/cluster/nodes/n4/remove", { force: true }).status).toBe(202);
+    cluster.world.run(NOTICE_MS);
+    expect(cluster.clusterOf(1).view.layouts).toHaveLength(1);
+  });
+
+  test("one version too many does not keep the dead node in that holds the others up", () => {
+    const cluster = formed("eight versions", { nodes: 4 });
+    cluster.crash(3);
+    cluster.world.run(NOTICE_MS);
+    const answers = [2, 3, 4, 5, 6, 7, 8, 9].map((weight) => weigh(cluster, 0, weight));
+    expect(answers).toEqual([202, 202, 202, 202, 202, 202, 202, 409]);
+    expect(post(cluster, 0, `${LAYOUT}/revert`).status).toBe(200);
+    expect(post(cluster, 0, "/v1/cluster/nodes/n4/remove").status).toBe(202);
+  });
+});
+
+describe("a node that is no member yet applies its own join", () => {
+  function waiting() {
+    const cluster = formed("outsider", { flags: { joins: "stage" } });
+    const index = cluster.add();
+    const isStaged = () => cluster.clusterOf(index).view.state.staged.size > 0;
+    cluster.waitFor("its join is staged", () => cluster.isStarted(index) && isStaged(), NOTICE_MS);
+    cluster.world.run(2000);
+    const apply = () => post(cluster, index, "/v1/cluster/layout/apply", { version: 2 });
+    return { cluster, layouts: cluster.clusterOf(index).layouts, apply };
+  }
+
+  test("and the members follow", () => {
+    const { cluster, apply } = waiting();
+    expect(apply().status).toBe(202);
+    expectWhole(cluster);
+    expect(versionOf(cluster)).toBe(2);
+  });
+
+  test("cut off after its vote, it does not use a layout of which no member knows", () => {
+    const { cluster, layouts, apply } = waiting();
+    const elect = layouts.votes.elect.bind(layouts.votes);
+    layouts.votes.elect = (wanted) =>
+      elect(wanted).finally(() => cluster.world.network.isolate("n4", ["n1", "n2", "n3"]));
+    expect(apply().text).toContain("this node is no member yet");
+    expect(layouts.current.newest.version).toBe(1);
+    cluster.heal();
+    expect(post(cluster, 0, "/v1/cluster/layout/apply", { version: 2 }).status).toBe(202);
+    expectWhole(cluster);
+  });
+});
+
 describe("removals", () => {
+  test.each(["before", "after"])(
+    "a node that dies %s it has handed over can be removed",
+    (when) => {
+      const cluster = formed(`dies leaving ${when}`, { nodes: 4 });
+      const written = fill(cluster, 40);
+      const { layouts } = cluster.clusterOf(0);
+      if (when === "before") cluster.clusterOf(3).ring.handover.run = async () => false;
+      expect(post(cluster, 0, "/v1/cluster/nodes/n4/leave").status).toBe(202);
+      expect(codeOf(post(cluster, 0, "/v1/cluster/nodes/n4/remove"))).toBe("409 node-alive");
+      if (when === "after")
+        cluster.waitFor(
+          "all have synced",
+          () => layouts.current.readLayout.version === 2,
+          NOTICE_MS,
+        );
+      cluster.crash(3);
+      cluster.world.run(NOTICE_MS);
+      expect(layouts.progress()?.waitingFor).toEqual(["n4"]);
+      expect(post(cluster, 0, "/v1/cluster/nodes/n4/remove").status).toBe(202);
+      cluster.gone.add(3);
+      expectWhole(cluster);
+      expectAll(cluster, written);
+      expect(post(cluster, 0, "/v1/cluster/nodes/n4/remove").text).toMatch(
+        /not in the layout|Cannot find/,
+      );
+    },
+  );
+
   test("a node that is up is removed by force only; it learns that and ends", () => {
     const cluster = formed("fence", { nodes: 4 });
     const written = fill(cluster, 40);

@@ -27,8 +27,9 @@ export function changeOf(request: ChangeRequest, context: RequestContext): Layou
     case "none":
       return { kind: "none", node: findNode(request.id, context, "any") };
     case "leave":
-    case "remove":
       return { kind: action, node: findNode(request.id, context, "member") };
+    case "remove":
+      return { kind: action, node: findNode(request.id, context, "holder") };
     case "join":
       return { kind: "join", member: newcomer(request.id, context) };
     case "replace": {
@@ -87,21 +88,24 @@ const NAMES_SHOWN_MAX = 16;
  * The id of a node that people name.
  *
  * @param wanted of several nodes with one name (a dead one, and its successor on the same machine), the one to take; a
- * `member` must be one
+ * `member` must be one, and a `holder` may also be leaving: if it dies on its way out, all others wait for it
  */
 function findNode(
   name: string,
   { view, unknown }: RequestContext,
-  wanted: "member" | "newcomer" | "any",
+  wanted: "member" | "holder" | "newcomer" | "any",
 ): NodeId {
   const known = new Set([
     ...view.layout.members.map(({ id }) => id),
+    ...view.state.members.keys(),
     ...view.members.keys(),
     ...view.state.staged.keys(),
   ]);
   const found = [...known].filter((id) => id === name || view.nameOf(id) === name);
   const isWanted = (id: NodeId): boolean => view.isStaying(id) === (wanted !== "newcomer");
-  const id = found.find((each) => each === name) ?? found.find(isWanted) ?? found[0];
+  const isHolder = (id: NodeId): boolean => view.isStaying(id) || view.state.members.has(id);
+  const id =
+    found.find((each) => each === name) ?? found.find(isWanted) ?? found.find(isHolder) ?? found[0];
   if (id === undefined) {
     const names = [...known].slice(0, NAMES_SHOWN_MAX).map((each) => view.nameOf(each));
     throw new HutchError(
@@ -110,6 +114,7 @@ function findNode(
     );
   }
   if (wanted === "member" && !view.isStaying(id)) throw outside(name);
+  if (wanted === "holder" && !isHolder(id)) throw outside(name);
   return id;
 }
 

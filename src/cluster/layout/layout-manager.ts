@@ -148,8 +148,7 @@ export class LayoutManager {
    */
   async revert(): Promise<void> {
     const { current } = this;
-    // Two contents of one version come only of force, and only force settles them: neither counts, the layout before
-    // goes on.
+    // Only force settles two contents of one version: neither counts, the layout before goes on.
     if (current.conflicts.size > 0)
       return void (await this.adopt({ layout: current.nextAs(current.newest), lost: [] }, true));
     if (current.staged.size > 0) {
@@ -190,6 +189,8 @@ export class LayoutManager {
 
   /** By vote, because two contents of one version would be two rings. */
   private async adopt(wanted: Proposal, isForced: boolean): Promise<Layout> {
+    // Throws for what cannot be used: once it has won, it stands in the way of all other changes.
+    this.current.withLayout(wanted.layout, wanted.lost);
     const { layout, lost } = await this.elected(wanted, isForced);
     await this.become(this.current.withLayout(layout, lost));
     this.node.logger.info("layout_applied", { version: layout.version });
@@ -204,12 +205,16 @@ export class LayoutManager {
   }
 
   /**
-   * Force overrules only a majority that cannot be had: where there is one, two forced changes at once are still one
-   * after the other.
+   * Force overrules only a majority that cannot be had, and a winner that cannot be used. Else two forced changes at
+   * once are still one after the other.
    */
   private async elected(wanted: Proposal, isForced: boolean): Promise<Proposal> {
     try {
-      return await this.votes.elect(wanted);
+      const chosen = await this.votes.elect(wanted);
+      const next = this.current.withLayout(chosen.layout, chosen.lost);
+      // Members that have lost their promises ask only members whether a vote was won.
+      if (!this.node.view.isMember) await this.spreading.entrust(next);
+      return chosen;
     } catch (thrown) {
       if (!isForced) throw thrown;
       this.node.logger.warn("layout_forced", { version: wanted.layout.version });

@@ -2,7 +2,9 @@
  * Tells the others what this node knows of layouts: at once to all that are up, in a large cluster to some, who tell
  * others by gossip. What they know better comes back with the answer.
  */
+import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
+import type { LayoutState } from "../../ring/layout-state.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { ask } from "../peers/topics.ts";
 
@@ -40,6 +42,18 @@ export class LayoutSpread {
     return this.underWay;
   }
 
+  /** Gives members a state that this node does not use yet. Rejects with `layout-conflict` where none has taken it. */
+  async entrust(state: LayoutState): Promise<void> {
+    const answers = await Promise.all(this.targets().map((node) => this.tellOne(node, state)));
+    if (answers.includes(true)) return;
+    throw new HutchError(
+      "layout-conflict",
+      "Cannot apply the layout: this node is no member yet, and no member has answered; want it " +
+        "applied again, or at a member",
+      { retry: "safe" },
+    );
+  }
+
   /** News that come up meanwhile are told in another round. */
   private async tellAll(): Promise<boolean> {
     let isKnown = false;
@@ -64,8 +78,7 @@ export class LayoutSpread {
   /**
    * Exchanges with one of those that seem to be down. A node that was removed while it was up hears nothing of the
    * others any more, takes them for down, and learns it in this way alone; one that has left has to be heard before it
-   * ends. True
-   * when there was an answer.
+   * ends. True when there was an answer.
    */
   async askOneDown(): Promise<boolean> {
     const { view, random } = this.node;
@@ -74,10 +87,10 @@ export class LayoutSpread {
     return node !== undefined && (await this.tellOne(node));
   }
 
-  private async tellOne(node: NodeId): Promise<boolean> {
-    const { peers, view } = this.node;
+  private async tellOne(node: NodeId, state = this.node.view.state): Promise<boolean> {
+    const { peers } = this.node;
     try {
-      const news = { topic: "layout", body: view.state.encode() } as const;
+      const news = { topic: "layout", body: state.encode() } as const;
       await this.learn(await ask(peers, node, news, TELL_TIMEOUT_MS, "client"), node);
       return true;
     } catch {

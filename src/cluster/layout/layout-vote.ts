@@ -8,15 +8,16 @@
  *   chosen    a majority has accepted: nothing else can be chosen for this version any more
  *
  * A proposer that meets a content which may have been chosen already finishes that one instead of its own. What a
- * member promises is on its disk before it answers. (Lamport, Paxos Made Simple, 2001.)
+ * member promises is on its disk before it answers. (Lamport, Paxos Made Simple, 2001.) Only a content that brings back
+ * a node which has left meanwhile is passed over: nobody has used it, or that node would have stayed, and nobody can.
  *
  * A member whose promise was lost to damage has no vote until it has asked what the others have promised and accepted,
  * when all ballots of that time are over. Then one of two things gives it back:
  *
  *   enough remember   each majority that it was part of has a member that tells what it has kept
- *   nobody has won    all members answer, twice, and none has a newer layout. The winner of a vote uses the layout at
- *                     once, so the lost votes have decided nothing. Without this, members that have lost their promises
- *                     together would wait for each other for ever
+ *   nobody has won    the members of all active layouts answer, twice, and none has a newer one. A layout that has won
+ *                     is first used by one of them, at once, so the lost votes have decided nothing. Without this,
+ *                     members that have lost their promises together would wait for each other for ever
  */
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import { OneByOne } from "../../base/one-by-one.ts";
@@ -29,6 +30,7 @@ import {
   encodeLayout,
   layoutHash,
 } from "../../ring/layout.ts";
+import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import {
@@ -120,8 +122,9 @@ export class LayoutVotes {
    */
   async elect(wanted: Proposal): Promise<Proposal> {
     const { clock, random, id: self } = this.node;
-    const { newest: base, removed } = this.node.view.state;
-    const voters = base.members.map(({ id }) => id).filter((id) => !removed.has(id));
+    const { state } = this.node.view;
+    const base = state.newest;
+    const voters = votersOf(state);
     const needed = Math.floor(voters.length / 2) + 1;
     let round = 0;
     let granted = 0;
@@ -135,7 +138,8 @@ export class LayoutVotes {
       const kept = promises.filter(({ isGranted }) => isGranted);
       granted = kept.length;
       if (granted < needed) continue;
-      const proposal = highestOf(kept)?.proposal ?? wanted;
+      const earlier = highestOf(kept)?.proposal;
+      const proposal = earlier === undefined || isTooLate(earlier, state) ? wanted : earlier;
       const votes = await this.askAll(voters, { kind: "accept", ...about, proposal });
       granted = votes.filter(({ isGranted }) => isGranted).length;
       if (granted >= needed) return proposal;
@@ -203,7 +207,7 @@ export class LayoutVotes {
     this.recovering?.cancel();
   }
 
-  /** False for a version that has been decided, and where damage hides it: then it is about to be said. */
+  /** False for a version that has been decided, and while the entry is unreadable: healing calls `abstain` then. */
   private isAbstaining(version: number): boolean {
     if (version !== this.node.view.state.nextVersion) return false;
     const known = attempt(CorruptionError, () => this.promised(version));
@@ -234,16 +238,19 @@ export class LayoutVotes {
    */
   private async recover(version: number, hadAllAnswered: boolean): Promise<void> {
     if (!this.isAbstaining(version)) return;
-    const { newest, removed } = this.node.view.state;
-    const voters = newest.members.map(({ id }) => id).filter((id) => !removed.has(id));
-    const others = voters.filter((id) => id !== this.node.id);
+    const { id: self, view } = this.node;
+    const { newest, members } = view.state;
+    const voters = votersOf(view.state);
+    const others = [...members.keys()].filter((id) => id !== self);
     const about = { baseVersion: newest.version, baseHash: layoutHash(newest), ballot: NO_BALLOT };
     const answers = await this.askAll(others, { kind: "tell", ...about });
-    const told = answers.filter(({ isGranted }) => isGranted);
-    const kept = told.filter(({ promised }) => promised.round !== ABSTAINING);
-    const needed = Math.floor(voters.length / 2) + 1;
-    const doEnoughRemember = others.length - kept.length < needed - 1;
-    const haveAllAnswered = told.length === others.length;
+    const kept = answers.filter(
+      ({ isGranted, promised }, at) =>
+        isGranted && promised.round !== ABSTAINING && voters.includes(others[at]!),
+    );
+    // The voters that have told nothing, this one among them, are no majority.
+    const doEnoughRemember = voters.length - kept.length <= voters.length / 2;
+    const haveAllAnswered = answers.every(({ isGranted }) => isGranted);
     const hasNobodyWon = hadAllAnswered && haveAllAnswered;
     if (!doEnoughRemember && !hasNobodyWon) return this.recoverLater(version, haveAllAnswered);
     let ballot = NO_BALLOT;
@@ -267,6 +274,16 @@ export class LayoutVotes {
     const entry = KEPT.encode({ version, vote: { isGranted: true, promised, accepted } });
     await this.node.store.apply(new WriteBatch().put(PROMISE.start, entry));
   }
+}
+
+function votersOf({ newest, removed }: LayoutState): NodeId[] {
+  return newest.members.map(({ id }) => id).filter((id) => !removed.has(id));
+}
+
+/** Does it bring back a node that is gone for ever? */
+function isTooLate({ layout }: Proposal, { newest, removed }: LayoutState): boolean {
+  const isMember = (node: NodeId): boolean => newest.members.some(({ id }) => id === node);
+  return layout.members.some(({ id }) => removed.has(id) && !isMember(id));
 }
 
 function highestOf(votes: readonly Vote[]): Accepted | undefined {

@@ -227,6 +227,21 @@ test.each(["is away", "has the new layout", "takes it after it has answered once
   },
 );
 
+test("a node that is leaving has no vote, and is asked whether it has won one", async () => {
+  const assembly = new Assembly(11, 4, 0);
+  const leaving = assembly.state.withLayout(layoutOf(3, 2, assembly.state.newest));
+  for (const view of assembly.views) view.state = leaving;
+  for (const votes of assembly.votes.slice(0, 2)) await votes.abstain();
+  const wanted = { layout: layoutOf(5, 3, leaving.newest), lost: [] };
+  const elect = () => assembly.run(assembly.votes[0]!.elect(wanted));
+  assembly.isDown.add(idOf(3));
+  await assembly.pass(30_000);
+  await expect(elect()).rejects.toMatchObject({ code: "layout-conflict" });
+  assembly.isDown.clear();
+  await assembly.pass(15_000);
+  expect(layoutHash((await elect()).layout)).toBe(layoutHash(wanted.layout));
+});
+
 test("members that have lost their promises together take over what the one that remembers has accepted", async () => {
   const assembly = new Assembly(9, 3, 0);
   const first = layoutOf(6, 2, assembly.state.newest);
