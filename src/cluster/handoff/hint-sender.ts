@@ -175,7 +175,7 @@ export class HintSender {
   /** The target, or in its stead all owners. A target that is up and in no layout we know is in a later one. */
   private recipientsOf(internalKey: Uint8Array): readonly NodeId[] {
     const { view } = this.shared.node;
-    if (!view.isStaying(this.target) && view.isUp(this.target)) return [this.target];
+    if (!view.planned.has(this.target) && view.isUp(this.target)) return [this.target];
     const owners = this.shared.ownersOf(internalKey);
     return owners.includes(this.target) ? [this.target] : owners;
   }

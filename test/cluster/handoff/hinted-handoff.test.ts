@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import { UNACKNOWLEDGED_KEYS_MAX } from "../../../src/cluster/handoff/unacknowledged-keys.ts";
 import { PeerError, type PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
+import { ClusterView } from "../../../src/cluster/view/cluster-view.ts";
+import { assignLayout } from "../../../src/ring/assignment.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import {
   B,
@@ -346,6 +348,20 @@ test("a target that is up and owns the key no more does not get it: the owners d
   const world = await filled(1);
   world.owners = [SELF, C, D];
   world.set(B, "alive");
+  await world.pass(LATEST_START_MS);
+  expect(world.peers.valuesAt(B, "k1000")).toBe("");
+  expect(world.peers.valuesAt(C, "k1000")).not.toBe("");
+  expect(world.held()).toBe(0);
+});
+
+test("nor does one that is leaving, and owns it in no layout", async () => {
+  const world = await filled(1);
+  world.owners = [SELF, C, D];
+  world.set(B, "alive");
+  const { state, layout, members } = world.view();
+  const staying = layout.members.filter(({ id }) => id !== B);
+  const leaving = state.withLayout(assignLayout({ version: 2, q: 16, n: 3, members: staying }));
+  world.view = () => new ClusterView(leaving, SELF, members);
   await world.pass(LATEST_START_MS);
   expect(world.peers.valuesAt(B, "k1000")).toBe("");
   expect(world.peers.valuesAt(C, "k1000")).not.toBe("");
