@@ -23,6 +23,7 @@ export interface Edit {
 export type OwnRun =
   | "one store"
   | "moving ring"
+  | "hasty operators"
   | "uneven copies"
   | "deletions"
   | "mirrors"
@@ -190,6 +191,42 @@ const ASKED_FOR: readonly PlantedBug[] = [
 
 /** Others, of all layers. */
 const FURTHER: readonly PlantedBug[] = [
+  {
+    name: "revert-without-vote",
+    what: "A revert is not put to the vote.",
+    foundBy: "hasty operators",
+    edits: [
+      {
+        file: "cluster/layout/layout-manager.ts",
+        find: "this.adopt({ layout: current.nextAs(current.readLayout), lost: [] }, false);",
+        replace: "this.become(current.withLayout(current.nextAs(current.readLayout)));",
+      },
+    ],
+  },
+  {
+    name: "late-revert-finished",
+    what: "A proposer finishes a layout that brings back a node which has left.",
+    foundBy: "hasty operators",
+    edits: [
+      {
+        file: "cluster/layout/layout-vote.ts",
+        find: " || isTooLate(earlier, state)",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "hint-to-leaver",
+    what: "A hint goes to a node that is leaving, also where that owns its key in no layout.",
+    foundBy: "hasty operators",
+    edits: [
+      {
+        file: "cluster/handoff/hint-sender.ts",
+        find: "!view.planned.has(this.target)",
+        replace: "!view.isStaying(this.target)",
+      },
+    ],
+  },
   {
     name: "count-taken-over",
     what: "An increment lets go of all totals that it sees, not of its own alone.",

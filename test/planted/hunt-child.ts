@@ -16,6 +16,7 @@ import { runCaches } from "../support/cache-run.ts";
 import { runCacheScenarios } from "../support/cache-scenarios.ts";
 import { crashRun } from "../support/crash-run.ts";
 import { runDeletions } from "../support/deletion-run.ts";
+import { runHasty } from "../support/hasty-run.ts";
 import { runHotKey } from "../support/hot-run.ts";
 import { runLarge } from "../support/large-run.ts";
 import { linkedLate, runLinked } from "../support/linked-run.ts";
@@ -70,6 +71,7 @@ function brokenRing(seed: number): string {
 const OWN_RUNS = {
   "one store": brokenStore,
   "moving ring": brokenRing,
+  "hasty operators": runHasty,
   "uneven copies": runUneven,
   deletions: runDeletions,
   mirrors: (seed) => new MirrorRun(seed).run(),

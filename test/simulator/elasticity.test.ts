@@ -3,6 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { HutchError } from "../../src/base/errors.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimOperator } from "../../src/simulator/operator.ts";
+import { freshSeeds } from "../support/fresh-seeds.ts";
+import { runHasty } from "../support/hasty-run.ts";
 import {
   codeOf,
   countAt,
@@ -386,6 +388,11 @@ describe("a node that is no member yet applies its own join", () => {
     expect(post(cluster, 0, "/v1/cluster/layout/apply", { version: 2 }).status).toBe(202);
     expectWhole(cluster);
   });
+});
+
+// 37: a hint for a node that was leaving, of a key that it had owned in a retired layout only, held the leave up.
+test.each([37, ...freshSeeds(2)])("operators who do not wait for each other (seed %d)", (seed) => {
+  expect(runHasty(seed)).toBe("");
 });
 
 describe("removals", () => {
