@@ -31,8 +31,11 @@ const linesOf = (text: string): Run[] =>
     .map((line) => JSON.parse(line) as Run);
 
 /** With a bug in the source of the nodes (test/planted). */
-async function hutchWith(bug: string, args: readonly string[]): Promise<Finished> {
-  const plant = join(root, "test", "planted", "plant.ts");
+async function hutchWith(
+  bug: string,
+  args: readonly string[],
+  plant = join(root, "test", "planted", "plant.ts"),
+): Promise<Finished> {
   const main = join(root, "src", "cli", "main.ts");
   const child = Bun.spawn([process.execPath, "--preload", plant, main, ...args], {
     env: { ...process.env, BUN_BE_BUN: "1", NO_COLOR: "1", HUTCH_PLANTED_BUG: bug },
@@ -111,6 +114,21 @@ describe("hutch sim", () => {
       expect([args, refused.exitCode, refused.stdout]).toEqual([args, exitCode, ""]);
       expect(refused.stderr).toContain(text);
     }
+  });
+
+  test("a rejection that nobody handles breaks its own run, the last one too, unless a simulated process has died (seed 753000839)", async () => {
+    const fixture = join(import.meta.dir, "sim-rejections.fixture.ts");
+    const args = ["sim", ...CALM, "--seed", "1", "--seeds", "4", "--jobs", "1", "--keep-going"];
+    const { exitCode, stdout } = await hutchWith("", args, fixture);
+    expect(stdout.match(/^seed \d: (held|BROKEN)/gm)).toEqual([
+      "seed 1: held",
+      "seed 2: BROKEN",
+      "seed 3: held",
+      "seed 4: BROKEN",
+    ]);
+    expect(stdout).toContain("nobody has handled a rejection: left over in run 2");
+    expect(stdout).toContain("sim-rejections.fixture.ts");
+    expect(exitCode).toBe(1);
   });
 
   test("every kind that a plan may name is listed", async () => {

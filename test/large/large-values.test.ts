@@ -202,7 +202,7 @@ describe("every reader who reads to the end has one value as it was sent, and wh
    * for ever.
    */
   test.each([22, 130, ...freshSeeds(2)])(
-    "seed %s",
+    "seed %d",
     (seed) => {
       expect(new LargeRun(seed).run()).toBe("");
     },

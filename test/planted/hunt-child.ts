@@ -9,6 +9,7 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
 import "../../src/bun/native-kernels.ts";
+import { SimCrash } from "../../src/simulated-world/crash.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
@@ -41,6 +42,11 @@ const { values } = parseArgs({
 });
 
 const words = Number(values.words);
+
+// A simulated process may die in the middle of work that nobody waits for.
+process.on("unhandledRejection", (reason) => {
+  if (!(reason instanceof SimCrash)) throw reason;
+});
 
 /** A store whose power goes at any of its calls. */
 async function brokenStore(seed: number): Promise<string> {

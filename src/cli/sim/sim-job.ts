@@ -20,6 +20,7 @@ import {
 } from "./sim-protocol.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
 import "../../bun/native-kernels.ts";
+import { SimCrash } from "../../simulated-world/crash.ts";
 import { runPlan } from "../../simulator/run.ts";
 import { serveOrders } from "../console/self.ts";
 
@@ -147,7 +148,25 @@ function told({ plan: _, ...verdict }: Verdict): Told {
 
 /** A run keeps the loop busy from its beginning to its end, so it has a process of its own. */
 export function serveJobs(): void {
-  serveOrders<SimJob, SimNews>((job, tell) =>
-    tell({ type: "done", report: doJob(job, LABORATORY, tell) }),
-  );
+  const rejections: unknown[] = [];
+  process.on("unhandledRejection", (reason) => {
+    // A simulated process may die in the middle of work that nobody waits for.
+    if (!(reason instanceof SimCrash)) rejections.push(reason);
+  });
+  serveOrders<SimJob, SimNews>((job, tell) => {
+    const report = doJob(job, LABORATORY, tell);
+    // The runtime tells of them after this turn; later they would count against another run, or none.
+    setImmediate(() =>
+      tell({ type: "done", report: withRejections(report, rejections.splice(0)) }),
+    );
+  });
+}
+
+/** A real node ends with the first rejection that nobody handles. */
+function withRejections(report: SimReport, rejections: readonly unknown[]): SimReport {
+  if (rejections.length === 0 || report.verdict.violations.length > 0) return report;
+  const [first] = rejections;
+  const where = first instanceof Error ? `\n${first.stack}` : "";
+  const what = `nobody has handled a rejection: ${messageOf(first)}${where}`;
+  return failedReport(report.name, what, report.path);
 }

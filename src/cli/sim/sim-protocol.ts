@@ -52,7 +52,7 @@ export type SimNews =
 /** Says that there was no verdict: the program failed, or its process did. */
 export const RUN_FAILED = "run";
 
-/** The report of a run that came to no verdict. */
+/** The report of a run that came to no verdict. What `message` has behind its first line is the story. */
 export function failedReport(name: string, message: string, path = ""): SimReport {
   const violation: Violation = { invariant: RUN_FAILED, message, key: "" };
   const verdict: Told = {
@@ -71,7 +71,7 @@ export function failedReport(name: string, message: string, path = ""): SimRepor
     faults: {},
     coverage: {},
     told: [],
-    story: "",
+    story: message.split("\n").slice(1).join("\n"),
     trace: "",
   };
   return { name, verdict, sizes: NO_SIZES, plan: [], path };
