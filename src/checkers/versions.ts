@@ -92,10 +92,11 @@ class KeyJudge {
     for (const write of this.writes) if (write.kind === "put") this.byValue.set(write.value, write);
   }
 
-  read(read: Operation): void {
+  /** @param haveCopiesMet everything has healed */
+  read(read: Operation, haveCopiesMet = false): void {
     const shown = new Set(read.versions.map(({ dot }) => dot));
     for (const version of read.versions) this.checkWritten(read, version);
-    for (const version of read.versions) this.checkNotReplaced(read, version, shown);
+    for (const version of read.versions) this.checkNotReplaced(read, version, shown, haveCopiesMet);
     this.checkDistinct(read);
     for (const write of this.writes)
       if (write.dot !== "" && covers(read.seen, write.dot) && !isShown(read, write, shown))
@@ -108,7 +109,7 @@ class KeyJudge {
       this.report("S1", `the final read ended with ${read.attempts.at(-1)?.status}`);
       return;
     }
-    this.read(read);
+    this.read(read, true);
     for (const write of this.writes) {
       if (write.outcome !== "ok") continue;
       for (const { dot } of read.versions) this.checkNotBack(read, dot, write);
@@ -161,13 +162,34 @@ class KeyJudge {
   }
 
   /** No write that the reader knows of has replaced what it shows. */
-  private checkNotReplaced(read: Operation, { dot }: Version, shown: ReadonlySet<string>): void {
+  private checkNotReplaced(
+    read: Operation,
+    { dot }: Version,
+    shown: ReadonlySet<string>,
+    haveCopiesMet: boolean,
+  ): void {
     for (const write of this.writes) {
       if (write.outcome !== "ok" || write.dot === dot || !covers(read.seen, write.dot)) continue;
       if (!covers(this.replaced.get(write)!, dot)) continue;
+      if (!haveCopiesMet && this.mayBeHearsay(read, write, dot)) continue;
       const invariant = shown.has(write.dot) && write.kind === "put" ? "S4" : "S3";
       this.report(invariant, `${name(read)} shows ${dot}, which ${name(write)} has replaced`);
     }
+  }
+
+  /**
+   * A read may know of `write` only from the context of a later one. That tells nothing of a single dot which `write`
+   * has replaced, where the later minter did not hold it (docs/decisions/sealed-contexts.md).
+   */
+  private mayBeHearsay(read: Operation, write: Operation, dot: string): boolean {
+    if (covers({ ...this.replaced.get(write)!, dots: NO_DOTS }, dot)) return false;
+    return this.writes.some(
+      (later) =>
+        later.outcome !== "fail" &&
+        later.startMs <= read.endMs &&
+        covers(later.given ?? NOTHING_SEEN, write.dot) &&
+        !covers(this.replaced.get(later)!, dot),
+    );
   }
 
   /** Values are unique, so equal ones are of one write; two deletions are one. */

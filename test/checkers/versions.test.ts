@@ -102,6 +102,34 @@ describe("versions", () => {
     ]);
   });
 
+  test("S3: a single dot may stay beside a write that is known only from a context, until copies meet (seed 754001429)", () => {
+    const C = "00000000000000cc00000001";
+    const single = [`${A}.1`];
+    const state = [
+      [version(`${A}.1`, "x"), version(`${C}.3`, "z")],
+      seen({ [A]: 1, [B]: 2, [C]: 3 }),
+    ] as const;
+    /** `y` replaces `x`, and `z` is written with the context that `y` was answered with. */
+    const story = (given: Seen, ofY: Seen, ofZ: Seen): Story => {
+      const told = new Story(BLIND);
+      told.put("x", `${A}.1`, seen({}, 0, single));
+      told.put("y", `${B}.2`, ofY, { given });
+      told.put("z", `${C}.3`, ofZ, { given: seen({ [B]: 2 }, 0, single) });
+      return told;
+    };
+    const blamed = (told: Story): string[] => {
+      told.get(...state);
+      return checkVersions(told.history, []).map(({ invariant }) => invariant);
+    };
+    const byDot = [seen({}, 0, single), seen({ [B]: 2 }, 0, single)] as const;
+    const byVector = [seen({ [A]: 1 }), seen({ [A]: 1, [B]: 2 })] as const;
+    const notHeld = seen({ [B]: 2, [C]: 3 });
+    expect(blamed(story(...byDot, notHeld))).toEqual([]);
+    expect(story(...byDot, notHeld).blame(...state)).toEqual(["S3"]);
+    expect(blamed(story(...byVector, notHeld))).toEqual(["S3"]);
+    expect(blamed(story(...byDot, seen({ [B]: 2, [C]: 3 }, 0, single)))).toEqual(["S3", "S4"]);
+  });
+
   test("S4: a write with a context and what it replaced are no siblings", () => {
     const both = [version(`${A}.1`, "x"), version(`${B}.2`, "y")];
     const story = (given: Seen): string[] => {
