@@ -23,6 +23,8 @@ export async function run(args: readonly string[]): Promise<void> {
     if (error.code !== "EPIPE") throw error;
     process.exit(EXIT.ok);
   });
+  // A failed write to standard error cannot be reported anywhere. It must neither stop a node nor change an exit code.
+  process.stderr.on("error", () => undefined);
   try {
     // Without a word: a node, and how to go on.
     const words = args.length === 0 ? ["serve", "--welcome"] : args;

@@ -7,14 +7,14 @@ import { freePort, hutch, NodeProcess, withDirectory } from "./node-process.ts";
 const main = join(import.meta.dir, "..", "..", "src", "cli", "main.ts");
 
 /** Runs `hutch serve` with its output as the shell words `output` say, and `body` with its address and process. */
-async function served(output, body) {
+async function served(output, body, environment: Record<string, string> = {}) {
   await withDirectory(async (directory) => {
     const port = freePort();
     const node = [process.execPath, main, "serve", "--listen", `127.0.0.1:${port}`];
     const rest = ["--peer", `127.0.0.1:${freePort()}`, "--data-dir", `${directory}/n1`];
     // The shell becomes the node, so that a signal reaches it.
     const child = Bun.spawn(["bash", "-c", `exec "$@" ${output}`, "bash", ...node, ...rest], {
-      env: { ...process.env, BUN_BE_BUN: "1", HUTCH_LOG_LEVEL: "debug" },
+      env: { ...process.env, BUN_BE_BUN: "1", HUTCH_LOG_LEVEL: "debug", ...environment },
       stdio: ["ignore", "pipe", "pipe"],
       cwd: directory,
     });
@@ -50,6 +50,22 @@ describe("a node goes on serving", () => {
     });
   });
 
+  test.each([
+    ["a closed pipe", `2> >(exit 0)`],
+    ["a full disk", "2>/dev/full"],
+  ])("when a warning before the first log line meets %s", async (_, output) => {
+    const unknownVariable = { HUTCH_COLOUR: "1" };
+    await served(
+      output,
+      async (node) => {
+        await put(node);
+        node.child.kill("SIGTERM");
+        expect(await node.child.exited).toBe(0);
+      },
+      unknownVariable,
+    );
+  });
+
   test("when it is told to read its files again and has none", async () => {
     await served("2>log", async (node) => {
       await put(node);
@@ -58,6 +74,32 @@ describe("a node goes on serving", () => {
       expect(node.child.exitCode).toBeNull();
     });
   });
+});
+
+test("an error that a timer throws during the start ends the process with exit code 74", async () => {
+  await withDirectory(async (directory) => {
+    const [listen, peer, absent] = [0, 1, 2].map(() => `127.0.0.1:${freePort()}`);
+    const preload = ["--preload", join(import.meta.dir, "throwing-timer.fixture.ts")];
+    // The second seed never responds, so the node stays in its start.
+    const addresses = ["--listen", listen, "--peer", peer, "--seeds", `${peer},${absent}`];
+    const serve = ["serve", ...addresses, "--data-dir", join(directory, "n1")];
+    const child = Bun.spawn([process.execPath, ...preload, main, ...serve], {
+      env: { ...process.env, BUN_BE_BUN: "1" },
+      stdio: ["ignore", "ignore", "pipe"],
+      timeout: 20_000,
+      killSignal: "SIGKILL",
+    });
+    expect(await child.stderr.text()).toContain("hutch: Cannot go on: Error: thrown in a timer");
+    expect(await child.exited).toBe(74);
+  });
+});
+
+test("a command keeps its exit code when its error message cannot be written", () => {
+  const command = [process.execPath, main, "status", "--url", `127.0.0.1:${freePort()}`];
+  const { exitCode } = Bun.spawnSync(["bash", "-c", 'exec "$@" 2>/dev/full', "bash", ...command], {
+    env: { ...process.env, BUN_BE_BUN: "1" },
+  });
+  expect(exitCode).toBe(69);
 });
 
 test("the health check of the container reaches its node past the proxy of the environment", async () => {

@@ -4,10 +4,11 @@ import { mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type FetchApp, startHttpServer } from "../../bun/http-server.ts";
+import { writeToStandardError } from "../../bun/logger.ts";
 import { loadConfig } from "../../config/load-config.ts";
 import { type Node, startNode } from "../../node.ts";
 import { type Logger, silentLogger } from "../../ports/logger.ts";
-import { note } from "../console/terminal.ts";
+import { harmless } from "../console/terminal.ts";
 import { createBunPorts } from "../serve/bun-ports.ts";
 import { type DevNode, type DevOptions, runningOr, type Started } from "./dev-node.ts";
 
@@ -17,10 +18,11 @@ const HOST = "127.0.0.1";
 /** A request that is not answered by then is the program's own, which wants to end. */
 const GRACE_MS = 1000;
 
-/** The log belongs to the program around the node. */
+/** The log belongs to the host program. A line that cannot be written is dropped and does not end that program. */
 const logger: Logger = {
   ...silentLogger,
-  error: (event, fields = {}) => note(`hutch: ${event} ${JSON.stringify(fields)}`),
+  error: (event, fields = {}) =>
+    writeToStandardError(`${harmless(`hutch: ${event} ${JSON.stringify(fields)}`)}\n`),
 };
 
 /**

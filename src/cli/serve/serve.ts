@@ -29,7 +29,7 @@ import { RedisPort } from "./redis-port.ts";
 import { bindPeers } from "./peer-ports.ts";
 import { traceHeadersIn } from "./trace-headers.ts";
 import { VERSION } from "../../base/version.ts";
-import { note } from "../console/terminal.ts";
+import { complain, note } from "../console/terminal.ts";
 import type { Options } from "../console/option-values.ts";
 
 export async function serve(options: Options): Promise<void> {
@@ -67,10 +67,10 @@ export async function serve(options: Options): Promise<void> {
     const opening = openNode(config, { dataDir, logger, peers, server, tracer }, security);
     node = await orEnd(opening, ending);
   } catch (error) {
-    // A port that is still open would keep the process alive.
-    redis.stop();
-    await server.stop(0);
-    throw error;
+    // The node may still be opening, and its ports and timers would keep the process alive. An exit is as safe as a
+    // crash, and no request has been acknowledged yet.
+    complain(error);
+    process.exit(exitCodeOf(error));
   }
   if (node === undefined) {
     logger.info("stopped_before_ready");
