@@ -18,6 +18,9 @@ import type { BunDisk } from "./disk.ts";
 import { addressOf } from "./own-files.ts";
 import type { WorkerInit, WorkerJob, WorkerReply } from "./worker-main.ts";
 
+/** Bun's workers always have these methods, but the DOM types, which an importing program may load, lack them. */
+type BunWorker = Worker & Pick<Bun.Worker, "ref" | "unref">;
+
 /** A lane that is this far behind has a caller without back-pressure; the job is refused. */
 const LANE_QUEUE_MAX = 1024;
 /** A lane whose workers die this often within the window refuses jobs until the window has passed. */
@@ -80,7 +83,7 @@ class Lane {
   private readonly disk: BunDisk;
   private readonly queue: WaitingJob[] = [];
   private running: WaitingJob | undefined;
-  private worker: Worker | undefined;
+  private worker: BunWorker | undefined;
   private deathsMs: number[] = [];
   private whenIdle: (() => void) | undefined;
   private readonly whenStarted: (() => void)[] = [];
@@ -151,8 +154,8 @@ class Lane {
     this.worker.ref();
   }
 
-  private startWorker(): Worker {
-    const worker = new Worker(addressOf("bun/worker-main.ts"));
+  private startWorker(): BunWorker {
+    const worker = new Worker(addressOf("bun/worker-main.ts")) as BunWorker;
     let reason = "it exited";
     worker.onmessage = ({ data }: MessageEvent<WorkerReply>) => this.hear(worker, data);
     worker.onerror = (event) => {
@@ -164,7 +167,7 @@ class Lane {
     return worker;
   }
 
-  private hear(worker: Worker, reply: WorkerReply): void {
+  private hear(worker: BunWorker, reply: WorkerReply): void {
     // A worker that was ended on purpose is not this lane's any more.
     if (this.worker !== worker) return;
     if (reply.type === "ready") this.started();
@@ -185,7 +188,7 @@ class Lane {
     return isFailedSync ? this.disk.trust.lose(error) : error;
   }
 
-  private bury(worker: Worker, reason: string): void {
+  private bury(worker: BunWorker, reason: string): void {
     if (this.worker !== worker) return;
     this.worker = undefined;
     const isStarved = /\bE[MN]FILE\b/.test(reason);
@@ -200,7 +203,7 @@ class Lane {
     for (const resolve of this.whenStarted.splice(0)) resolve();
   }
 
-  private settled(worker: Worker): void {
+  private settled(worker: BunWorker): void {
     this.running = undefined;
     worker.unref();
     this.whenIdle?.();

@@ -224,7 +224,7 @@ export class Incoming {
 /** One answer of one node. */
 class OpenAnswer {
   readonly node: string;
-  readonly #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  readonly #reader: Pick<ReadableStreamDefaultReader<Uint8Array>, "read" | "cancel"> | undefined;
   /** What a node that knows no ranges sends before what is wanted. */
   #surplusBytes: number;
 

@@ -80,7 +80,8 @@ async function answerTo(request: Request, kv: KvNamespace): Promise<Response> {
 async function valueOf(kv: KvNamespace, key: string): Promise<Response> {
   const { value, metadata } = await kv.getWithMetadata(key, "arrayBuffer");
   if (value === null) return new Response(null, { status: 404 });
-  const headers = metadata === null ? {} : { [METADATA]: asciiJson(metadata) };
+  const headers: Record<string, string> =
+    metadata === null ? {} : { [METADATA]: asciiJson(metadata) };
   return new Response(value, { headers });
 }
 

@@ -70,7 +70,9 @@ async function assetOf(
 ): Promise<[string, UiAsset]> {
   const { path, type, etag, brotli } = row;
   const br = Uint8Array.fromBase64(brotli);
-  const gzip = await piped(br, new DecompressionStream("brotli"), new CompressionStream("gzip"));
+  // Bun supports Brotli, but the DOM types, which an importing program may load, do not list it.
+  const decompression = new DecompressionStream("brotli" as never);
+  const gzip = await piped(br, decompression, new CompressionStream("gzip"));
   return [path, { path, type, etag, br, gzip }];
 }
 

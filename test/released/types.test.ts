@@ -1,0 +1,75 @@
+/**
+ * Programs that import hutch pass their own type check. Several exports are TypeScript source, so they are checked with the settings of the importing
+ * program. Each program has a run of its own, because in a shared run the types that one file loads can hide an error in another.
+ */
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
+import { withDirectory } from "../e2e/node-process.ts";
+import { ROOT } from "../support/pages.ts";
+import { RELEASES } from "./releases.ts";
+
+setDefaultTimeout(120_000);
+
+const BASE_OPTIONS = {
+  strict: true,
+  target: "ESNext",
+  module: "Preserve",
+  moduleResolution: "bundler",
+  types: ["bun-types"],
+  allowImportingTsExtensions: true,
+  skipLibCheck: true,
+  noEmit: true,
+};
+
+/** Without `lib`, TypeScript loads the DOM types. With the condition `bun`, every export resolves to its source. */
+const SETTINGS: readonly (readonly [name: string, options: object])[] = [
+  ["Bun's types alone", { lib: ["ESNext"] }],
+  ["Bun's types and the condition bun", { lib: ["ESNext"], customConditions: ["bun"] }],
+  ["the DOM types and the condition bun", { lib: ["ESNext", "DOM"], customConditions: ["bun"] }],
+];
+
+const SPECIFIERS: readonly string[] = Object.keys(manifest.exports)
+  .filter((path) => !path.endsWith(".json"))
+  .map((path) => join("hutch", path));
+
+/** Checks `program` as the only file of an application that has installed this checkout. Returns the errors. */
+async function typeErrorsOf(program: string, options: object): Promise<string> {
+  let errors = "";
+  await withDirectory(async (directory) => {
+    const modules = join(directory, "node_modules");
+    mkdirSync(modules);
+    symlinkSync(ROOT, join(modules, "hutch"));
+    symlinkSync(join(ROOT, "node_modules", "bun-types"), join(modules, "bun-types"));
+    const project = { compilerOptions: { ...BASE_OPTIONS, ...options }, files: ["program.ts"] };
+    writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(project));
+    writeFileSync(join(directory, "program.ts"), program);
+    const { exitCode, stdout, stderr } = Bun.spawnSync([process.execPath, "check"], {
+      cwd: directory,
+      env: { ...process.env, BUN_BE_BUN: "1" },
+    });
+    if (exitCode !== 0) errors = `exit code ${exitCode}\n${stdout}${stderr}`;
+  });
+  return errors;
+}
+
+describe.each(SETTINGS)("the type check with %s", (_, options) => {
+  test.each(RELEASES.map((release) => [basename(release), release]))(
+    "accepts the program of release %s",
+    async (_, release) => {
+      const program = readFileSync(join(release, "program.ts"), "utf8");
+      expect(await typeErrorsOf(program, options)).toBe("");
+    },
+  );
+
+  test.each([...SPECIFIERS])("accepts a program that imports only %s", async (specifier) => {
+    const program = `import * as all from "${specifier}";\nconsole.log(all);\n`;
+    expect(await typeErrorsOf(program, options)).toBe("");
+  });
+});
+
+test("the type check rejects a program that misuses an export", async () => {
+  const program = 'import { silentLogger } from "hutch";\nsilentLogger.info(1);\n';
+  expect(await typeErrorsOf(program, { lib: ["ESNext"] })).toContain("TS2345");
+});
