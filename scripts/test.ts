@@ -1,9 +1,9 @@
 /**
- * Runs the tests and ends with a line of its own: `N passed, N failed`.
+ * Checks types, format and lint, runs the tests, and ends with two lines: `N skipped` and `N passed, N failed`.
  *
- * `bun test` does the work; its output passes through as it comes. Its summary ("N pass", "N fail", "N skip") is counted
- * from what it prints. A run that ends without a summary, or with another exit code than its summary says, has failed:
- * the closing line then counts one failure more than the tests that reported one.
+ * Every step runs even when an earlier one failed, so that one run shows all errors. Each failed check counts as one
+ * failure in the closing line. The output of `bun test` passes through as it comes, and the counts are read from its
+ * summary. A run that ends without a summary, or whose exit code contradicts its summary, counts one failure more.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,10 +11,12 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildExecutable } from "./build-executable.ts";
 
-const root = join(import.meta.dir, "..");
+export const ROOT: string = join(import.meta.dir, "..");
 
-/** Files at once, where there are as many cores. Whole clusters of processes run in some of them. */
-const LANES_MAX = 2;
+/** Some files mostly wait and others compute, so two lanes pay off even on a small machine. */
+const LANES_MIN = 2;
+/** The lanes divide one range of ports (`test/e2e/node-process.ts`), and each needs enough of them for a cluster. */
+const LANES_MAX = 8;
 
 /** Of a test that names no other limit: a busy machine is no failure. What must be quick says so itself. */
 const TIMEOUT_MS = 30_000;
@@ -22,9 +24,17 @@ const TIMEOUT_MS = 30_000;
 /** Characters of the end of the output that are searched for the summary. */
 const TAIL_LENGTH_MAX = 4096;
 
+/** Scripts of `package.json`, with their arguments. */
+const CHECKS: readonly (readonly [script: string, ...args: string[]])[] = [
+  ["types"],
+  ["format", "--check"],
+  ["lint"],
+];
+
 export interface Summary {
   readonly passed: number;
   readonly failed: number;
+  readonly skipped: number;
 }
 
 /** Reads the summary that `bun test` prints last; `undefined` where there is none. */
@@ -32,16 +42,78 @@ export function readSummary(output: string): Summary | undefined {
   // The colour codes that a terminal gets are not part of the text.
   const plain = output.replaceAll(/\u001b\[[0-9;]*m/g, "");
   const passed = [...plain.matchAll(/^\s*(\d+) pass$/gm)].at(-1);
-  const failed = [...plain.matchAll(/^\s*(\d+) fail$/gm)].at(-1);
-  if (passed === undefined || failed === undefined) return undefined;
-  return { passed: Number(passed[1]), failed: Number(failed[1]) };
+  if (passed === undefined) return undefined;
+  const rest = plain.slice(passed.index);
+  const failed = /^\s*(\d+) fail$/m.exec(rest);
+  if (failed === null) return undefined;
+  const skipped = /^\s*(\d+) skip$/m.exec(rest)?.[1] ?? 0;
+  return { passed: Number(passed[1]), failed: Number(failed[1]), skipped: Number(skipped) };
 }
 
-/** What to say and how to exit, from the summary and the exit code of `bun test`. */
+/** The counts to report, from the summary and the exit code of `bun test`. */
 export function closing(summary: Summary | undefined, exitCode: number): Summary {
-  const { passed, failed } = summary ?? { passed: 0, failed: 0 };
+  const { passed, failed, skipped } = summary ?? { passed: 0, failed: 0, skipped: 0 };
   const isExplained = summary !== undefined && (exitCode === 0) === (failed === 0);
-  return { passed, failed: isExplained ? failed : failed + 1 };
+  return { passed, failed: isExplained ? failed : failed + 1, skipped };
+}
+
+/** The number of test files that run at once: half of the cores, because some files start whole clusters. */
+export function laneCount(cores: number): number {
+  return Math.min(LANES_MAX, Math.max(LANES_MIN, Math.floor(cores / 2)));
+}
+
+export interface TestRun {
+  /** The project whose checks and tests run. */
+  readonly directory: string;
+  /** Paths or name filters for `bun test`; an empty list selects every file. */
+  readonly filters: readonly string[];
+  readonly isParallel: boolean;
+  /** Builds the executable that tests start. Without it they start the program from its source. */
+  readonly buildProgram?: () => Promise<string>;
+}
+
+/** Runs the checks and the tests, prints the closing lines, and returns the exit code for this process. */
+export async function checkAndTest(run: TestRun): Promise<number> {
+  const failedChecks = runChecks(run.directory);
+  const summary = await runTests(run).catch((error: unknown) => {
+    process.stderr.write(`${Bun.inspect(error)}\n`);
+    return closing(undefined, 1);
+  });
+  const failed = summary.failed + failedChecks.length;
+  for (const script of failedChecks)
+    console.log(`The check "${script}" failed. Its output is at the start of this run.`);
+  console.log(`${summary.skipped} skipped`);
+  console.log(`${summary.passed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
+}
+
+/** Returns the names of the checks that failed. */
+function runChecks(directory: string): string[] {
+  const failed: string[] = [];
+  for (const [script, ...args] of CHECKS) {
+    const { success } = Bun.spawnSync([process.execPath, "run", "--silent", script, ...args], {
+      cwd: directory,
+      env: { ...process.env, BUN_BE_BUN: "1" },
+      stdio: ["ignore", "inherit", "inherit"],
+    });
+    console.log(`${script}: ${success ? "ok" : "FAILED"}`);
+    if (!success) failed.push(script);
+  }
+  return failed;
+}
+
+async function runTests(run: TestRun): Promise<Summary> {
+  const program = await run.buildProgram?.();
+  const lanes = laneCount(availableParallelism());
+  const parallel = run.isParallel ? [`--parallel=${lanes}`] : [];
+  const words = ["test", `--timeout=${TIMEOUT_MS}`, ...parallel, ...run.filters];
+  const child = Bun.spawn([process.execPath, ...words], {
+    cwd: run.directory,
+    env: { ...process.env, BUN_BE_BUN: "1", TESTED_PROGRAM: program, TEST_LANES: `${lanes}` },
+    stdio: ["ignore", "inherit", "pipe"],
+  });
+  const tail = await passThrough(child.stderr);
+  return closing(readSummary(tail), await child.exited);
 }
 
 /** Copies `source` to standard error as it comes and returns the end of its text. */
@@ -55,32 +127,19 @@ async function passThrough(source: ReadableStream<Uint8Array>): Promise<string> 
   return tail;
 }
 
-/** Some files wait most of the time, others compute: side by side they take little more than half. */
-function lanesFor(filters: readonly string[]): string[] {
-  const lanes = Math.min(LANES_MAX, availableParallelism());
-  return filters.length === 0 && lanes > 1 ? [`--parallel=${lanes}`] : [];
-}
-
-/** Runs the tests that `filters` name (all without any) and returns the exit code for this process. */
-export async function runTests(filters: readonly string[]): Promise<number> {
+if (import.meta.main) {
+  const filters = process.argv.slice(2);
   const folder = mkdtempSync(join(tmpdir(), "hutch-tested-"));
+  // Tests start the program thousands of times: as an executable it is there in half the time.
+  const buildProgram = async (): Promise<string> => {
+    const outfile = join(folder, "hutch");
+    await buildExecutable({ outfile });
+    return outfile;
+  };
   try {
-    // Tests start the program thousands of times: as an executable it is there in half the time.
-    const program = join(folder, "hutch");
-    await buildExecutable({ outfile: program });
-    const words = ["test", `--timeout=${TIMEOUT_MS}`, ...lanesFor(filters), ...filters];
-    const child = Bun.spawn([process.execPath, ...words], {
-      cwd: root,
-      env: { ...process.env, BUN_BE_BUN: "1", TESTED_PROGRAM: program },
-      stdio: ["ignore", "inherit", "pipe"],
-    });
-    const tail = await passThrough(child.stderr);
-    const { passed, failed } = closing(readSummary(tail), await child.exited);
-    console.log(`${passed} passed, ${failed} failed`);
-    return failed === 0 ? 0 : 1;
+    const isParallel = filters.length === 0;
+    process.exitCode = await checkAndTest({ directory: ROOT, filters, isParallel, buildProgram });
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
-
-if (import.meta.main) process.exitCode = await runTests(process.argv.slice(2));

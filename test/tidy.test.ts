@@ -60,11 +60,12 @@ describe("tidy", () => {
   });
 
   test("the linter has nothing to say", () => {
-    const { stdout } = Bun.spawnSync([process.execPath, "run", "--silent", "lint", "-f", "unix"], {
+    const lint = [process.execPath, "run", "--silent", "lint", "-f", "unix"];
+    const { exitCode, stdout, stderr } = Bun.spawnSync(lint, {
       cwd: root,
       env: { ...process.env, BUN_BE_BUN: "1" },
     });
-    expect(stdout.toString().trim()).toBe("");
+    expect([exitCode, `${stdout}${stderr}`.trim()]).toEqual([0, ""]);
   });
 
   test("every import is one that its folder may make", () => {
@@ -151,9 +152,10 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
         "unix",
         folder,
       ];
-      const { stdout } = Bun.spawnSync([process.execPath, ...lint], { cwd: root });
+      const { exitCode, stdout } = Bun.spawnSync([process.execPath, ...lint], { cwd: root });
       expect(stdout.toString()).not.toContain("is not defined");
       expect(stdout.toString()).not.toContain("No files found");
+      expect(exitCode).toBe(0);
     } finally {
       fs.rmSync(folder, { recursive: true });
     }

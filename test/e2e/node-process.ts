@@ -25,8 +25,8 @@ const PORT_MAX = 32_000;
 const PORT_ATTEMPTS_MAX = 100;
 /** Who asks for one has those behind it, too: nodes of a cluster stand in a row. */
 const PORTS_IN_A_ROW = 16;
-/** Files of tests run side by side in two processes, each with ports of its own. */
-const LANES = 2;
+/** Files of tests run side by side in several processes, each with ports of its own. `scripts/test.ts` sets their number. */
+const LANES = Number(process.env["TEST_LANES"] ?? 2);
 const LANE = Number(process.env["BUN_TEST_WORKER_ID"] ?? 0) % LANES;
 const ROWS = Math.floor((PORT_MAX - PORT_MIN) / PORTS_IN_A_ROW / LANES);
 
