@@ -16,6 +16,9 @@ groups:
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(hutch_store_wal_sync_seconds_bucket[5m])))
       - record: hutch:event_loop_lag_seconds:p99
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(hutch_event_loop_lag_seconds_bucket[5m])))
+      # A backup is reported to a few nodes only, and the others show 0.
+      - record: hutch:backup_last_success_timestamp_seconds:max
+        expr: max by (job) (hutch_backup_last_success_timestamp_seconds)
 
   - name: hutch-alerts
     rules:
@@ -174,3 +177,21 @@ groups:
           summary: "{{ $labels.instance }} refuses links of other nodes"
           description: Somebody with another key, certificate or cluster keeps calling at peer, or no key is shown at all.
           runbook_url: docs/operations.md#peers-refused
+      # Both backup alerts expect one backup a day, of either kind, and allow six hours more. They look back over those 30
+      # hours, so they stay silent even if every node that knew of the last backup is down or was replaced.
+      - alert: HutchBackupStale
+        expr: time() - (max_over_time(hutch:backup_last_success_timestamp_seconds:max[30h]) > 0) > 30 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last good backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          description: The scheduled backup fails, does not run, or cannot record its success.
+          runbook_url: docs/operations.md#backup-overdue
+      - alert: HutchBackupMissing
+        expr: max_over_time(hutch:backup_last_success_timestamp_seconds:max[30h]) == 0 and last_over_time(hutch:backup_last_success_timestamp_seconds:max[1d] offset 30h)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has run for more than 30 hours, and no node knows of a backup"
+          description: No backup is scheduled, or none has succeeded yet.
+          runbook_url: docs/operations.md#backup-overdue

@@ -27,6 +27,10 @@ export interface PassedHeader {
   readonly value: string;
 }
 
+/** An `export` has the keys of all buckets (`hutch snapshot save`); a `snapshot` has the files of the nodes. */
+export const BACKUP_KINDS = ["export", "snapshot"] as const;
+export type BackupKind = (typeof BACKUP_KINDS)[number];
+
 export interface SnapshotSummary {
   readonly name: string;
   /** Unix ms; 0 where that cannot be read any more. */

@@ -174,6 +174,7 @@ function pathOf({ path }: Route, prng: Prng): string {
     .replace("{key}", key)
     .replace("{id}", prng.pick(NODES))
     .replace("{name}", prng.pick(SNAPSHOTS))
+    .replace("{kind}", () => prng.pick(["export", "snapshot", "tape"]))
     .replace("{file}", prng.pick(FILES));
 }
 

@@ -35,6 +35,7 @@ interface Manifest {
 const MODULES: Readonly<Record<string, string>> = {
   v1: "core/v1",
   "apps/v1": "apps/v1",
+  "batch/v1": "batch/v1",
   "policy/v1": "policy/v1",
   "rbac.authorization.k8s.io/v1": "rbac/v1",
 };
@@ -114,6 +115,33 @@ describe("the manifests of what scales it", () => {
       "delete persistentvolumeclaims",
     ]);
     expect(securityContext).toEqual(pod.containers[0].securityContext);
+  });
+});
+
+describe("the CronJob of backups", () => {
+  const read = (file: string): any =>
+    YAML.parse(readFileSync(join(folder, "backup", file), "utf8"));
+  const cronJob: Manifest = read("backup.yaml");
+  const job = cronJob.spec.jobTemplate.spec;
+  const [backup] = job.template.spec.containers;
+
+  test("has the fields that the API has, and the image and restrictions of the nodes", () => {
+    expect(typeErrors([cronJob])).toBe("");
+    expect(read("kustomization.yaml")).toMatchObject({
+      resources: ["backup.yaml"],
+      images: kustomization.images,
+    });
+    expect(backup.securityContext).toEqual(container.securityContext);
+  });
+
+  test("is not taken for a node by the services", () => {
+    expect(job.template.metadata.labels).not.toMatchObject(one("Service").spec.selector);
+  });
+
+  test("runs one job at a time, and even a late job ends before the next day's", () => {
+    expect(cronJob.spec.schedule).toMatch(/^\d+ \d+ \* \* \*$/);
+    expect(cronJob.spec.concurrencyPolicy).toBe("Forbid");
+    expect(cronJob.spec.startingDeadlineSeconds + job.activeDeadlineSeconds).toBeLessThan(86_400);
   });
 });
 

@@ -76,6 +76,54 @@ const CAUSES = {
   HutchPeersRefused: { hutch_peer_handshakes_refused_total: "0+60x120" },
 };
 
+const BACKUP = "hutch_backup_last_success_timestamp_seconds";
+const exported = (node: string): string => `${BACKUP}{job="kv",instance="${node}",kind="export"}`;
+
+/** The backup alerts need more than a day. Each case has its series, one value a minute, and the alerts that have fired by a given hour. */
+const BACKUP_CASES = [
+  {
+    name: "the only backup grows old",
+    series: { [exported("a")]: "60x2100", [exported("b")]: "0x2100" },
+    firedByHour: { 29: [], 34: ["HutchBackupStale"] },
+  },
+  {
+    name: "there has never been a backup",
+    series: { [exported("a")]: "0x2100" },
+    firedByHour: { 29: [], 34: ["HutchBackupMissing"] },
+  },
+  {
+    name: "daily exports reach one node, and no snapshot is ever taken",
+    series: {
+      [exported("a")]: "0x60 3600x1440 90000x600",
+      [exported("b")]: "0x2100",
+      [exported("a").replace("export", "snapshot")]: "0x2100",
+    },
+    firedByHour: { 34: [] },
+  },
+  {
+    name: "the nodes that know of the last backup go down or are replaced",
+    series: {
+      [exported("a")]: "60x1200 72000x60",
+      [exported("b")]: "60x1200 72000x60 0x840",
+      [exported("c")]: "60x2100",
+    },
+    firedByHour: { 34: [] },
+  },
+];
+
+function backupTrial({ name, series, firedByHour }: (typeof BACKUP_CASES)[number]): object {
+  return {
+    name,
+    interval: "1m",
+    input_series: Object.entries(series).map(([series, values]) => ({ series, values })),
+    promql_expr_test: Object.entries(firedByHour).map(([hour, alerts]) => ({
+      expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[2d]))',
+      eval_time: `${hour}h`,
+      exp_samples: alerts.map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 })),
+    })),
+  };
+}
+
 /** Of a node where all is well. */
 const CALM = {
   up: "1x120",
@@ -121,7 +169,8 @@ function trial(name, series) {
 
 test("every alert has a cause here", () => {
   const alerts = [...rules.matchAll(/- alert: (\w+)/g)].map(([, name]) => name);
-  expect(Object.keys(CAUSES)).toEqual(alerts);
+  const ofBackups = BACKUP_CASES.flatMap(({ firedByHour }) => Object.values(firedByHour).flat());
+  expect([...Object.keys(CAUSES), ...ofBackups]).toEqual(alerts);
 });
 
 test.skipIf(Bun.which("promtool") === null)(
@@ -129,7 +178,11 @@ test.skipIf(Bun.which("promtool") === null)(
   async () => {
     await withDirectory(async (directory) => {
       const file = join(directory, "trials.yml");
-      const tests = [trial("", CALM), ...Object.entries(CAUSES).map((cause) => trial(...cause))];
+      const tests = [
+        trial("", CALM),
+        ...Object.entries(CAUSES).map((cause) => trial(...cause)),
+        ...BACKUP_CASES.map(backupTrial),
+      ];
       writeFileSync(
         file,
         JSON.stringify({ rule_files: [RULES], evaluation_interval: "1m", tests }),

@@ -558,6 +558,10 @@ export class FakeAdmin implements AdminApi {
   };
   readonly layout = new FakeLayout((kind) => this.#startJob(kind));
   readonly snapshots = new FakeSnapshots((kind) => this.#startJob(kind));
+  readonly recordedBackups: string[] = [];
+  readonly backups = {
+    recordSuccess: async (kind: string): Promise<void> => void this.recordedBackups.push(kind),
+  };
 
   readiness(): ReturnType<AdminApi["readiness"]> {
     return {

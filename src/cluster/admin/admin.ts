@@ -17,6 +17,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import type { OwnLoad } from "../scale/own-load.ts";
 import type { Tombstones } from "../tombstones/tombstones.ts";
 import { AdminJobs, type OnProgress } from "./admin-jobs.ts";
+import { BackupTimes } from "./backup-times.ts";
 import { ClusterReport } from "./cluster-report.ts";
 import { LayoutOperations } from "./layout-operations.ts";
 import { NodeSnapshots } from "./node-snapshots.ts";
@@ -41,6 +42,7 @@ export class Admin {
   readonly jobs: AdminJobs;
   readonly layout: LayoutOperations;
   readonly snapshots: NodeSnapshots;
+  readonly backups: BackupTimes;
   readonly #node: LocalNode;
   readonly #metrics: Metrics;
   readonly #tombstones: Tombstones;
@@ -62,6 +64,8 @@ export class Admin {
     this.jobs = new AdminJobs(node);
     this.layout = new LayoutOperations(node, this.report, this.jobs, cluster?.layouts);
     this.snapshots = new NodeSnapshots(node, this.jobs);
+    this.backups = new BackupTimes(node);
+    this.backups.defineMetrics(metrics);
     defineStoreMetrics(metrics, node.store);
   }
 

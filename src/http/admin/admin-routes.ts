@@ -3,7 +3,7 @@ import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
 import type { MetricsForm } from "../../base/exposition.ts";
 import { percentText } from "../../base/percent-text.ts";
-import type { Job, UpkeepKind } from "../../quorum/administration.ts";
+import { BACKUP_KINDS, type Job, type UpkeepKind } from "../../quorum/administration.ts";
 import {
   baseHeaders,
   bytesAnswer,
@@ -25,6 +25,7 @@ import { rfc3339 } from "../../base/dates.ts";
 const JOBS = "/v1/admin/jobs/";
 const SUSPECTS = "/v1/admin/suspects/";
 const SNAPSHOTS = "/v1/admin/snapshots/";
+const BACKUPS = "/v1/admin/backups/";
 const OPENMETRICS = "application/openmetrics-text";
 /** Not every collector reads OpenMetrics: only those that ask for it get it. */
 const METRICS_FORMS = {
@@ -103,6 +104,16 @@ const OF_A_NODE: readonly Route[] = [
     answers: { 204: "it is gone" },
     problems: ["bad-request", "no-such-snapshot"],
     handle: removeSnapshot,
+  },
+  {
+    method: "POST",
+    path: "/v1/admin/backups/{kind}",
+    role: "admin",
+    summary:
+      "Record on this node that a backup of the kind `export` or `snapshot` has just succeeded",
+    answers: { 204: "the time is stored, and the node's metrics show it" },
+    problems: ["bad-request", "disk-full", "write-indeterminate"],
+    handle: recordBackup,
   },
   {
     method: "GET",
@@ -219,6 +230,20 @@ async function removeSnapshot(exchange: Exchange): Promise<Response> {
     throw new HutchError("bad-request", "Cannot remove a snapshot: its name is not UTF-8");
   await admin.snapshots.remove(snapshot);
   logger.info("admin_action", { kind: "snapshot_remove", snapshot, requestId: exchange.id });
+  return emptyAnswer(exchange, 204);
+}
+
+async function recordBackup(exchange: Exchange): Promise<Response> {
+  const { admin, logger } = exchange.services;
+  const given = exchange.path.slice(BACKUPS.length);
+  const backup = BACKUP_KINDS.find((kind) => kind === given);
+  if (backup === undefined)
+    throw new HutchError(
+      "bad-request",
+      `Cannot record a backup of the kind "${given.slice(0, 64)}": want ${BACKUP_KINDS.join(" or ")}`,
+    );
+  await admin.backups.recordSuccess(backup);
+  logger.info("admin_action", { kind: "backup_record", backup, requestId: exchange.id });
   return emptyAnswer(exchange, 204);
 }
 

@@ -1,6 +1,7 @@
 /** What the REST face needs of a node besides keys: its views of the cluster, its storage, its long work. */
 import type { MetricsForm } from "../../base/exposition.ts";
 import type {
+  BackupKind,
   ChangeOptions,
   ChangeRequest,
   ClusterSummary,
@@ -28,6 +29,8 @@ export interface AdminApi {
   readonly report: ReportApi;
   readonly layout: LayoutApi;
   readonly snapshots: SnapshotApi;
+  /** Records durably that a backup has just succeeded. Rejects with `disk-full`. */
+  readonly backups: { recordSuccess(kind: BackupKind): Promise<void> };
   /** Asks all nodes how busy they are, and says how many there should be. */
   readonly scale: { summary(question: ScaleQuestion): Promise<ScaleSummary> };
   /** What the storage engine counts, and these in any case. */

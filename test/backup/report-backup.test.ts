@@ -1,0 +1,130 @@
+/** The time of the last good backup, from `reportBackup()` to the metric of real nodes. */
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { join } from "node:path";
+import {
+  chooseNodes,
+  REPORTED_NODES_MAX,
+  reportBackup,
+} from "../../src/cli/backup/report-backup.ts";
+import type { Options } from "../../src/cli/console/option-values.ts";
+import type { BackupKind } from "../../src/quorum/administration.ts";
+import { freePort, hutch, NodeProcess, withCluster, withDirectory } from "../e2e/node-process.ts";
+import { checkOut, hasHistoryOf } from "../released/program.ts";
+import { untilAllUp } from "../support/cluster-eyes.ts";
+
+setDefaultTimeout(120_000);
+
+/** A release that does not record backups. */
+const RELEASE = "1f0a7ed";
+
+/** Reports a backup and returns what was written to standard error. */
+async function warningsOf(kind: BackupKind, options: Options): Promise<string> {
+  const write = spyOn(process.stderr, "write").mockImplementation(() => true);
+  try {
+    await reportBackup(kind, options);
+    return write.mock.calls.map(([text]) => text).join("");
+  } finally {
+    write.mockRestore();
+  }
+}
+
+async function lastSuccessSeconds(url: string, kind: BackupKind): Promise<number> {
+  const metrics = await (await fetch(`${url}/metrics`)).text();
+  const series = `hutch_backup_last_success_timestamp_seconds{kind="${kind}"} `;
+  const line = metrics.split("\n").find((each) => each.startsWith(series));
+  return Number(line?.slice(series.length));
+}
+
+describe("reportBackup()", () => {
+  test("reaches every node through one address, and the time survives a kill", () =>
+    withCluster(3, async (cluster) => {
+      await untilAllUp(cluster);
+      const timesOf = (kind: BackupKind): Promise<number[]> =>
+        Promise.all(cluster.urls.map((url) => lastSuccessSeconds(url, kind)));
+      expect(await timesOf("export")).toEqual([0, 0, 0]);
+      const beforeSeconds = Date.now() / 1000;
+      expect(await warningsOf("export", { url: cluster.url(0) })).toBe("");
+      const times = await timesOf("export");
+      expect(Math.min(...times)).toBeGreaterThan(beforeSeconds - 1);
+      expect(Math.max(...times)).toBeLessThan(Date.now() / 1000 + 1);
+
+      await cluster.kill(2);
+      expect(await warningsOf("snapshot", { url: cluster.url(0) })).not.toContain("no node");
+      await cluster.restart(2);
+      expect(await timesOf("export")).toEqual(times);
+      expect((await timesOf("snapshot")).map((time) => time > 0)).toEqual([true, true, false]);
+    }));
+
+  test("warns when the token is not an administrator's", () =>
+    withDirectory(async (directory) => {
+      const tokens = join(directory, "tokens.json");
+      const tokenFile = (role: string): string => join(directory, `${role}.token`);
+      for (const role of ["read", "admin"]) {
+        const create = ["token", "create", "--id", role, "--role", role, "--file", tokens];
+        expect((await hutch([...create, "--out", tokenFile(role)])).exitCode).toBe(0);
+      }
+      const args = ["--auth-tokens", tokens];
+      const node = await NodeProcess.start(join(directory, "n1"), { args });
+      try {
+        const { url } = node;
+        expect(await warningsOf("export", { url, tokenFile: tokenFile("read") })).toMatch(
+          /^hutch: warning: the backup is complete, .* the role admin\n$/,
+        );
+        expect(await warningsOf("export", { url, tokenFile: tokenFile("admin") })).toBe("");
+      } finally {
+        await node.end("SIGKILL");
+      }
+    }));
+
+  test("warns when no node responds", async () => {
+    const url = `127.0.0.1:${freePort()}`;
+    expect(await warningsOf("export", { url })).toContain("no node has recorded its time");
+  });
+
+  test.skipIf(!hasHistoryOf(RELEASE))(
+    "leaves data that an older version opens, and warns of that version (needs the repository's history)",
+    () =>
+      withDirectory(async (directory) => {
+        const checkout = await checkOut(RELEASE, join(directory, "released"));
+        const run = async <Result>(
+          options: { readonly checkout?: string },
+          body: (node: NodeProcess) => Promise<Result>,
+        ): Promise<Result> => {
+          const node = await NodeProcess.start(join(directory, "n1"), options);
+          try {
+            return await body(node);
+          } finally {
+            await node.end("SIGTERM");
+          }
+        };
+        await run({ checkout }, (node) =>
+          fetch(node.key("demo", "key"), { method: "PUT", body: "value" }),
+        );
+        const seconds = await run({}, async ({ url }) => {
+          expect(await warningsOf("export", { url })).toBe("");
+          return lastSuccessSeconds(url, "export");
+        });
+        expect(seconds).toBeGreaterThan(0);
+        await run({ checkout }, async (node) => {
+          expect(await (await fetch(node.key("demo", "key"))).text()).toBe("value");
+          expect((await hutch(["maintain", "compact", "--url", node.url])).exitCode).toBe(0);
+          expect(await warningsOf("export", { url: node.url })).toContain("an older version");
+        });
+        expect(await run({}, ({ url }) => lastSuccessSeconds(url, "export"))).toBe(seconds);
+      }),
+  );
+});
+
+test("chooseNodes() takes a few running nodes of 1,000, across data centres and racks", () => {
+  const nodes = Array.from({ length: 1000 }, (_, index) => ({
+    id: `n${1000 + index}`,
+    state: index % 50 === 0 ? ("down" as const) : ("up" as const),
+    zone: { dc: index < 500 ? "east" : "west", rack: `r${Math.floor(index / 50)}`, host: "" },
+  }));
+  const names = chooseNodes(nodes);
+  const chosen = nodes.filter(({ id }) => names.includes(id));
+  expect(chosen.map(({ state }) => state)).toEqual(Array(REPORTED_NODES_MAX).fill("up"));
+  expect(new Set(chosen.map(({ zone }) => zone.rack)).size).toBe(REPORTED_NODES_MAX);
+  expect(chosen.filter(({ zone }) => zone.dc === "west")).toHaveLength(REPORTED_NODES_MAX / 2);
+  expect(chooseNodes(nodes.toReversed())).toEqual(names);
+});

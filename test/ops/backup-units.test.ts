@@ -1,0 +1,31 @@
+/** The systemd service and timer of the nightly backup. */
+import { expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { withDirectory } from "../e2e/node-process.ts";
+import { ROOT } from "../support/pages.ts";
+
+const read = (name: string): string => readFileSync(join(ROOT, "ops", "systemd", name), "utf8");
+const UNITS = ["hutch-backup.service", "hutch-backup.timer"];
+
+test("the template sets every variable that the service expands", () => {
+  const expanded = [...read("hutch-backup.service").matchAll(/\$\{(\w+)\}/g)];
+  const set = [...read("hutch-backup.env").matchAll(/^(\w+)=./gm)].map(([, name]) => name);
+  expect(expanded).not.toEqual([]);
+  for (const [, name] of expanded) expect(set).toContain(name);
+});
+
+test.skipIf(Bun.which("systemd-analyze") === null)(
+  "systemd accepts both units and rates the service as little exposed (needs systemd-analyze)",
+  () =>
+    withDirectory(async (directory) => {
+      const files = UNITS.map((name) => join(directory, name));
+      // The program need not be installed on this machine.
+      for (const name of UNITS)
+        writeFileSync(join(directory, name), read(name).replace("/usr/local/bin/hutch", "/bin/sh"));
+      const verify = Bun.spawnSync(["systemd-analyze", "verify", "--man=no", ...files]);
+      expect([verify.exitCode, verify.stderr.toString()]).toEqual([0, ""]);
+      const security = ["security", "--offline=true", "--threshold=20", files[0]!];
+      expect(Bun.spawnSync(["systemd-analyze", ...security]).exitCode).toBe(0);
+    }),
+);
