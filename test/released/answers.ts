@@ -97,14 +97,16 @@ function jsonIn(text: string): unknown {
 
 const linesOf = (text: string): string[] => text.split("\n").filter((line) => line !== "");
 
-/** Names of samples with the names of their labels: `hutch_http_problems_total{code}`. */
+/** Names of samples with the names of their labels, `hutch_http_problems_total{code}`, and the type of each metric, even of one without samples. */
 function metricsShape(text: string): Shape {
   const samples = linesOf(text).filter((line) => !line.startsWith("#"));
   const names = samples.map((line) => {
     const [, name = "", labels = ""] = /^([^{ ]+)(?:\{(.*)\})? /.exec(line) ?? [];
     return `${name}{${[...labels.matchAll(/(\w+)="/g)].map(([, label]) => label).join()}}`;
   });
-  return Object.fromEntries([...new Set(names)].sort().map((name) => [name, "number"]));
+  const types = [...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, type]) => [name, type]);
+  const sampled = [...new Set(names)].sort().map((name) => [name, "number"]);
+  return Object.fromEntries([...types, ...sampled]);
 }
 
 interface Contract {

@@ -5,6 +5,7 @@
 import { chmodSync, cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort, hutch, NodeProcess, withDirectory } from "../e2e/node-process.ts";
+import type { Send } from "./reads.ts";
 
 export const NODES = ["n1", "n2", "n3"] as const;
 export type NodeName = (typeof NODES)[number];
@@ -14,8 +15,28 @@ export interface Asked {
   readonly body?: string | Uint8Array<ArrayBuffer>;
 }
 
+/** Sends `METHOD /path` to one node, and throws for an error status. */
+export type Ask = (line: string, asked?: Asked) => Promise<Response>;
+
+export const askWith =
+  (send: Send): Ask =>
+  async (line, asked = {}) => {
+    const [method = "", path = ""] = line.split(" ");
+    const response = await send(path, { method, ...asked });
+    if (response.status >= 400) throw new Error(`${line}: ${await response.text()}`);
+    return response;
+  };
+
+export const jsonBody = (json: object): Asked => ({
+  headers: { "Content-Type": "application/json" },
+  body: JSON.stringify(json),
+});
+
 /** Of the configurations. Where they are free the nodes find each other at once; else by their seeds, which takes seconds. */
 export const PEER_PORTS: readonly number[] = [11_701, 11_702, 11_703];
+
+const RECOVERY_MS_MAX = 60_000;
+const POLL_MS = 200;
 
 export class ReleasedCluster {
   readonly checkout: string;
@@ -49,6 +70,7 @@ export class ReleasedCluster {
       const cluster = new ReleasedCluster(checkout, directory);
       try {
         await cluster.start(...NODES);
+        await cluster.#untilStrongKeysAreServed();
         await body(cluster);
       } finally {
         await cluster.stop();
@@ -95,6 +117,16 @@ export class ReleasedCluster {
     }
   }
 
+  /** Nodes that start on copied data refuse strong keys for some seconds, until they have recovered their promises. */
+  async #untilStrongKeysAreServed(): Promise<void> {
+    for (const endMs = Date.now() + RECOVERY_MS_MAX; ; await Bun.sleep(POLL_MS)) {
+      const response = await this.sendTo("n1")("/v1/kv/strong/name");
+      const text = await response.text();
+      if (response.status !== 503) return;
+      if (Date.now() > endMs) throw new Error(`Strong keys stay unavailable: ${text}`);
+    }
+  }
+
   async end(name: NodeName, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     await this.#nodes.get(name)?.end(signal);
     this.#nodes.delete(name);
@@ -105,17 +137,14 @@ export class ReleasedCluster {
     await Promise.all(NODES.map((name) => this.end(name, "SIGKILL")));
   }
 
-  /** One request with the token of an administrator; anything but success throws. */
-  async ask(name: NodeName, line: string, { headers, body }: Asked = {}): Promise<Response> {
-    const [method = "", path = ""] = line.split(" ");
-    const response = await fetch(this.urlOf(name) + path, {
-      method,
-      headers: { Authorization: `Bearer ${this.#token}`, ...headers },
-      tls: { ca: this.#ca },
-      ...(body === undefined ? {} : { body }),
-    });
-    if (response.status >= 400) throw new Error(`${line}: ${await response.text()}`);
-    return response;
+  /** Requests carry the token of an administrator. */
+  sendTo(name: NodeName): Send {
+    return (path, init = {}) => {
+      const headers = new Headers(init.headers);
+      headers.set("Authorization", `Bearer ${this.#token}`);
+      const tls = { ca: this.#ca };
+      return fetch(this.urlOf(name) + path, { ...init, headers, tls, decompress: false });
+    };
   }
 
   /** Runs `hutch ARGS` against the first node. */

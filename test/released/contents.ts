@@ -7,7 +7,7 @@ export type Get = (path: string) => Promise<string>;
 export interface BucketContents {
   readonly bucket: string;
   /** As `/v1/buckets` tells them. */
-  readonly properties: object;
+  readonly properties: Readonly<Record<string, unknown>>;
   readonly keys: readonly KeyContents[];
 }
 
@@ -28,15 +28,21 @@ interface Tagged {
 
 const TEXT_LENGTH_MAX = 80;
 
-/** All buckets, deleted keys included. */
+/** All buckets, deleted keys included. A cache has only properties, because its keys cannot be listed. */
 export async function contentsOf(
   get: Get,
   isWanted: (bucket: string) => boolean = () => true,
 ): Promise<BucketContents[]> {
-  const { buckets } = JSON.parse(await get("/v1/buckets")) as { buckets: { name: string }[] };
+  const { buckets } = JSON.parse(await get("/v1/buckets")) as {
+    buckets: { name: string; cache?: object | null }[];
+  };
   const contents: BucketContents[] = [];
   for (const { name: bucket, ...properties } of buckets) {
     if (!isWanted(bucket)) continue;
+    if (properties.cache) {
+      contents.push({ bucket, properties, keys: [] });
+      continue;
+    }
     const listed = JSON.parse(await get(`/v1/kv/${bucket}`)) as { keys: (KeyName & Tagged)[] };
     const tags = new Map(listed.keys.map(({ etag, ...name }) => [nameOf(name), { etag }]));
     const lines = (await get(`/v1/export/${bucket}`)).split("\n").filter((line) => line !== "");
@@ -70,12 +76,20 @@ export function lossesIn(
     const now = found.find((other) => other.bucket === bucket);
     if (now === undefined) return [`${bucket}: is not there`];
     const byKey = new Map(now.keys.map((key) => [nameOf(key), key]));
-    const lost = keys.filter((key) => !Bun.deepMatch(key, byKey.get(nameOf(key)) ?? {}));
+    const stable = properties["strong"] ? keys.map(withoutCounters) : keys;
+    const lost = stable.filter((key) => !Bun.deepMatch(key, byKey.get(nameOf(key)) ?? {}));
     return [
       ...(Bun.deepMatch(properties, now.properties) ? [] : [`${bucket}: properties changed`]),
       ...lost.map((key) => `${bucket}: ${JSON.stringify([key, byKey.get(nameOf(key))])}`),
     ];
   });
+}
+
+/** A new leader may store a strong key again under a higher counter. Its value, timestamp and ETag stay the same. */
+function withoutCounters(key: KeyContents): KeyContents {
+  const isCounter = (name: string): boolean => name === "counter" || name === "counterMax";
+  const text = JSON.stringify(key, (name, value: unknown) => (isCounter(name) ? undefined : value));
+  return JSON.parse(text) as KeyContents;
 }
 
 const nameOf = ({ key, keyB64 }: KeyName): string => JSON.stringify([key, keyB64]);

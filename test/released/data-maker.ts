@@ -2,14 +2,25 @@
  * Lets a released program write everything that it can store, a little of each.
  *
  *   n1 n2 n3   a cluster with TLS, tokens and a key. n1 was killed, n2 was stopped, n3 was away before both: they hold hints for it
+ *   far        a cluster of one node that shares the bucket `linked` with them; each side has writes that the other lacks
  *   alone      a node that was started as it is
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as Hutch from "../../src/index.ts";
-import { hutch, NodeProcess } from "../e2e/node-process.ts";
-import { type Asked, NODES, type NodeName, PEER_PORTS, ReleasedCluster } from "./cluster.ts";
+import { freePort, hutch, NodeProcess } from "../e2e/node-process.ts";
+import {
+  type Ask,
+  askWith,
+  jsonBody,
+  NODES,
+  type NodeName,
+  PEER_PORTS,
+  ReleasedCluster,
+} from "./cluster.ts";
 import { type BucketContents, contentsOf, showContents } from "./contents.ts";
+import { createLateBuckets, type FencingTokens, writeKinds, writeLateKinds } from "./kinds.ts";
+import { keysIn, readsOf, sendTo } from "./reads.ts";
 
 /** Small, so that a few hundred keys make several tables in several levels; quick, so that the tests are. */
 const KNOBS = {
@@ -30,9 +41,13 @@ const KNOBS = {
   "peer-ca": "ca.pem",
 } as const;
 
+/** With a larger reserve, a node keeps an incompressible spare file of 1 MiB. */
+const SMALL_RESERVE = ["--disk-reserve", KNOBS["disk-reserve"]];
+
 const MANY = 360;
 const LATE = 10;
 const POLL_MS = 50;
+const LINK_WAIT_MS = 60_000;
 /** 2900-01-01, which no header may ask for, and an import may. */
 const FAR_MS = Date.UTC(2900, 0);
 const ODD_KEYS = [
@@ -53,8 +68,10 @@ const ODD_KEYS = [
 ].map((key) => new TextEncoder().encode(key));
 const NOT_UTF8 = Uint8Array.of(0xff, 0xfe, 0);
 
-/** `METHOD /path` to one node; throws for a refusal. */
-type Ask = (line: string, asked?: Asked) => Promise<Response>;
+/** Outside the range of `freePort`, so that an opened copy cannot reach the node of another test. */
+const FAR_PORT = 11_704;
+/** These buckets have too few replicas for a quorum once a node is down. */
+const NARROW_BUCKETS = ["narrow", "single"];
 
 /** What `data.test.ts` has to know. */
 export interface Made {
@@ -66,15 +83,14 @@ export interface Made {
   readonly cartContext: string;
   readonly session: string;
   readonly config: Hutch.Config;
+  /** Absent in a release without strong buckets. */
+  readonly fencingTokens?: FencingTokens;
+  /** The addresses under which the linked clusters know each other. Absent in a release without links. */
+  readonly origins?: { readonly near: string; readonly far: string };
 }
 
 const randomBytes = (length: number): Uint8Array<ArrayBuffer> =>
   crypto.getRandomValues(new Uint8Array(length));
-
-const jsonBody = (json: object): Asked => ({
-  headers: { "Content-Type": "application/json" },
-  body: JSON.stringify(json),
-});
 
 const getWith =
   (ask: Ask) =>
@@ -103,6 +119,7 @@ async function makeFiles(checkout: string, directory: string): Promise<void> {
   await run(...token, "--id", "admin", "--role", "admin", "--out", "admin.token");
   const limited = ["--bucket", "users", "--prefix", "eu/", "--rate", "100"];
   await run(...token, "--id", "app", "--role", "read,write", ...limited, "--out", "app.token");
+  await run(...token, "--id", "far", "--role", "link", "--out", "link.token");
   certify(directory, "ca", []);
   for (const name of NODES) {
     const names = `subjectAltName=DNS:${name},DNS:localhost,IP:127.0.0.1`;
@@ -150,30 +167,92 @@ async function configurationOf(checkout: string, directory: string): Promise<Hut
 
 async function makeCluster(checkout: string, directory: string): Promise<Omit<Made, "config">> {
   const cluster = new ReleasedCluster(checkout, directory);
-  const ask: Ask = (line, asked) => cluster.ask("n1", line, asked);
+  const send = cluster.sendTo("n1");
+  const ask = askWith(send);
   const get = getWith(ask);
+  const read = async (isWanted: (bucket: string) => boolean) => {
+    const contents = await contentsOf(get, isWanted);
+    // The export of `many` has the digests of its plain values already.
+    const keys = keysIn(contents.filter(({ bucket }) => bucket !== "many"));
+    return { contents, reads: await readsOf(send, keys) };
+  };
   try {
     await cluster.start(...NODES);
     const held = await writeEarly(ask);
+    const fencingTokens = await writeKinds(ask);
+    const origins = await writeLinked(cluster);
     const early = (await contentsOf(get)).map(({ bucket }) => bucket);
     await cluster.run("snapshot", "take", "early");
     await cluster.run("snapshot", "save", "backup");
     await cluster.run("export", "values", "backup/values.csv");
+    await createLateBuckets(ask);
     await writeMany(ask);
-    // With two copies of each key, a bucket has no quorum once a node is away.
-    const isNarrow = (bucket: string): boolean => bucket === "narrow";
-    const narrow = await contentsOf(get, isNarrow);
+    const narrow = await read((bucket) => NARROW_BUCKETS.includes(bucket));
     await cluster.end("n3", "SIGKILL");
+    await writeLateKinds(ask);
     await writeLate(ask);
-    const contents = [...narrow, ...(await contentsOf(get, (bucket) => !isNarrow(bucket)))];
-    noteContents(directory, "contents.json", contents);
+    const rest = await read((bucket) => !NARROW_BUCKETS.includes(bucket));
+    noteContents(directory, "contents.json", [...narrow.contents, ...rest.contents]);
+    const reads = [...narrow.reads, ...rest.reads].map((each) => JSON.stringify(each));
+    writeFileSync(join(directory, "reads.json"), `[\n${reads.join(",\n")}\n]\n`);
     const { targets: hints } = JSON.parse(await get("/v1/admin/hints")) as {
       targets: Made["hints"];
     };
-    return { atMs: Date.now(), early, hints, ...held };
+    return { atMs: Date.now(), early, hints, ...held, fencingTokens, origins };
   } finally {
     await cluster.end("n2", "SIGTERM");
     await cluster.stop();
+  }
+}
+
+/** Links a bucket to the node `far`, and then lets each side write while it cannot reach the other. */
+async function writeLinked(cluster: ReleasedCluster): Promise<NonNullable<Made["origins"]>> {
+  const { checkout, directory } = cluster;
+  const origins = { near: cluster.urlOf("n1"), far: `http://127.0.0.1:${FAR_PORT}` };
+  const [near, far] = [askWith(cluster.sendTo("n1")), askWith(sendTo(origins.far))];
+  const withFar = async (port: number, args: readonly string[], write: () => Promise<void>) => {
+    const environment = { NODE_EXTRA_CA_CERTS: join(directory, "ca.pem") };
+    const node = await NodeProcess.start("far", {
+      checkout,
+      directory,
+      port,
+      args: [...SMALL_RESERVE, ...args],
+      environment,
+    });
+    await write().finally(() => node.end("SIGTERM"));
+  };
+  const tokens = join(directory, "link-tokens");
+  const token = readFileSync(join(directory, "link.token"), "utf8");
+  writeFileSync(tokens, `${new URL(origins.near).host} ${token}`, { mode: 0o600 });
+
+  await withFar(FAR_PORT, ["--link-tokens", tokens], async () => {
+    await near("PUT /v1/buckets/linked", jsonBody({ links: [origins.far] }));
+    await far("PUT /v1/buckets/linked", jsonBody({ links: [origins.near] }));
+    for (const ask of [near, far]) await untilLinkIsUp(ask);
+    const headers = { "X-Consistency": "EACH_QUORUM" };
+    await near("PUT /v1/kv/linked/shared", { headers, body: "shared" });
+    await near("PUT /v1/kv/linked/deleted", { headers, body: "x" });
+    await far("PATCH /v1/kv/linked/counter", { headers, body: '{"increment":1}' });
+  });
+  rmSync(tokens);
+  // On another port and without its token, the node is cut off in both directions.
+  const port = freePort();
+  await withFar(port, [], async () => {
+    const cutOff = askWith(sendTo(`http://127.0.0.1:${port}`));
+    await cutOff("PUT /v1/kv/linked/from-far", { body: "far" });
+    await cutOff("PATCH /v1/kv/linked/counter", { body: '{"increment":10}' });
+  });
+  await near("PUT /v1/kv/linked/from-near", { body: "near" });
+  await near("PATCH /v1/kv/linked/counter", { body: '{"increment":100}' });
+  await near("DELETE /v1/kv/linked/deleted");
+  return origins;
+}
+
+async function untilLinkIsUp(ask: Ask): Promise<void> {
+  for (const endMs = Date.now() + LINK_WAIT_MS; ; await Bun.sleep(POLL_MS)) {
+    const { links } = (await (await ask("GET /v1/links")).json()) as { links: { state: string }[] };
+    if (links[0]?.state === "up") return;
+    if (Date.now() > endMs) throw new Error(`The link is not up: ${JSON.stringify(links)}`);
   }
 }
 
@@ -263,13 +342,8 @@ function noteContents(directory: string, name: string, contents: readonly Bucket
 }
 
 async function makeAlone(checkout: string, directory: string): Promise<void> {
-  const node = await NodeProcess.start("alone", { checkout, directory });
-  const ask: Ask = async (line, asked = {}) => {
-    const [method = "", path = ""] = line.split(" ");
-    const response = await fetch(node.url + path, { method, ...asked });
-    if (response.status >= 400) throw new Error(`${line}: ${await response.text()}`);
-    return response;
-  };
+  const node = await NodeProcess.start("alone", { checkout, directory, args: SMALL_RESERVE });
+  const ask = askWith(sendTo(node.url));
   try {
     await writeEarly(ask);
     noteContents(directory, "alone.json", await contentsOf(getWith(ask)));

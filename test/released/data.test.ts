@@ -4,16 +4,11 @@ import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { KNOB_KEYS, knobName, variableName } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
-import type { ClusterSummary } from "../../src/quorum/administration.ts";
 import { NODES } from "./cluster.ts";
 import { type BucketContents, contentsOf, lossesIn } from "./contents.ts";
 import type { Made } from "./data-maker.ts";
-import { configFileOf, OpenedCluster } from "./opened.ts";
+import { configFileOf, isWhole, OpenedCluster } from "./opened.ts";
 import { RELEASES } from "./releases.ts";
-
-/** Every node is up, and has caught up. */
-const isWhole = ({ nodes, partitions }: ClusterSummary): boolean =>
-  nodes.up === NODES.length && partitions.syncing === 0;
 
 const releases = RELEASES.map((release) => ({ name: basename(release), release }));
 

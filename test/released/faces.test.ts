@@ -1,8 +1,7 @@
 /** Programs, scripts and people who use what a release has taught them go on with this version: it may answer more, and never less. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { cpSync, readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { hutch, NodeProcess, withDirectory } from "../e2e/node-process.ts";
 import { ROOT } from "../support/pages.ts";
 import { CAN_WALK } from "../support/walk.ts";
 import { type Answer, answersOf, lossesOf, type Printed, printedBy, shapeOf } from "./answers.ts";
@@ -10,6 +9,7 @@ import { ReleasedCluster } from "./cluster.ts";
 import { type BucketContents, contentsOf, lossesIn } from "./contents.ts";
 import { type Names, namesIn } from "./names.ts";
 import { RELEASES } from "./releases.ts";
+import { withRestoredBackup } from "./restored.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -40,24 +40,14 @@ describe.each(releases)("release $name", ({ release }) => {
   test("its backups and tables are taken", async () => {
     const contents = JSON.parse(textOf("contents.json")) as BucketContents[];
     const { early } = JSON.parse(textOf("made.json")) as { early: readonly string[] };
-    await withDirectory(async (directory) => {
-      // An import keeps its position beside the file.
-      cpSync(join(release, "backup"), join(directory, "backup"), { recursive: true });
-      const node = await NodeProcess.start(join(directory, "n1"));
-      try {
-        const run = async (...args: readonly string[]): Promise<void> => {
-          const done = await hutch([...args, "--url", node.url], { directory });
-          expect(done).toMatchObject({ exitCode: 0 });
-        };
-        await run("snapshot", "restore", "backup", "--yes");
-        await run("import", "table", "backup/values.csv");
-        const found = await contentsOf(async (path) => (await fetch(node.url + path)).text());
-        const saved = contents.filter(({ bucket }) => early.includes(bucket));
-        expect(lossesIn(found, saved)).toEqual([]);
-        expect(valuesIn(found, "table")).toEqual(valuesIn(found, "values"));
-      } finally {
-        await node.end("SIGKILL");
-      }
+    await withRestoredBackup(release, async (node, run, directory) => {
+      writeFileSync(join(directory, "values.csv"), withoutExpiredRows(textOf("backup/values.csv")));
+      await run("import", "table", "values.csv");
+      const found = await contentsOf(async (path) => (await fetch(node.url + path)).text());
+      const saved = contents.filter(({ bucket }) => early.includes(bucket));
+      expect(lossesIn(found, saved.map(asRestored))).toEqual([]);
+      const expired = expiredKeysIn(saved.find(({ bucket }) => bucket === "values")!);
+      expect(valuesIn(found, "table", expired)).toEqual(valuesIn(found, "values", expired));
     });
   });
 });
@@ -83,12 +73,61 @@ function changesOf(now: Answer | undefined, was: Answer): string[] {
   return lost.map((what) => `${was.request}: ${what}`);
 }
 
+interface ExportedValue {
+  readonly value?: string;
+  readonly valueB64?: string;
+  readonly large?: object;
+  readonly expiresAtMs?: number;
+}
+
+const exportedValues = (record: object): ExportedValue[] =>
+  (record as { entries: { values: ExportedValue[] }[] }).entries.flatMap(({ values }) => values);
+
+/**
+ * Returns the part of a bucket that a restore has to reproduce exactly. A restored bucket has no links. Large values and
+ * the keys of strong buckets get new versions, so `kinds.test.ts` compares them by value. A TTL may have run out since
+ * the release.
+ */
+function asRestored({ bucket, properties, keys }: BucketContents): BucketContents {
+  const keepsVersion = ({ large, expiresAtMs = Infinity }: ExportedValue): boolean =>
+    large === undefined && expiresAtMs > Date.now();
+  return {
+    bucket,
+    properties: "links" in properties ? { ...properties, links: [] } : properties,
+    keys: properties["strong"]
+      ? []
+      : keys.filter(({ record }) => exportedValues(record).every(keepsVersion)),
+  };
+}
+
+/** An import refuses a row whose expiry has passed. */
+function withoutExpiredRows(table: string): string {
+  const hasExpired = (row: string): boolean => {
+    const [expiresAt] = /\d{4}-\d\d-\d\dT[\d:.]+Z/.exec(row) ?? [];
+    return expiresAt !== undefined && Date.parse(expiresAt) <= Date.now();
+  };
+  return table
+    .split("\n")
+    .filter((row) => !hasExpired(row))
+    .join("\n");
+}
+
+function expiredKeysIn({ keys }: BucketContents): unknown[] {
+  const hasExpired = ({ expiresAtMs = Infinity }: ExportedValue): boolean =>
+    expiresAtMs <= Date.now();
+  return keys.filter(({ record }) => exportedValues(record).some(hasExpired)).map(({ key }) => key);
+}
+
 /** Keys and values, without what a table does not have. */
-function valuesIn(contents: readonly BucketContents[], bucket: string): unknown[] {
+function valuesIn(
+  contents: readonly BucketContents[],
+  bucket: string,
+  skipped: readonly unknown[],
+): unknown[] {
   const { keys } = contents.find((one) => one.bucket === bucket)!;
-  return keys.map(({ key, record }) => {
-    const { entries } = record as { entries: { values: { value: string; valueB64: string }[] }[] };
-    const [only] = entries.flatMap(({ values }) => values);
+  const compared = keys.filter(({ key }) => !skipped.includes(key));
+  return compared.map(({ key, record }) => {
+    const [only] = exportedValues(record);
     return [key, only!.value, only!.valueB64];
   });
 }

@@ -8,11 +8,15 @@
  *   n1 n2 n3       data directories of a cluster (`data-maker.ts`), with a snapshot in each
  *   n1.toml ...    configuration with every knob, and the files that it names: tokens, certificates for a hundred years, the cluster's key
  *   alone          data directory of a node that had no others
+ *   far            data directory of a node whose cluster shares a linked bucket with n1, n2 and n3
  *   backup         `hutch snapshot save`, and a table of `hutch export`
  *   contents.json  all keys with their causal state, from the release itself; `alone.json` the same of the node alone
+ *   reads.json     the values that a client reads, with their headers and digests (`reads.ts`)
  *   made.json      when that was, the hints, tokens that clients hold, and what the configuration of n1 means
  *   answers.json   what it answers to `requests.sh`, `printed.json` what `program.ts` prints with it, as shapes (`answers.ts`)
  *   names.json     its exports, commands and options
+ *
+ * A new kind of bucket or value is added to `kinds.ts` before this script runs.
  *
  * Data that are there stay: they are made once, and what a release answers can be asked again.
  */

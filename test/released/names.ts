@@ -15,6 +15,7 @@ export async function namesIn(checkout: string): Promise<Names> {
     exports: {
       hutch: Object.keys(await load("index.ts")).sort(),
       "hutch/client": Object.keys(await load("client/index.ts")).sort(),
+      "hutch/dev": Object.keys(await load("cli/dev/start.ts")).sort(),
       "hutch/next": Object.keys(await load("adapters/next/index.ts")).sort(),
       "hutch/unstorage": Object.keys(await load("adapters/unstorage.ts")).sort(),
       "hutch/workers": Object.keys(await load("adapters/workers.ts")).sort(),

@@ -11,14 +11,22 @@ import type { Config } from "../../src/config.ts";
 import { formatAddress } from "../../src/config/knob-kinds.ts";
 import { type ConfigFile, loadConfig } from "../../src/config/load-config.ts";
 import { type Node, startNode } from "../../src/node.ts";
+import type { Outbound } from "../../src/ports/outbound.ts";
+import type { ClusterSummary } from "../../src/quorum/administration.ts";
 import { WALL_START_MS } from "../../src/simulated-world/clock.ts";
 import { DiskImage, type Entry, Inode } from "../../src/simulated-world/disk-image.ts";
 import { type SimNode, SimWorld } from "../../src/simulated-world/world.ts";
 import { peerPortsOf } from "../../src/simulator/cluster.ts";
 import { createStorageJobs } from "../../src/storage/jobs.ts";
+import { NODES } from "./cluster.ts";
+import type { Send } from "./reads.ts";
 
 const LOOK_EVERY_MS = 100;
 const WAIT_MS_MAX = 60_000;
+
+/** Every node is up, and has caught up. */
+export const isWhole = ({ nodes, partitions }: ClusterSummary): boolean =>
+  nodes.up === NODES.length && partitions.syncing === 0;
 
 export class OpenedCluster {
   readonly world = new SimWorld("released", {
@@ -27,6 +35,7 @@ export class OpenedCluster {
   readonly #release: string;
   readonly #atMs: number;
   readonly #nodes = new Map<string, Node>();
+  readonly #foldersByOrigin = new Map<string, string>();
 
   /** @param atMs when the release wrote last */
   constructor(release: string, atMs: number) {
@@ -55,10 +64,26 @@ export class OpenedCluster {
     const { disk, clock, random, workers, logger } = machine;
     const ports = { disk, clock, random, workers, logger, compression: zstdCompression };
     const peers = name === undefined ? {} : { peers: this.#peersOf(machine, config) };
-    void startNode(config, () => ({ ...ports, ...peers })).then((node) =>
+    void startNode(config, () => ({ ...ports, ...peers, outbound: this.#outbound })).then((node) =>
       this.#nodes.set(folder, node),
     );
   }
+
+  /** Delivers the requests that linked clusters send to `origin` to the node of `folder`. */
+  route(origin: string, folder: string): void {
+    this.#foldersByOrigin.set(origin, folder);
+  }
+
+  readonly #outbound: Outbound = {
+    post: async (origin, path, body) => {
+      const folder = this.#foldersByOrigin.get(origin);
+      if (folder === undefined || !this.#nodes.has(folder)) throw new Error("connection refused");
+      const headers = { "Content-Type": "application/vnd.hutch.link" };
+      const init = { method: "POST", headers, body: body.slice() };
+      const { status, bytes } = await this.#send(folder, path, init);
+      return { status, body: bytes };
+    },
+  };
 
   #peersOf(machine: SimNode, config: Config): ReturnType<typeof peerPortsOf> {
     const [key] = parseKeyFile(readFileSync(join(this.#release, config.clusterKeyFile), "utf8"));
@@ -99,9 +124,13 @@ export class OpenedCluster {
     };
   }
 
+  sendTo(folder: string): Send {
+    return async (path, init) =>
+      this.#nodes.get(folder)!.app.fetch(new Request(`http://localhost${path}`, init));
+  }
+
   async #send(folder: string, path: string, init: RequestInit): Promise<Answered> {
-    const request = new Request(`http://localhost${path}`, init);
-    const response = await this.#nodes.get(folder)!.app.fetch(request);
+    const response = await this.sendTo(folder)(path, init);
     const bytes = await response.bytes();
     const { status, headers } = response;
     return { status, headers, bytes, text: new TextDecoder().decode(bytes) };
