@@ -12,6 +12,7 @@ import { ClusterNode } from "./cluster/cluster-node.ts";
 import { aliveSince } from "./cluster/membership/absence.ts";
 import { definePeerTimes } from "./cluster/peers/peer-times.ts";
 import { type FormedCluster, Formation, checkNewcomer } from "./cluster/membership/formation.ts";
+import { OriginalCheck } from "./cluster/membership/original-check.ts";
 import { OwnLoad } from "./cluster/scale/own-load.ts";
 import { LocalNode } from "./cluster/node/local-node.ts";
 import type { NodeConfig } from "./cluster/node/node-config.ts";
@@ -47,11 +48,14 @@ export class ClusterBootstrap implements PeerHandler {
   readonly #formation: Formation;
   #views: ViewHolder | undefined;
   #cluster: ClusterNode | undefined;
+  /** The directory is a copy, and its original may still be running. */
+  #isUnchecked: boolean;
 
   constructor(config: Config, ports: NodePorts, links: PeerPorts, directory: DataDirectory) {
     this.#ports = ports;
     this.#links = links;
     this.#directory = directory;
+    this.#isUnchecked = directory.isCopied;
     this.#own = nodeConfigOf(config, directory.identity.nodeId);
     const { disk, clock, logger, scheduleFlush } = ports;
     const { transport } = links;
@@ -70,6 +74,7 @@ export class ClusterBootstrap implements PeerHandler {
       nameOf,
       isDuplicate: (node, incarnation) =>
         this.#cluster?.membership.duplicates.isDuplicate(node, incarnation) ?? false,
+      isHidden: () => this.#isUnchecked,
       onInbound: () => this.#cluster?.membership.guard.check(),
       ...(scheduleFlush && { scheduleFlush }),
     });
@@ -113,9 +118,32 @@ export class ClusterBootstrap implements PeerHandler {
   async findCluster(): Promise<FormedCluster | undefined> {
     if (this.#directory.identity.isFormed) return undefined;
     const formed = await this.#formation.find();
-    const { clusterId, clusterSecret, layouts } = formed;
-    this.#directory.form({ clusterId, clusterSecret, q: layouts.newest.q });
+    this.#directory.form({ ...formed, q: formed.layouts.newest.q });
     return formed;
+  }
+
+  /**
+   * Must settle before a copy sends or answers any hello. A copy of a single node contacts no other node, so it may run
+   * beside its original.
+   *
+   * @throws HutchError `duplicate-node-id`
+   */
+  async refuseLivingOriginal(stored: LayoutState | undefined): Promise<void> {
+    if (!this.#isUnchecked) return;
+    const isSingle = stored?.members.size === 1 && !this.hasLostOthers(stored);
+    if (!isSingle) {
+      const check = new OriginalCheck(this.#own, this.#peers.options);
+      await check.refuseLivingOriginal(this.#knownAddresses(stored));
+    }
+    this.#isUnchecked = false;
+  }
+
+  /** Returns the seeds and the addresses in the layouts. In a fork those would lead to the original cluster. */
+  #knownAddresses(layouts: LayoutState | undefined): readonly string[] {
+    const addresses = new Set(this.#own.seeds);
+    if (layouts !== undefined && this.#directory.identity.fork === undefined)
+      for (const { peerAddress } of layouts.members.values()) addresses.add(peerAddress);
+    return [...addresses];
   }
 
   /**
@@ -123,10 +151,8 @@ export class ClusterBootstrap implements PeerHandler {
    * They are asked where the layouts name them and, because they may have moved meanwhile, at the seeds.
    */
   async othersAliveSince(sinceMs: number, layouts: LayoutState): Promise<number> {
-    const addresses = new Set(this.#own.seeds);
-    for (const { peerAddress } of layouts.members.values()) addresses.add(peerAddress);
     const lives = await Promise.all(
-      [...addresses].map((address) => this.#formation.lifeAt(address)),
+      this.#knownAddresses(layouts).map((address) => this.#formation.lifeAt(address)),
     );
     const spans = lives.map((life) => (life === undefined ? 0 : aliveSince(sinceMs, life)));
     return Math.max(0, ...spans);

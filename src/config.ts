@@ -142,6 +142,11 @@ export const KNOBS = {
   rejoin: knob("node", choice("refuse", "rebuild"), "refuse",
     "What a node does that was away longer than max-absence: refuse to start, or rebuild from its peers, taking " +
     "its own data as candidates only."),
+  forkCluster: knob("node", text("NAME", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/,
+    "1 to 63 letters, digits, dots, dashes or underscores"), "",
+    "Start a copied data directory as part of a separate cluster, for example to rehearse a restore. Copies with " +
+    "the same NAME find each other through seeds, never contact the original nodes, and have no links. Refused on " +
+    "a directory that is not a copy. Empty: the node stays in the cluster of its data directory."),
   replace: knob("node", text("NODE", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/, "a node's name"), "",
     "Take the place of this dead node. Empty: of nobody."),
   joins: knob("node", choice("apply", "stage"), "apply",

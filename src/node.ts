@@ -79,7 +79,8 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
   const { disk, clock, random } = ports;
   const isAlone = config.seeds.length === 0 || ports.peers === undefined;
   const note = `node ${config.nodeId}`;
-  const directory = DataDirectory.open(disk, clock, random, note, config.partitions, isAlone);
+  const { partitions, forkCluster } = config;
+  const directory = DataDirectory.open(disk, clock, random, note, partitions, isAlone, forkCluster);
   let bootstrap: ClusterBootstrap | undefined;
   let store: Store | undefined;
   try {
@@ -87,7 +88,7 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
       bootstrap = new ClusterBootstrap(config, ports, ports.peers, directory);
     const formed = await bootstrap?.findCluster();
     const retention = new Retention();
-    const owner = { ...directory.identity, wasClean: directory.wasClean };
+    const owner = { ...directory.logOwner, wasClean: directory.wasClean };
     // What it lacks comes from the others, where there are any.
     const onDamagedLog = isAlone || directory.wasWholeCluster ? "refuse" : "quarantine";
     const storeOptions = storeOptionsOf(config, ports.memory, retention);
@@ -141,6 +142,7 @@ async function layoutsOf(
 ): Promise<LayoutState | undefined> {
   if (bootstrap === undefined) return undefined;
   const stored = readLayouts(store, logger);
+  await bootstrap.refuseLivingOriginal(stored);
   if (stored !== undefined && !bootstrap.hasLostOthers(stored)) return stored;
   const layouts = found ?? (await bootstrap.findLayouts());
   await saveLayouts(store, layouts);

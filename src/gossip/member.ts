@@ -45,6 +45,9 @@ export interface MemberRecord {
   readonly bucketsHash: number;
 }
 
+/** The `peerAddress` of a member whose address is unknown. Nothing is sent to it. */
+export const NO_ADDRESS = "";
+
 export type Liveness = "alive" | "suspect" | "down";
 
 /** What one observer thinks of a node. */

@@ -14,6 +14,8 @@
  *   last stop was not a clean one: whatever this node may have forgotten, it never mints a dot under the old name
  *   again. A new one is at least the time in seconds, so that it is above all that a later state of a restored
  *   directory has used.
+ * - A copy that is opened as part of a fork (`fork.ts`) belongs to the fork from then on. Its IDENTITY has format 2,
+ *   so that a version without forks refuses the directory and cannot drop the fork's fields.
  * - Data files without IDENTITY, an unknown newer format, or a damaged IDENTITY are refused and nothing is changed.
  */
 import { hex } from "../base/bytes.ts";
@@ -25,11 +27,15 @@ import { checkedLine, lineIn } from "./checked-line.ts";
 import { CURRENT_FILE, IDENTITY_FILE, LOCK_FILE, parseFileName } from "./file-names.ts";
 import { replaceFile } from "./file-writer.ts";
 import { isPassing } from "./failure.ts";
+import { type ClusterIds, type Fork, forkOf, originIdOf } from "./fork.ts";
+import type { LogOwner } from "./log/log-format.ts";
 import { readWholeFile } from "./log/log-scan.ts";
 import { useSpareRoom } from "./spare-room.ts";
 
 /** Frozen; readers accept this and the one before. */
 export const DIRECTORY_FORMAT = 1;
+/** The format of a directory that belongs to a fork. */
+const FORK_FORMAT = 2;
 
 /** 2024-01-01. */
 const INCARNATION_EPOCH_MS = 1_704_067_200_000;
@@ -42,7 +48,7 @@ const INCARNATION_MAX = 0x7fffffff;
  */
 const INCARNATION_SPREAD = 4096;
 
-export interface Identity {
+export interface Identity extends ClusterIds {
   readonly format: number;
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
@@ -114,6 +120,8 @@ export class DataDirectory {
   /**
    * Takes the lock, reads or creates the identity, and records this start. `q` counts only at creation, and so does
    * `isFormed`: false where the cluster is still to be found (`form`).
+   *
+   * @param forkName makes a copy part of that fork, unless it is already; any other directory is refused unchanged
    */
   static open(
     disk: Disk,
@@ -122,12 +130,13 @@ export class DataDirectory {
     note: string,
     q: number,
     isFormed = true,
+    forkName = "",
   ): DataDirectory {
     const lock = takeLock(disk, `${note}, started ${clock.wallMs()}\n`);
     try {
       useSpareRoom(disk);
       const before = readIdentity(disk) ?? createIdentity(disk, random, q, isFormed);
-      return new DataDirectory(disk, clock, random, lock, before);
+      return new DataDirectory(disk, clock, random, lock, inFork(disk, before, forkName));
     } catch (error) {
       lock.release();
       throw error;
@@ -135,9 +144,15 @@ export class DataDirectory {
   }
 
   /** This node belongs to a cluster now; for ever. */
-  form(cluster: Pick<Identity, "clusterId" | "clusterSecret" | "q">): void {
-    const { clusterId, clusterSecret, q } = cluster;
-    this.write({ clusterId, clusterSecret, q, isFormed: true });
+  form(cluster: Pick<Identity, "clusterId" | "clusterSecret" | "q" | "fork">): void {
+    const { clusterId, clusterSecret, q, fork } = cluster;
+    const forked = fork && { fork, format: FORK_FORMAT };
+    this.write({ clusterId, clusterSecret, q, isFormed: true, ...forked });
+  }
+
+  /** The owner that the headers of logs and manifests name. */
+  get logOwner(): LogOwner {
+    return { clusterId: originIdOf(this.identity), nodeId: this.identity.nodeId };
   }
 
   /** Something that this node knew is lost: it never mints under the old incarnation again. */
@@ -150,7 +165,7 @@ export class DataDirectory {
    * not take now is with whatever is written next.
    */
   forget(): void {
-    this.identity = { ...this.identity, home: HOME_OF_COPIES };
+    this.identity = incomplete(this.identity);
     this.write({});
   }
 
@@ -248,6 +263,25 @@ function createIdentity(disk: Disk, random: Random, q: number, isFormed: boolean
   };
 }
 
+/** Returns the identity of the directory in the fork `name`, or the unchanged identity for an empty name. */
+function inFork(disk: Disk, identity: Identity, name: string): Identity {
+  if (name === "" || identity.fork?.name === name) return identity;
+  const { home, isFormed, fork } = identity;
+  const isCopy = isFormed && !["", HOME_OF_LOSSES, disk.fileIdentity(LOCK_FILE)].includes(home);
+  if (isCopy) return { ...identity, ...forkOf(identity, name), format: FORK_FORMAT };
+  const state =
+    home === ""
+      ? "is empty"
+      : fork === undefined
+        ? "is a node's own and not a fresh copy"
+        : `belongs to the fork "${fork.name}"`;
+  throw new HutchError(
+    "data-refused",
+    `Cannot fork the cluster as "${name}": the data directory ${state}; use a copy of a ` +
+      "snapshot, or start this node without --fork-cluster",
+  );
+}
+
 function refused(reason: string): HutchError {
   return new HutchError("data-refused", `Cannot open the data directory: ${reason}`, {
     data: { file: IDENTITY_FILE },
@@ -261,9 +295,9 @@ export function readIdentity(disk: Disk): Identity | undefined {
   if (line === undefined) throw refused(`the checksum of ${IDENTITY_FILE} does not match`);
   const stored = fieldsOf(line);
   const format = Number(stored["format"]);
-  if (!(format >= 1 && format <= DIRECTORY_FORMAT))
+  if (!(format >= 1 && format <= FORK_FORMAT))
     throw refused(
-      `its format ${format} is newer than this program's ${DIRECTORY_FORMAT}; nothing was changed`,
+      `its format ${format} is newer than this program's ${FORK_FORMAT}; nothing was changed`,
     );
   return {
     format,
@@ -279,7 +313,14 @@ export function readIdentity(disk: Disk): Identity | undefined {
     layoutVersion:
       stored["layoutVersion"] === undefined ? 0 : integerField(stored, "layoutVersion"),
     hasOthers: stored["hasOthers"] === true,
+    ...(format === FORK_FORMAT && { fork: forkIn(stored) }),
   };
+}
+
+function forkIn(stored: Record<string, unknown>): Fork {
+  const name = stored["forkName"];
+  if (typeof name !== "string" || name === "") throw refused(`${IDENTITY_FILE} has no forkName`);
+  return { name, originId: bytesField(stored, "originId", 16) };
 }
 
 /** Whole by its checksum, but anybody can make one. */
@@ -305,14 +346,21 @@ function integerField(stored: Record<string, unknown>, name: string): number {
 
 /** No file has this identity: a start with it is always one with a copy. */
 const HOME_OF_COPIES = "snapshot";
+/** No file has this identity either. It marks a node's own directory that has lost data and cannot be forked. */
+const HOME_OF_LOSSES = "incomplete";
 
-function identityBytes(identity: Identity): Uint8Array {
+function incomplete(identity: Identity): Identity {
+  return identity.home === HOME_OF_COPIES ? identity : { ...identity, home: HOME_OF_LOSSES };
+}
+
+function identityBytes({ fork, ...identity }: Identity): Uint8Array {
   return checkedLine(
     JSON.stringify({
       ...identity,
       clusterId: hex(identity.clusterId),
       clusterSecret: hex(identity.clusterSecret),
       nodeId: hex(identity.nodeId),
+      ...(fork && { forkName: fork.name, originId: hex(fork.originId) }),
     }),
   );
 }
@@ -320,7 +368,7 @@ function identityBytes(identity: Identity): Uint8Array {
 /** The next start with what is there now is one with a copy, also while another process has it open. */
 export function markCopied(disk: Disk): void {
   const found = readIdentity(disk);
-  if (found !== undefined) writeIdentity(disk, { ...found, home: HOME_OF_COPIES });
+  if (found !== undefined) writeIdentity(disk, incomplete(found));
 }
 
 function writeIdentity(disk: Disk, identity: Identity): void {

@@ -64,7 +64,7 @@ export async function repairStore(
   acceptLoss: boolean,
 ): Promise<RepairReport> {
   const { disk } = ports;
-  const owner = directory.identity;
+  const owner = directory.logOwner;
   const losses: string[] = [];
   const damagedFiles: string[] = [];
   const found = await readTables(ports, losses, damagedFiles);

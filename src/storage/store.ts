@@ -45,6 +45,7 @@ export { Snapshot } from "./snapshot.ts";
 export type { FsyncMode, RetentionParameters, StoreOptions } from "./options.ts";
 export type { EntryIterator } from "./iterators/entry-iterator.ts";
 export { type LostRange, clipRange, lostRangeOf, removeHealed } from "./levels/lost-ranges.ts";
+export { type ClusterIds, originIdOf } from "./fork.ts";
 export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
 export type { StorePorts } from "./store-ports.ts";

@@ -54,6 +54,13 @@ const fresh: fc.Arbitrary<JoinAnswer["of"]> = some.layoutMember.map((member) => 
   kind: "fresh",
   member,
 }));
+const forked: fc.Arbitrary<JoinAnswer["of"]> = some.layoutState.map((layouts) => ({
+  kind: "forked",
+  fork: { name: "rehearsal", originId: some.CLUSTER_ID },
+  clusterId: some.CLUSTER_ID,
+  clusterSecret: some.CLUSTER_ID,
+  layouts,
+}));
 const formed: fc.Arbitrary<JoinAnswer["of"]> = some.layoutState.map((layouts) => ({
   kind: "formed",
   clusterId: some.CLUSTER_ID,
@@ -125,7 +132,7 @@ const ring: readonly Decoder[] = [
   decoder({
     name: "answer to a join request",
     covers: ["cluster/membership/formation.ts JOIN_ANSWER"],
-    valid: fc.record({ life, of: fc.oneof(fresh, formed) }).map(JOIN_ANSWER.encode),
+    valid: fc.record({ life, of: fc.oneof(fresh, formed, forked) }).map(JOIN_ANSWER.encode),
     decode: (input) => JOIN_ANSWER.encode(JOIN_ANSWER.decode(input)),
     encode: (answer: Uint8Array) => answer,
     refusals: ["decode"],

@@ -8,6 +8,7 @@
  */
 
 import { CACHES } from "./cache-bugs.ts";
+import { COPIES } from "./copy-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
@@ -34,7 +35,8 @@ export type OwnRun =
   | "strong"
   | "strong scenarios"
   | "large"
-  | "linked";
+  | "linked"
+  | "copies";
 
 export interface PlantedBug {
   readonly name: string;
@@ -608,4 +610,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...STRONG,
   ...LARGE,
   ...LINKS,
+  ...COPIES,
 ];

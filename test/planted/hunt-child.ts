@@ -15,6 +15,7 @@ import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
 import { runCaches } from "../support/cache-run.ts";
 import { runCacheScenarios } from "../support/cache-scenarios.ts";
+import { runCopies } from "../support/copies-run.ts";
 import { crashRun } from "../support/crash-run.ts";
 import { runDeletions } from "../support/deletion-run.ts";
 import { runHasty } from "../support/hasty-run.ts";
@@ -89,6 +90,7 @@ const OWN_RUNS = {
   "strong scenarios": runStrongScenarios,
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
+  copies: runCopies,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;
 
 async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told" | "story">> {

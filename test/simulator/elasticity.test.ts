@@ -78,12 +78,11 @@ describe("joins", () => {
     expectAll(cluster, written);
   });
 
-  test("of two processes on copies of one disk one goes on", () => {
+  test("of two processes on copies of one disk the original goes on", () => {
     const cluster = formed("clone");
     const written = fill(cluster, 20);
     const image = cluster.machines[0]!.disk.image.copy();
     const clone = cluster.names.length;
-    cluster.mayEnd.add(0);
     cluster.mayEnd.add(clone);
     cluster.add({ nodeId: "n1" }, "clone");
     cluster.crash(clone);

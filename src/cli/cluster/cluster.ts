@@ -43,10 +43,10 @@ export async function runCluster(options: Options): Promise<void> {
   const usual = limits ? nodesWithin(limits, known.nodes) : (known.nodes ?? NODES_DEFAULT);
   const nodes = options["nodes"] ?? String(usual);
   // Nodes know each other by these ports. A new cluster takes them from the other ones, so that a second one needs one
-  // flag for both.
+  // flag for both. A fork is a new cluster too, and the ports of its original may be in use.
+  const keptPort = knobText(options, "forkCluster") === "" ? known.peerBasePort : undefined;
   const peerBasePort =
-    options["peerBasePort"] ??
-    String(known.peerBasePort ?? Number(options["basePort"]) + PEER_PORTS_ABOVE);
+    options["peerBasePort"] ?? String(keptPort ?? Number(options["basePort"]) + PEER_PORTS_ABOVE);
   // Each node needs its own, and would take the one of the environment or the file as it is.
   const redisPort = knobText(options, "redisPort") || undefined;
   const asked = { ...options, peerBasePort, redisPort };
@@ -55,9 +55,10 @@ export async function runCluster(options: Options): Promise<void> {
   planCluster({ ...asked, nodes }, defaults);
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const security = options["secure"] === true ? secureCluster(dataDir, Date.now()) : undefined;
+  const plans = planCluster({ ...asked, nodes }, defaults, security);
+  // Nodes that are added later start empty and join the fork like any cluster, so they must not get the flag.
   const planFor = (nodes: unknown): readonly NodePlan[] =>
-    planCluster({ ...asked, nodes }, defaults, security);
-  const plans = planFor(nodes);
+    planCluster({ ...asked, nodes, forkCluster: undefined }, defaults, security);
   lookAtData(dataDir, isFresh);
   if (isFresh) forget(dataDir);
   tellMissing(dataDir, plans);

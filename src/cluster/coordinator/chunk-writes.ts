@@ -36,7 +36,7 @@ export class ChunkWrites {
   constructor(shared: Coordination) {
     this.shared = shared;
     this.node = shared.node;
-    this.actor = chunkActor(shared.node.identity.clusterId);
+    this.actor = chunkActor(shared.node.originId);
   }
 
   stop(): void {

@@ -72,26 +72,31 @@ export class LinkTable {
   }
 
   #heldBack(): readonly LinkSummary[] {
-    const { buckets } = this.#node;
+    const { buckets, identity } = this.#node;
+    const why = identity.fork === undefined ? WHY_RESTORED : WHY_FORKED;
     return buckets
       .names()
       .flatMap((bucket) =>
         this.#restored.holdsBack(buckets.stampOf(bucket))
-          ? buckets.get(bucket).properties.links.map((link) => heldBack(bucket, link))
+          ? buckets.get(bucket).properties.links.map((link) => heldBack(bucket, link, why))
           : [],
       );
   }
 }
 
-function heldBack(bucket: string, link: string): LinkSummary {
+const WHY_RESTORED =
+  "this cluster was put back to an earlier time, and may hold what was deleted since; empty " +
+  "it, or set the links again to merge, in each cluster: the others send all only then";
+export const WHY_FORKED =
+  "this cluster is a fork (--fork-cluster), and the links of a fork are off";
+
+function heldBack(bucket: string, link: string, why: string): LinkSummary {
   return {
     bucket,
     cluster: link,
     addresses: link.split(","),
     state: "restored",
-    why:
-      "this cluster was put back to an earlier time, and may hold what was deleted since; empty " +
-      "it, or set the links again to merge, in each cluster: the others send all only then",
+    why,
     lagSeconds: 0,
     checkedSeconds: null,
     refused: 0,

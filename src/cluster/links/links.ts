@@ -31,7 +31,7 @@ import { FarCluster, FarFailure } from "./far-cluster.ts";
 import type { Link } from "./link.ts";
 import { LinkAnswers } from "./link-answers.ts";
 import type { ReadState } from "./link-stream.ts";
-import { LinkTable } from "./link-table.ts";
+import { LinkTable, WHY_FORKED } from "./link-table.ts";
 import { OwnersWord } from "./owners-word.ts";
 import { Restored } from "./restored.ts";
 
@@ -183,6 +183,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     const known = this.#node.bucket(bucketName).properties.links;
     const added = links.filter((link) => !known.includes(link));
     if (added.length === 0) return;
+    if (this.#node.identity.fork !== undefined)
+      throw new HutchError("link-conflict", `Cannot link bucket "${bucketName}": ${WHY_FORKED}`);
     if (this.#node.outbound === undefined)
       throw new HutchError("not-implemented", "Cannot link: this node has no way to others");
     if (isMerging || (await this.#coordinator.isUntouched(bucketName))) return;

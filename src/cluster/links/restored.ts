@@ -6,6 +6,7 @@
  *
  * A node that is put back alone fetches what it lacks from the others before it serves, so one member that was not put
  * back is enough. Where there is none, links count that somebody has set since then: he has been told what that means.
+ * The links of a fork stay off for good, because they lead to the clusters that the original cluster is linked to.
  */
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
@@ -61,7 +62,7 @@ export class Restored {
 
   /** @param stamp of the properties that name the links */
   holdsBack(stamp: number): boolean {
-    return stamp <= this.#since;
+    return this.#node.identity.fork !== undefined || stamp <= this.#since;
   }
 
   async #ask(): Promise<void> {

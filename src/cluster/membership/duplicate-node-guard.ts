@@ -1,6 +1,7 @@
 /**
  * Two processes under one node id: the later one goes on, the other ends. Gossip alone does not decide who is who; a
- * link does, because only a process that is there answers it.
+ * link does, because only a process that is there answers it. A process that knows that it runs on a copy does not get
+ * this far while its original is running (`original-check.ts`).
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Doubt } from "../../gossip/effects.ts";
@@ -65,7 +66,7 @@ export class DuplicateNodeGuard {
   }
 }
 
-function isDuplicateRefusal(thrown: unknown): boolean {
+export function isDuplicateRefusal(thrown: unknown): boolean {
   if (!(thrown instanceof LinkRefusedError)) return false;
   return readRefusal(thrown.status, thrown.body).code === "duplicate-node-id";
 }

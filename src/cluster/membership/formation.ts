@@ -19,6 +19,7 @@ import { LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
 import { assignLayout } from "../../ring/assignment.ts";
 import { LayoutState } from "../../ring/layout-state.ts";
 import { LAYOUT_MEMBERS_MAX, type LayoutMember } from "../../ring/layout.ts";
+import type { ClusterIds } from "../../storage/store.ts";
 import { JOIN, nameTaken, newcomer } from "../layout/layout-join.ts";
 import { layouts } from "../layout/layout-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -30,6 +31,7 @@ import {
   message,
   raw,
   struct,
+  text,
   variants,
   varint,
 } from "../../base/message-table.ts";
@@ -43,6 +45,7 @@ const ASK_TIMEOUT_MS = 1000;
 const SAY_EVERY_ROUNDS = 50;
 const VERSION = 1;
 const ID_BYTES = 16;
+const FORK_NAME_BYTES_MAX = 63;
 
 const REQUEST = struct(newcomer);
 export const JOIN_REQUEST: Message<ValueOf<typeof REQUEST>> = message(REQUEST, VERSION);
@@ -60,11 +63,21 @@ const secret: Field<Uint8Array> = {
   read: (reader) => reader.raw(ID_BYTES).slice(),
 };
 const FORMED = struct({ clusterId: secret, clusterSecret: secret, layouts });
-export type FormedCluster = ValueOf<typeof FORMED>;
+/** A version without forks cannot read this answer, so it never joins a fork. */
+const FORKED = struct({
+  fork: struct({ name: text(FORK_NAME_BYTES_MAX), originId: secret }),
+  clusterId: secret,
+  clusterSecret: secret,
+  layouts,
+});
+export type FormedCluster = ValueOf<typeof FORMED> & ClusterIds;
 
 const ANSWER = struct({
   life: LIFE,
-  of: variants({ fresh: [0, struct({ member: newcomer.member })], formed: [1, FORMED] }, "answer"),
+  of: variants(
+    { fresh: [0, struct({ member: newcomer.member })], formed: [1, FORMED], forked: [2, FORKED] },
+    "answer",
+  ),
 });
 export type JoinAnswer = ValueOf<typeof ANSWER>;
 export const JOIN_ANSWER: Message<JoinAnswer> = message(ANSWER, VERSION);
@@ -117,7 +130,10 @@ export class Formation {
     if ([...known].some(isNamesake)) throw nameTaken(member.name);
     const life = { beforeMs, startedMs, nowMs: this.nowMs() };
     if (local !== undefined && layouts !== undefined) {
-      const of = { kind: "formed", ...local.identity, layouts } as const;
+      const { clusterId, clusterSecret, fork } = local.identity;
+      const cluster = { clusterId, clusterSecret, layouts };
+      const of: JoinAnswer["of"] =
+        fork === undefined ? { kind: "formed", ...cluster } : { kind: "forked", fork, ...cluster };
       return { kind: "knock", body: JOIN_ANSWER.encode({ life, of }) };
     }
     if (waiting.size < LAYOUT_MEMBERS_MAX) waiting.set(member.id, member);
@@ -135,8 +151,8 @@ export class Formation {
     for (let round = 0; ; round++) {
       const answers = await Promise.all(seeds.map((seed) => this.ask(seed)));
       const heard = answers.filter((answer) => typeof answer !== "string");
-      const formed = heard.find(({ kind }) => kind === "formed");
-      if (formed?.kind === "formed") return formed;
+      const formed = heard.find((answer) => answer.kind !== "fresh");
+      if (formed !== undefined) return formed;
       const fresh = heard.flatMap((answer) => (answer.kind === "fresh" ? [answer.member] : []));
       let reason = answers.find((answer) => typeof answer === "string");
       if (reason === undefined && fresh[0]?.id === self.id) {

@@ -10,7 +10,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
 import type { Doubt, Effects, MemberChange } from "../../gossip/effects.ts";
-import type { NodeId } from "../../gossip/member.ts";
+import { NO_ADDRESS, type NamedMember, type NodeId } from "../../gossip/member.ts";
 import { Membership, type SelfChanges } from "../../gossip/membership.ts";
 import { MEMBERS } from "../../gossip/update.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -64,7 +64,7 @@ export class GossipService {
     this.#layouts = state.layouts;
     const left = [...state.removed.keys()];
     this.membership = new Membership({ self, clusterId, intervalMs, prng, left, ...times });
-    this.membership.setNamed([...state.members.values()], times.nowMs);
+    this.membership.setNamed(this.#namedIn(state), times.nowMs);
     this.#renewView(state);
     this.#search = new SeedSearch(node, peers, (found, address) => this.#greet(found, address));
     events.layoutsLearned.on((next) => this.setLayouts(next));
@@ -92,7 +92,7 @@ export class GossipService {
    * it.
    */
   setLayouts(state: LayoutState): void {
-    const named = this.membership.setNamed([...state.members.values()], this.#nowMs());
+    const named = this.membership.setNamed(this.#namedIn(state), this.#nowMs());
     this.#renewView(state);
     this.#carryOut(named);
     this.setSelf({ layoutVersion: state.newest.version, layoutHash: state.hash });
@@ -150,6 +150,13 @@ export class GossipService {
     return this.#node.clock.monoMs();
   }
 
+  /** The addresses in the layouts of a fork are those of the original cluster, so its members meet through seeds. */
+  #namedIn({ members }: LayoutState): readonly NamedMember[] {
+    const named = [...members.values()];
+    if (this.#node.identity.fork === undefined) return named;
+    return named.map((member) => ({ ...member, peerAddress: NO_ADDRESS }));
+  }
+
   #renewView(state: LayoutState): void {
     const members = this.membership.members();
     this.#node.views.view = new ClusterView(state, this.#node.id, members);
@@ -166,7 +173,14 @@ export class GossipService {
     this.#armedMs = Infinity;
     this.#carryOut(this.membership.tick(clock.monoMs(), clock.wallMs()));
     this.#warnOfFlood();
-    if (!this.membership.hasHeard && this.view.members.size > 1) this.#search.look(this.#nowMs());
+    if (this.#needsSeeds()) this.#search.look(this.#nowMs());
+  }
+
+  #needsSeeds(): boolean {
+    const { view } = this;
+    if (!this.membership.hasHeard) return view.members.size > 1;
+    const isFork = this.#node.identity.fork !== undefined;
+    return isFork && view.others.some((id) => view.addressOf(id) === undefined);
   }
 
   /** Its table says where all the others are; to a node that no layout names yet it tells that in no other way. */
@@ -189,7 +203,8 @@ export class GossipService {
   #carryOut(effects: Effects): void {
     if (this.#life === "stopped") return;
     if (this.#life === "running") {
-      for (const { to, bytes } of effects.datagrams) this.#datagrams.send(to, bytes);
+      for (const { to, bytes } of effects.datagrams)
+        if (to !== NO_ADDRESS) this.#datagrams.send(to, bytes);
       this.#arm();
     }
     if (effects.changes.length > 0) this.#swap(effects.changes);

@@ -7,7 +7,7 @@
  *
  * The hello is believed for nothing but that a greeting may be worth a try: gossip does the rest. Rounds end for good
  * with the first word of any member, so they cost nothing where somebody is heard in time; there is no timer, gossip's
- * own ticks ask.
+ * own ticks ask. A fork has no other way to find its members, so it asks at once and until it has found all of them.
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -50,7 +50,8 @@ export class SeedSearch {
     const silenceMs = Math.max(SILENCE_MS_MIN, SILENCE_INTERVALS * gossipIntervalMs);
     // Where a layout names this node the others look for it as well.
     const isExpected = node.view.state.members.has(node.id);
-    this.#nextMs = node.clock.monoMs() + (isExpected ? silenceMs : NEWCOMER_SILENCE_MS);
+    const waitMs = isExpected ? silenceMs : NEWCOMER_SILENCE_MS;
+    this.#nextMs = node.clock.monoMs() + (node.identity.fork === undefined ? waitMs : 0);
   }
 
   /** Nobody has been heard yet; begins a round if one is due. */

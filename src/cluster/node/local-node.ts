@@ -26,7 +26,7 @@ import {
 import { type Bucket, Buckets, type KeyPlace } from "../buckets/bucket-properties.ts";
 import { HintStore } from "../hints/hint-store.ts";
 import { KeyCount } from "../keyspace/key-count.ts";
-import type { Store } from "../../storage/store.ts";
+import { type Store, originIdOf } from "../../storage/store.ts";
 import { BackgroundPace } from "../pacing/background-pace.ts";
 import { Deadlines, readTimeout } from "../pacing/deadlines.ts";
 import type { Peers, StatusReply } from "../peers/peer-messages.ts";
@@ -64,6 +64,8 @@ export class LocalNode {
   readonly config: NodeConfig;
   readonly directory: NodeDirectory;
   readonly identity: NodeIdentity;
+  /** The cluster id that stored data carry. It differs from the id on the network only in a fork. */
+  readonly originId: Uint8Array;
   readonly id: NodeId;
   /** Open, with the retention of `causality/retention.ts`. */
   readonly store: Store;
@@ -109,6 +111,7 @@ export class LocalNode {
     this.config = config;
     this.directory = directory;
     this.identity = identity;
+    this.originId = originIdOf(identity);
     this.id = hex(nodeId);
     this.store = store;
     this.clock = clock;

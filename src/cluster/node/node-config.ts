@@ -1,6 +1,7 @@
 /** What a node is told at its start, and what its data directory says of it. */
 import type { PeerAddress } from "../../ports/transport.ts";
 import type { LayoutMember } from "../../ring/layout.ts";
+import type { ClusterIds } from "../../storage/store.ts";
 
 /** What mechanisms of the cluster go by; the knobs among it have the names of `config.ts`, which explains them. */
 export interface NodeConfig {
@@ -35,14 +36,13 @@ export interface NodeConfig {
   readonly linkTimeoutMs: number;
 }
 
-export interface NodeIdentity {
+export interface NodeIdentity extends ClusterIds {
   /** Eight bytes, random, for ever this node's. */
   readonly nodeId: Uint8Array;
   /** Of this start: it grows with each. */
   readonly generation: number;
   /** New whenever the data may have forgotten something: no dot is minted twice. */
   readonly incarnation: number;
-  readonly clusterId: Uint8Array;
   /** Sixteen bytes that seal tokens; known to the nodes only. */
   readonly clusterSecret: Uint8Array;
   /** Partitions of the ring, for ever the cluster's. */

@@ -46,6 +46,8 @@ export interface PeerServerOptions extends Pick<
   nameOf?(node: NodeId): string | undefined;
   /** Is another process alive that has this node id? The incarnation tells them apart. */
   isDuplicate?(node: NodeId, incarnation: number): boolean;
+  /** While this is true every link is refused with 503, so that no other node sees our hello. */
+  isHidden?(): boolean;
   /** See `FlushTurn`. */
   readonly scheduleFlush?: (run: () => void) => void;
 }
@@ -95,7 +97,7 @@ export class PeerServer {
   }
 
   private refusalFor(theirs: Hello, certified: readonly string[] | undefined): Refusal | undefined {
-    if (this.isClosed) return NOT_NOW;
+    if (this.isClosed || this.options.isHidden?.() === true) return NOT_NOW;
     const { nodeId, incarnation } = theirs;
     const refusal =
       objection(this.options.hello(), theirs) ??

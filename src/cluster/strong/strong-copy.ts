@@ -36,7 +36,7 @@ export class StrongCopy {
 
   constructor(node: LocalNode) {
     this.node = node;
-    this.timeline = clusterWideNode("timeline", node.identity.clusterId);
+    this.timeline = clusterWideNode("timeline", node.originId);
   }
 
   groupOf({ bucket, partition }: KeyPlace): number {

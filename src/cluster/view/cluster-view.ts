@@ -10,7 +10,7 @@
  * Nearly always they are one and the same. Ownership comes from layouts alone; liveness only says who is asked and who
  * stands in.
  */
-import type { Member, NodeId } from "../../gossip/member.ts";
+import { type Member, NO_ADDRESS, type NodeId } from "../../gossip/member.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Layout, LayoutMember } from "../../ring/layout.ts";
 import { preferenceList } from "../../ring/preference-list.ts";
@@ -167,9 +167,10 @@ export class ClusterView {
     return this.members.get(node)?.record.incarnation ?? 0;
   }
 
-  /** Where the node was last seen. */
+  /** Where the node was last seen; `undefined` for a member of a fork that has not been found yet. */
   addressOf(node: NodeId): string | undefined {
-    return this.members.get(node)?.record.peerAddress ?? this.planned.get(node)?.peerAddress;
+    const known = this.members.get(node)?.record ?? this.planned.get(node);
+    return known?.peerAddress === NO_ADDRESS ? undefined : known?.peerAddress;
   }
 
   /** As people know it. */
