@@ -93,7 +93,7 @@ function ruleOf(route: Route, audit: Audit): HandlerRule {
   const isOpen = method === "GET" || headers?.shape["if-match"] !== undefined;
   const placed = isOfOneNode(route) ? atNamedNode(route.handle) : route.handle;
   const strict = isOpen ? placed : withoutConditions(placed);
-  const handle = isAct(route) ? audit.around(strict) : strict;
+  const handle = isAct(route) || route.isAudited === true ? audit.around(strict) : strict;
   return { ...plainRule(route), handle: query === undefined ? handle : afterQuery(query, handle) };
 }
 

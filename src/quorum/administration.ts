@@ -331,3 +331,17 @@ export interface ExplainedReplica {
   readonly stateHash: string;
   readonly latencyMs: number;
 }
+
+export interface SnapshotFile {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+/** The files of a node's snapshots. All methods fail with `bad-request`, `no-such-snapshot` or `data-corrupt`. */
+export interface SnapshotFiles {
+  files(snapshot: string): readonly SnapshotFile[];
+  /** Returns 32 hexadecimal digits that identify the content. */
+  digest(snapshot: string, name: string): Promise<string>;
+  /** Returns 4 MiB from `offset` on, or less at the end of the file. */
+  read(snapshot: string, name: string, offset: number): Promise<Uint8Array>;
+}

@@ -33,12 +33,14 @@ import {
   unfinishedPath,
   writeWhole,
 } from "./snapshot-files.ts";
+import { SnapshotFileSource } from "./snapshot-file-source.ts";
 import type { SpaceGuard } from "./space-guard.ts";
 import { dataBytesOf } from "./table/table-metadata.ts";
 import type { TableSet } from "./table-set.ts";
 import type { WritePath } from "./write-path.ts";
 
 export class DiskSnapshots {
+  readonly source: SnapshotFileSource;
   private readonly tables: TableSet;
   private readonly owner: LogOwner;
   private readonly writePath: WritePath;
@@ -55,6 +57,7 @@ export class DiskSnapshots {
     flusher: Flusher,
     space: SpaceGuard,
   ) {
+    this.source = new SnapshotFileSource(tables.ports.disk, tables.ports.clock);
     this.tables = tables;
     this.owner = owner;
     this.writePath = writePath;

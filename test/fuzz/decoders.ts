@@ -14,6 +14,7 @@ import { SEALED_DECODERS } from "./sealed-decoders.ts";
 import { LINK_DECODERS } from "./link-decoders.ts";
 import { CACHE_DECODERS } from "./cache-decoders.ts";
 import { LARGE_DECODERS } from "./large-decoders.ts";
+import { SNAPSHOT_DECODERS } from "./snapshot-decoders.ts";
 import { STRONG_DECODERS } from "./strong-decoders.ts";
 import { TABLE_DECODERS } from "./table-decoders.ts";
 import { TEXT_DECODERS } from "./text-decoders.ts";
@@ -37,5 +38,6 @@ export const DECODERS: readonly Decoder[] = [
   ...COMMAND_DECODERS,
   ...TEXT_DECODERS,
   ...FILE_DECODERS,
+  ...SNAPSHOT_DECODERS,
   ...ANSWER_DECODERS,
 ];

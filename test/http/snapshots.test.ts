@@ -44,5 +44,8 @@ test("only an administrator takes, sees or removes one", () => {
     "POST admin",
     "GET admin",
     "DELETE admin",
+    "GET admin",
+    "GET admin",
+    "GET admin",
   ]);
 });

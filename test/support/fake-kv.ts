@@ -658,6 +658,11 @@ export class FakeAdmin implements AdminApi {
 
 /** Takes them at once. */
 class FakeSnapshots implements SnapshotApi {
+  readonly source: SnapshotApi["source"] = {
+    files: () => [{ name: "CURRENT", bytes: 3 }],
+    digest: async () => "0".repeat(32),
+    read: async (_snapshot, _name, offset) => Uint8Array.of(1, 2, 3).subarray(offset),
+  };
   readonly taken: SnapshotSummary[] = [];
   readonly #startJob: (kind: Job["kind"]) => Job;
 

@@ -24,7 +24,7 @@ const POLL_INTERVAL_MS = 100;
 /** Nodes with much in memory write it first. */
 const MOMENT_MS_MAX = 60_000;
 
-interface Place {
+export interface Place {
   readonly node: string;
   readonly client: Client;
 }
@@ -34,15 +34,17 @@ interface Meant {
   readonly places: readonly Place[];
   /** Those that do not answer. */
   readonly silent: readonly string[];
-  /** Of the cluster. */
-  readonly nodeCount: number;
+  /** The names of all nodes of the cluster. */
+  readonly members: readonly string[];
 }
 
-type Found = KeptSnapshot & { readonly node: string };
+export type Found = KeptSnapshot & { readonly node: string };
 
 export async function takeSnapshots(given: string | undefined, options: Options): Promise<void> {
+  if (options["keep"] !== undefined)
+    throw new HutchError("usage", "Cannot use --keep without --to: it removes uploaded snapshots");
   const name = given ?? nameOfNow();
-  const { places, silent, nodeCount } = await nodesMeant(options);
+  const { places, silent, members } = await nodesMeant(options);
   refuseSilent(silent, places);
   await refuseKnown(name, places);
   const failed = await onEach(places, ({ client }) => takeOne(client, name));
@@ -51,7 +53,7 @@ export async function takeSnapshots(given: string | undefined, options: Options)
   if (options["json"] === true) print(JSON.stringify({ name, nodes: found }, null, 2));
   else if (found.length > 0) {
     for (const line of nodeLines(found)) print(line);
-    const isOfAll = found.length === nodeCount;
+    const isOfAll = found.length === members.length;
     const nodes = isOfAll ? "" : ` of ${namesOf(found)} alone`;
     print(`snapshot ${name} is taken${nodes}: snapshots/${name} in each data directory`);
   }
@@ -59,11 +61,11 @@ export async function takeSnapshots(given: string | undefined, options: Options)
 }
 
 /** `2026-11-22t02-03-04z`: the same for all nodes. */
-function nameOfNow(): string {
+export function nameOfNow(): string {
   return new Date().toISOString().replace(/\.\d+/, "").toLowerCase().replaceAll(":", "-");
 }
 
-async function takeOne(client: Client, name: string): Promise<void> {
+export async function takeOne(client: Client, name: string): Promise<void> {
   const { id } = (await client.post("/v1/admin/snapshot", { name })) as { id: string };
   for (;;) {
     const { state, detail } = await askJob(client, id);
@@ -74,7 +76,7 @@ async function takeOne(client: Client, name: string): Promise<void> {
 }
 
 /** What some have taken would keep its name from the snapshot of all, once they are there again. */
-function refuseSilent(silent: readonly string[], places: readonly Place[]): void {
+export function refuseSilent(silent: readonly string[], places: readonly Place[]): void {
   if (silent.length === 0) return;
   const names = silent.join(", ");
   const why = `${names} ${silent.length === 1 ? "does" : "do"} not answer`;
@@ -95,16 +97,16 @@ async function refuseKnown(name: string, places: readonly Place[]): Promise<void
   );
 }
 
-function namesOf(places: readonly { readonly node: string }[], separator = ", "): string {
+export function namesOf(places: readonly { readonly node: string }[], separator = ", "): string {
   return places.map(({ node }) => node).join(separator);
 }
 
 export async function listSnapshots(options: Options): Promise<void> {
-  const { places, silent, nodeCount } = await nodesMeant(options);
+  const { places, silent, members } = await nodesMeant(options);
   tellSilent(silent);
   const snapshots = await findAll(places);
   printAnswer({ snapshots }, options, (answer, width) =>
-    snapshotLines(answer.snapshots, nodeCount, width),
+    snapshotLines(answer.snapshots, members.length, width),
   );
 }
 
@@ -121,13 +123,17 @@ export async function removeSnapshots(name: string, options: Options): Promise<v
   const names = found.map(({ node }) => node);
   if (!(await confirm(`Remove snapshot "${name}" of ${names.join(", ")}?`, options))) return;
   const holders = places.filter(({ node }) => names.includes(node));
-  const path = `/v1/admin/snapshots/${encodeURIComponent(name)}`;
-  const failed = await onEach(holders, ({ client }) => client.ask("DELETE", path));
-  refuse(failed, `Cannot remove snapshot "${name}"`);
+  await removeFrom(holders, name);
   print(`removed snapshot ${name} of ${names.join(", ")}`);
 }
 
-async function nodesMeant(options: Options): Promise<Meant> {
+export async function removeFrom(holders: readonly Place[], name: string): Promise<void> {
+  const path = `/v1/admin/snapshots/${encodeURIComponent(name)}`;
+  const failed = await onEach(holders, ({ client }) => client.ask("DELETE", path));
+  refuse(failed, `Cannot remove snapshot "${name}"`);
+}
+
+export async function nodesMeant(options: Options): Promise<Meant> {
   const { nodes } = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster/nodes");
   const named = namesIn(options["node"]);
   const unknown = named.filter((name) => !nodes.some(({ id }) => id === name));
@@ -142,7 +148,7 @@ async function nodesMeant(options: Options): Promise<Meant> {
     (place) => place !== undefined,
   );
   const silent = meant.map(({ id }) => id).filter((id) => !places.some(({ node }) => node === id));
-  return { places, silent, nodeCount: members.length };
+  return { places, silent, members: members.map(({ id }) => id) };
 }
 
 /** `undefined` where it does not answer: a node that stands still counts as there for some seconds. */
@@ -161,7 +167,7 @@ function namesIn(given: unknown): string[] {
   return typeof given === "string" ? given.split(",").map((name) => name.trim()) : [];
 }
 
-async function findAll(places: readonly Place[], name?: string): Promise<readonly Found[]> {
+export async function findAll(places: readonly Place[], name?: string): Promise<readonly Found[]> {
   const found = await Promise.all(
     places.map(async ({ node, client }) => {
       const { snapshots } = await ask(client, "/v1/admin/snapshots");
@@ -172,7 +178,7 @@ async function findAll(places: readonly Place[], name?: string): Promise<readonl
 }
 
 /** Does `work` at all nodes at once; what went wrong, with the node's name. */
-async function onEach(
+export async function onEach(
   places: readonly Place[],
   work: (place: Place) => Promise<unknown>,
 ): Promise<readonly { readonly node: string; readonly error: unknown }[]> {
@@ -183,7 +189,7 @@ async function onEach(
 }
 
 /** One reason of many nodes is told once. */
-function refuse(failed: readonly { node: string; error: unknown }[], what: string): void {
+export function refuse(failed: readonly { node: string; error: unknown }[], what: string): void {
   if (failed.length === 0) return;
   const code = failed.map(({ error }) => error).find((error) => error instanceof HutchError)?.code;
   const reasons = [...Map.groupBy(failed, ({ error }) => messageOf(error))];

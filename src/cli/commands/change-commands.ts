@@ -1,6 +1,7 @@
 /** The commands that change a cluster, and look after it. */
 import { Argument, Option } from "commander";
 import type { HutchCommand } from "../console/hutch-command.ts";
+import type { Options } from "../console/option-values.ts";
 import {
   type Commands,
   CONFIG_OPTION,
@@ -156,7 +157,6 @@ export const CHANGE_COMMANDS: Commands = {
       )
       .examples(
         "hutch snapshot take monday",
-        "hutch snapshot ls",
         "hutch snapshot rm monday --yes",
         "hutch snapshot save backup-monday",
         "hutch snapshot restore backup-monday --yes",
@@ -324,31 +324,71 @@ function addRevert(layout: HutchCommand): void {
     .does(async () => (await import("../admin/layout.ts")).revertLayout);
 }
 
-/** Those that the nodes keep. */
+/** The snapshots of the nodes' files, on the nodes and in a place. */
 function addNodeSnapshots(snapshot: HutchCommand): void {
+  const onNodes = () => import("../admin/node-snapshots.ts");
+  const inPlace = () => import("../snapshots/list-and-remove.ts");
   clientCommand(snapshot, "take [NAME]", "let all nodes keep their files as they are now")
     .description(
       "Each node flushes its memory and keeps its tables in snapshots/NAME of its data " +
         "directory, by hard links: it takes a moment, and no space until compaction replaces " +
         "tables. What was acknowledged before is in it. Copied into an empty data directory it " +
-        "is the node as it was.",
+        "is the node as it was. With --to the command uploads the files that the place lacks. " +
+        "The files hold all data and the cluster's secret.",
     )
+    .option("--to <PLACE>", "upload it to a directory or to s3://BUCKET/PATH")
+    .option("--keep <NUMBER>", "after a good upload, keep only this many snapshots in the place")
     .option(...ONLY_NODES)
     .addOption(jsonOption())
-    .examples("hutch snapshot take", "hutch snapshot take monday --node n1")
-    .does(async () => (await import("../admin/node-snapshots.ts")).takeSnapshots);
+    .examples(
+      "hutch snapshot take",
+      "hutch snapshot take monday --node n1",
+      "hutch snapshot take --to s3://backups/hutch --keep 14",
+    )
+    .does(async () => async (name: string | undefined, options: Options) => {
+      if (options["to"] === undefined) await (await onNodes()).takeSnapshots(name, options);
+      else await (await import("../snapshots/take-to.ts")).takeTo(name, options);
+    });
+  snapshot
+    .command("fetch <NAME>")
+    .summary("download the snapshot of one node")
+    .description(
+      "Downloads the snapshot of one node into an empty data directory and verifies every " +
+        "file. It needs no cluster. A node does not start from an unfinished fetch; the same " +
+        "command continues it.",
+    )
+    .requiredOption("--from <PLACE>", "the directory or s3://BUCKET/PATH that `take --to` wrote")
+    .requiredOption("--node <NAME>", "the node whose snapshot is fetched")
+    .requiredOption("--data-dir <DIR>", "an empty or new directory")
+    .examples("hutch snapshot fetch monday --from s3://backups --node n1 --data-dir data")
+    .does(async () => (await import("../snapshots/fetch.ts")).fetchSnapshot);
   clientCommand(snapshot, "ls", "show the snapshots that nodes have")
     .description("Shows the snapshots that nodes have, and which nodes have which.")
+    .option("--from <PLACE>", "show the snapshots that were uploaded to this place")
     .option(...ONLY_NODES)
     .addOption(jsonOption())
-    .examples("hutch snapshot ls", "hutch snapshot ls --node n2 --json")
-    .does(async () => (await import("../admin/node-snapshots.ts")).listSnapshots);
+    .examples(
+      "hutch snapshot ls",
+      "hutch snapshot ls --node n2 --json",
+      "hutch snapshot ls --from s3://backups/hutch",
+    )
+    .does(async () => async (options: Options) => {
+      if (options["from"] === undefined) await (await onNodes()).listSnapshots(options);
+      else await (await inPlace()).listUploaded(options);
+    });
   clientCommand(snapshot, "rm <NAME>", "remove a snapshot of all nodes")
     .description("Removes the snapshot of that name from every node that has it.")
+    .option("--from <PLACE>", "remove it from this place, and keep the files that others need")
     .option(...ONLY_NODES)
     .option(...YES)
-    .examples("hutch snapshot rm monday --yes")
-    .does(async () => (await import("../admin/node-snapshots.ts")).removeSnapshots);
+    .examples(
+      "hutch snapshot rm monday --yes",
+      "hutch snapshot rm monday --from s3://backups/hutch",
+    )
+    .does(async () => async (name: string, options: Options) => {
+      if (options["from"] === undefined) await (await onNodes()).removeSnapshots(name, options);
+      else await (await inPlace()).removeUploadedSnapshot(name, options);
+    });
 }
 
 function addCreate(token: HutchCommand): void {

@@ -5,7 +5,7 @@
  * W of them when it is acknowledged: each acknowledged before the first one began is on W of the snapshots.
  */
 import { HutchError } from "../../base/errors.ts";
-import type { Job, SnapshotSummary } from "../../quorum/administration.ts";
+import type { Job, SnapshotFiles, SnapshotSummary } from "../../quorum/administration.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { AdminJobs } from "./admin-jobs.ts";
 
@@ -18,6 +18,10 @@ export class NodeSnapshots {
   constructor(node: LocalNode, jobs: AdminJobs) {
     this.#node = node;
     this.#jobs = jobs;
+  }
+
+  get source(): SnapshotFiles {
+    return this.#node.store.diskSnapshots.source;
   }
 
   list(): readonly SnapshotSummary[] {

@@ -21,6 +21,7 @@ import { JSON_PROBLEMS, get, jsonBody, view } from "../exchange/route-rows.ts";
 import { preferredType, requireType } from "../text/accept.ts";
 import { querySwitch } from "../text/spelled.ts";
 import { rfc3339 } from "../../base/dates.ts";
+import { snapshotFileRoutes } from "./snapshot-file-routes.ts";
 
 const JOBS = "/v1/admin/jobs/";
 const SUSPECTS = "/v1/admin/suspects/";
@@ -105,6 +106,7 @@ const OF_A_NODE: readonly Route[] = [
     problems: ["bad-request", "no-such-snapshot"],
     handle: removeSnapshot,
   },
+  ...snapshotFileRoutes,
   {
     method: "POST",
     path: "/v1/admin/backups/{kind}",

@@ -16,6 +16,7 @@ import type {
   PassedRequest,
   RepairSummary,
   RingSummary,
+  SnapshotFiles,
   SnapshotSummary,
   UpkeepKind,
 } from "../../quorum/administration.ts";
@@ -71,6 +72,7 @@ export interface ReportApi {
 
 /** Copies of all that this node has, in its data directory. */
 export interface SnapshotApi {
+  readonly source: SnapshotFiles;
   list(): readonly SnapshotSummary[];
   /** Throws `bad-request`, `snapshot-conflict`, `disk-full`. */
   take(name: string): Job;

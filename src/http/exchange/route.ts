@@ -30,6 +30,8 @@ export interface Route {
    * checks.
    */
   readonly checksScopes?: boolean;
+  /** Whether it is audited although it changes nothing, because it shows secrets. */
+  readonly isAudited?: boolean;
   readonly summary: string;
   /** Request headers that it knows, as a schema of an object. */
   readonly headers?: z.ZodObject;
