@@ -43,9 +43,12 @@ export class S3Server {
     return server;
   }
 
-  /** Starts the process, also after `kill`. Without a directory cache it sees what a test does to `objects`. */
+  /**
+   * Starts the process, also after `kill`. It sees within 50 ms what a test does to `objects`. With a cache time of 0,
+   * rclone spins for every directory that it has seen, and requests soon take seconds.
+   */
   async resume(): Promise<void> {
-    const options = ["--auth-key", "test-access,test-secret", "--dir-cache-time", "0s"];
+    const options = ["--auth-key", "test-access,test-secret", "--dir-cache-time", "50ms"];
     const address = ["--addr", `127.0.0.1:${this.#port}`, "--config", ""];
     this.#child = Bun.spawn([RCLONE!, "serve", "s3", this.#root, ...address, ...options], {
       stdio: ["ignore", "ignore", "ignore"],
