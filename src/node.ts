@@ -18,6 +18,7 @@ import { ClusterBootstrap } from "./cluster-bootstrap.ts";
 import type { ClusterNode } from "./cluster/cluster-node.ts";
 import { Coordinator } from "./cluster/coordinator/coordinator.ts";
 import { BucketExchange } from "./cluster/node/bucket-exchange.ts";
+import { recoverBucketsAtStart } from "./cluster/healing/bucket-recovery.ts";
 import { Links } from "./cluster/links/links.ts";
 import { LocalNode } from "./cluster/node/local-node.ts";
 import { MechanismList } from "./cluster/node/mechanism.ts";
@@ -103,7 +104,7 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     const { syncStuckMs } = config;
     const alive = new AliveMark(disk, clock, ports.logger, aliveEveryMs(config), syncStuckMs);
     const parts = { config, ports, directory, store, retention, alive, isRebuilding };
-    return assemble(parts, bootstrap, layouts);
+    return await assemble(parts, bootstrap, layouts);
   } catch (error) {
     bootstrap?.close();
     await store?.close();
@@ -219,11 +220,11 @@ interface NodeParts {
 /** What makes requests mean something: all that a node among others has, or what one needs that has none. */
 type Core = Pick<ClusterNode, "local" | "coordinator" | "links" | "mechanisms" | "tombstones">;
 
-function assemble(
+async function assemble(
   parts: NodeParts,
   bootstrap: ClusterBootstrap | undefined,
   layouts: LayoutState | undefined,
-): Node {
+): Promise<Node> {
   const { config, ports, store, retention } = parts;
   // Each happens once, and a listener that comes later hears of it, too.
   const failure = Promise.withResolvers<HutchError>();
@@ -249,6 +250,7 @@ function assemble(
   );
   begin(parts, local, cluster);
   mechanisms.start();
+  await recoverBucketsAtStart(local);
   return {
     app,
     id: coordinator.nodeId,

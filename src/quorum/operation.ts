@@ -308,3 +308,8 @@ export const DEFAULT_BUCKET_PROPERTIES: BucketProperties = {
   links: [],
   readOnly: false,
 };
+
+/** A bucket in the complete list. `problem` replaces properties that the answering node cannot interpret. */
+export type InventoryBucket = { readonly name: string } & (
+  BucketProperties | { readonly problem: string }
+);

@@ -13,6 +13,7 @@ import { SCALE_DECODERS } from "./scale-decoders.ts";
 import { SEALED_DECODERS } from "./sealed-decoders.ts";
 import { LINK_DECODERS } from "./link-decoders.ts";
 import { CACHE_DECODERS } from "./cache-decoders.ts";
+import { INVENTORY_DECODERS } from "./inventory-decoders.ts";
 import { LARGE_DECODERS } from "./large-decoders.ts";
 import { SNAPSHOT_DECODERS } from "./snapshot-decoders.ts";
 import { STRONG_DECODERS } from "./strong-decoders.ts";
@@ -31,6 +32,7 @@ export const DECODERS: readonly Decoder[] = [
   ...OWN_ENTRIES_DECODERS,
   ...WATCHING_DECODERS,
   ...CACHE_DECODERS,
+  ...INVENTORY_DECODERS,
   ...STRONG_DECODERS,
   ...SCALE_DECODERS,
   ...LINK_DECODERS,

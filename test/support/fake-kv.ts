@@ -453,6 +453,10 @@ export class FakeKv implements KvApi {
     };
   }
 
+  async allBuckets(): ReturnType<KvApi["allBuckets"]> {
+    return this.bucketNames().map((name) => ({ name, ...this.bucket(name) }));
+  }
+
   bucketNames(): readonly string[] {
     return [...this.#buckets.keys()].sort();
   }

@@ -24,7 +24,7 @@ import type { BucketProperties } from "../../quorum/operation.ts";
 import { unknownIn } from "./property-rules.ts";
 
 export const BUCKET_ENTRIES_MAX = 20_000;
-const NAME_BYTES_MAX = 63;
+export const NAME_BYTES_MAX = 63;
 const PROPERTIES_BYTES_MAX = 4096;
 const UNSTAMPED = 1;
 const WITH_SINCE = 3;

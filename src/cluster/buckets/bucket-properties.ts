@@ -103,6 +103,41 @@ export class Buckets {
     }
   }
 
+  /** Whether damage may have taken entries that are not in memory either. */
+  get isDamaged(): boolean {
+    return this.isIncomplete || this.damaged.size > 0;
+  }
+
+  /**
+   * Loads the entries behind a damaged block, at which the first reading stopped. Throws `CorruptionError` until the
+   * damaged table is quarantined.
+   */
+  reload(): void {
+    using snapshot = this.store.snapshot();
+    try {
+      BUCKETS.visit(snapshot.iterator(), (rest, value) => {
+        const name = utf8Text(rest) ?? "";
+        if (!this.entries.has(name)) this.loadEntry(name, value);
+      });
+    } catch (thrown) {
+      this.store.reportDamage(thrown);
+      throw thrown;
+    } finally {
+      this.onChange();
+    }
+  }
+
+  /** Uses inferred entries until the node stops, without writing them to disk. */
+  assume(entries: readonly BucketEntry[]): void {
+    for (const entry of entries) if (this.entries.size < LISTED_BUCKETS_MAX) this.keep(entry);
+    this.onChange();
+  }
+
+  /** The bucket's entry, which may be a deletion. */
+  entryOf(name: string): BucketEntry | undefined {
+    return this.entries.get(name);
+  }
+
   /** Throws `CorruptionError` where the bucket's properties may have been lost. */
   get(name: string): Bucket {
     return this.listed.get(name) ?? this.unlisted.get(name) ?? this.addUnlisted(name);
@@ -165,9 +200,7 @@ export class Buckets {
     this.unlisted.delete(entry.name);
     this.unlisted.delete(chunkBucketOf(entry.name));
     this.damaged.delete(entry.name);
-    const { name, explicit, later } = entry;
-    if (!entry.isDeleted)
-      this.listed.set(name, makeBucket(name, explicit, true, later?.unknown ?? ""));
+    if (!entry.isDeleted) this.listed.set(entry.name, bucketOfEntry(entry));
   }
 
   private drop(name: string): void {
@@ -294,6 +327,10 @@ export class Buckets {
     this.drop(entry.name);
     if (before !== undefined) this.keep(before);
   }
+}
+
+export function bucketOfEntry({ name, explicit, later }: BucketEntry): Bucket {
+  return makeBucket(name, explicit, true, later?.unknown ?? "");
 }
 
 function makeBucket(

@@ -11,7 +11,7 @@ import { COPIES_MAX as N_MAX } from "../../ring/layout.ts";
 
 const SIBLINGS_MAX_MAX = 1000;
 const MIB = 1024 * 1024;
-const VALUE_BYTES_MAX_MAX = MIB * MIB;
+export const VALUE_BYTES_MAX_MAX = MIB * MIB;
 const TTL_MAX_SECONDS = 10 * 365 * 86_400;
 /** A smaller one holds too few values to be of use. */
 export const CACHE_BYTES_MIN = 64 * 1024;

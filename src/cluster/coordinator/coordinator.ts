@@ -24,6 +24,7 @@ import {
   type Condition,
   type Expiry,
   type ExportedKey,
+  type InventoryBucket,
   type ListPage,
   type ListRequest,
   NO_CONDITION,
@@ -37,6 +38,7 @@ import {
 import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
 import { BucketAdmin } from "../listing/bucket-admin.ts";
+import { BucketInventory } from "../listing/bucket-inventory.ts";
 import { ChunkReads } from "../large/chunk-reads.ts";
 import { Listing } from "../listing/listing.ts";
 import type { PauseGuard } from "../membership/pause-guard.ts";
@@ -86,6 +88,7 @@ export class Coordinator implements Mechanism {
   readonly sweep: ChunkSweep;
   private readonly writes: WriteCoordination;
   private readonly listing: Listing;
+  private readonly inventory: BucketInventory;
   private readonly watching: Watching;
   private readonly bucketAdmin: BucketAdmin;
   private readonly guard: PauseGuard | undefined;
@@ -111,6 +114,7 @@ export class Coordinator implements Mechanism {
     this.fallbackActor = new FallbackActor(node);
     this.writes = new WriteCoordination(this.shared, this.fallbackActor);
     this.listing = new Listing(node);
+    this.inventory = new BucketInventory(node, this.listing);
     const feed = new ChangeFeed(node);
     this.watching = new Watching(node, feed, this.reads, this.listing);
     this.strong = new StrongKeys(this.shared);
@@ -120,6 +124,7 @@ export class Coordinator implements Mechanism {
     this.chunks = new ChunkReads(node);
     this.topics = {
       caches: async (body) => this.caches.reports.answer(body),
+      inventory: (body) => this.inventory.answer(body),
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
       strong: (body, from, budgetMs) => this.answerStrong(body, from, budgetMs),
     };
@@ -445,6 +450,11 @@ export class Coordinator implements Mechanism {
   cacheReport(): Promise<CacheReport> {
     this.admit();
     return this.caches.reports.all();
+  }
+
+  allBuckets(): Promise<readonly InventoryBucket[]> {
+    this.admit();
+    return this.inventory.all();
   }
 
   bucketNames(): readonly string[] {

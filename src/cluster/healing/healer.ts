@@ -31,8 +31,9 @@ import {
   lostRangeOf,
   type Store,
 } from "../../storage/store.ts";
+import { partitionsLost } from "../keyspace/lost-partitions.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { type LostPiece, partitionsLost, piecesOf } from "./lost-pieces.ts";
+import { type LostPiece, piecesOf } from "./lost-pieces.ts";
 import type { Restorer } from "./restorer.ts";
 
 const RETRY_MS = 1000;

@@ -8,6 +8,7 @@
  */
 import { type LostRange, clipRange, removeHealed } from "../../storage/store.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
+import { partitionsOf } from "../keyspace/lost-partitions.ts";
 
 export interface LostPiece {
   readonly kind: "own" | "data" | "sole";
@@ -27,24 +28,6 @@ export function piecesOf(
   return lost.flatMap((range) =>
     partitionsOf(range, q).flatMap((partition) => piecesIn(range, partition, q, soleOf)),
   );
-}
-
-/** All partitions that may have lost something, ascending. */
-export function partitionsLost(lost: readonly LostRange[], q: number): readonly number[] {
-  return [...new Set(lost.flatMap((range) => partitionsOf(range, q)))].sort((a, b) => a - b);
-}
-
-function partitionsOf({ start, end }: LostRange, q: number): readonly number[] {
-  const first = Math.min(partitionAt(start), q - 1);
-  // An end that is exactly the start of a partition leaves that one alone.
-  const behind = end.length <= 2 ? partitionAt(end) : partitionAt(end) + 1;
-  const last = Math.max(first, Math.min(behind, q) - 1);
-  return Array.from({ length: last - first + 1 }, (_, i) => first + i);
-}
-
-/** That of a key, also of one that is cut short. */
-function partitionAt(key: Uint8Array): number {
-  return (key[0] ?? 0) * 256 + (key[1] ?? 0);
 }
 
 function piecesIn(

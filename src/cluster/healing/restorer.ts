@@ -30,6 +30,7 @@ import { BUCKETS } from "../buckets/bucket-properties.ts";
 import { chunkBucketOf } from "../buckets/chunk-bucket.ts";
 import { HINTS } from "../hints/hint-format.ts";
 import { MARKS } from "../hints/hint-needs-repair.ts";
+import { healBucketTable } from "./bucket-recovery.ts";
 
 /** Something that the node keeps for itself. */
 export interface OwnKeys {
@@ -55,7 +56,7 @@ export class Restorer {
     exchange: BucketExchange,
     coordinator: Coordinator,
   ) {
-    const { store, hints, replica, buckets } = node;
+    const { store, hints, replica } = node;
     const { facts } = antiEntropy.side;
     this.node = node;
     this.antiEntropy = antiEntropy;
@@ -63,7 +64,7 @@ export class Restorer {
       { table: FACTS, restore: () => facts.rewrite() },
       { table: LAYOUT, restore: () => saveLayouts(store, layouts.current) },
       { table: PROMISE, restore: () => layouts.votes.abstain() },
-      { table: BUCKETS, restore: () => exchange.learnFromOne().then(() => buckets.rewrite()) },
+      { table: BUCKETS, restore: () => healBucketTable(node, exchange) },
       { table: CEILING, restore: () => replica.writer.rewriteCeiling() },
       { table: LEASE, restore: () => coordinator.fallbackActor.leaseAnew() },
       { table: TERMS, restore: () => coordinator.strong.recall.forgotten() },

@@ -55,6 +55,7 @@ export const REPLY_CODES = {
   pass: 143,
   cursor: 144,
   script: 145,
+  inventory: 146,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** Entries of one page of a scan. */

@@ -51,6 +51,7 @@ export const REQUEST_CODES = {
   pass: 15,
   cursor: 16,
   script: 17,
+  inventory: 18,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

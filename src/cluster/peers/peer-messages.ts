@@ -129,6 +129,8 @@ export const TOPIC_KINDS = {
   cursor: BODY,
   /** A client of Redis has loaded a script (`coordinator/shared-scripts.ts`). */
   script: BODY,
+  /** Which buckets does the receiver have entries or keys of (`listing/bucket-inventory.ts`)? */
+  inventory: BODY,
 };
 
 /** What is asked now and then: each message is its table. */

@@ -93,7 +93,14 @@ export const bucketRoutes: readonly Route[] = [
     ...view("/v1/buckets", "Buckets that have properties of their own", listBuckets),
     headers: NODE_HEADERS,
     checksScopes: true,
+    parameters: z.object({
+      complete: z
+        .string()
+        .optional()
+        .describe("1: every bucket of the cluster that holds a key or has properties, or an error"),
+    }),
     answers: { 200: "names and properties; `problem` instead where this node cannot serve one" },
+    problems: ["not-acceptable", "not-implemented", "unavailable"],
   },
   {
     ...view("/v1/caches", "How buckets that are caches do, on all nodes together", listCaches),
@@ -131,7 +138,18 @@ export const bucketRoutes: readonly Route[] = [
   },
 ];
 
-function listBuckets({ grant, services: { kv } }: Exchange): object {
+function listBuckets(exchange: Exchange): object | Promise<object> {
+  return exchange.query.flag("complete") ? listAllBuckets(exchange) : listOwnBuckets(exchange);
+}
+
+/** The list is not complete for a token whose scopes hide a bucket. */
+async function listAllBuckets({ grant, services: { kv } }: Exchange): Promise<object> {
+  const all = await kv.allBuckets();
+  const buckets = all.filter(({ name }) => grant?.allowsBucket(name) !== false);
+  return { buckets, complete: buckets.length === all.length };
+}
+
+function listOwnBuckets({ grant, services: { kv } }: Exchange): object {
   const names = kv.bucketNames().filter((name) => grant?.allowsBucket(name) !== false);
   return { buckets: names.map((name) => ({ name, ...shownOf(kv, name) })) };
 }

@@ -9,6 +9,7 @@ import type { LargeValue } from "../../causality/large-value.ts";
 import type {
   BucketProperties,
   ExportedKey,
+  InventoryBucket,
   WatchEvents,
   WatchRequest,
   WriteRequest,
@@ -56,6 +57,8 @@ export interface KvApi extends CommandStore {
   cacheReport(): Promise<CacheReport>;
 
   bucketNames(): readonly string[];
+  /** Every bucket of the cluster that holds a key or has properties; throws if the list may be incomplete. */
+  allBuckets(): Promise<readonly InventoryBucket[]>;
   /** Replaces (`put`) or changes (`patch`) the explicitly set properties, durably. */
   setBucket(
     bucket: string,
