@@ -24,11 +24,33 @@ export async function repair(options: Options): Promise<void> {
     throw new HutchError("usage", "Cannot accept loss on a running node: want --data-dir too");
   if (options["show"] === true || options["watch"] === true) return showRepair(options);
   if (options["all"] !== true) return startWork(await connectToOne(options), "repair", options);
-  const { nodes } = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster/nodes");
-  for (const { id } of nodes.filter(({ state }) => state === "up")) {
-    note(`node ${id}`);
-    await startWork(await connectTo(options, id, ANSWER_TIMEOUT_MS), "repair", options);
+  await repairAll(options);
+}
+
+/** Repairs every member that serves when its turn comes, and fails at the end if it has skipped any. */
+async function repairAll(options: Options): Promise<void> {
+  const client = connect(options, ANSWER_TIMEOUT_MS);
+  const skipped: string[] = [];
+  const { nodes } = await ask(client, "/v1/cluster/nodes");
+  const members = nodes.filter(({ state }) => state !== "left");
+  for (const { id } of members) {
+    // A repair takes long, so the state from the start of the command may be out of date.
+    const current = await ask(client, "/v1/cluster/nodes");
+    const state = current.nodes.find((node) => node.id === id)?.state ?? "left";
+    if (state === "up" || state === "leaving") {
+      note(`node ${id}`);
+      await startWork(await connectTo(options, id, ANSWER_TIMEOUT_MS), "repair", options);
+    } else if (state !== "left") {
+      note(`node ${id} is skipped: it is ${state}`);
+      skipped.push(`${id} (${state})`);
+    }
   }
+  if (skipped.length === 0) return;
+  throw new HutchError(
+    "unavailable",
+    `Cannot repair all nodes: ${skipped.length} of ${members.length} were skipped: ` +
+      `${skipped.join(", ")}; run \`hutch repair --node NAME\` for each when it is up`,
+  );
 }
 
 function connectToOne(
