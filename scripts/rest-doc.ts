@@ -71,6 +71,7 @@ interface Group {
 const GROUPS: readonly Group[] = [
   { title: "One key", pattern: /^\/v1\/kv\/\{bucket\}\/\{key\}/ },
   { title: "Many keys", pattern: /^\/v1\/(kv\/|batch|export|import|watch)/ },
+  { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
   { title: "Buckets", pattern: /^\/v1\/(buckets|caches)/ },
   {
     title: "Other stores' clients",

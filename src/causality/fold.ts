@@ -118,7 +118,7 @@ function textOf({ part }: PlacedPart): string {
   return part.type === "count" ? String(part.total) : part.json;
 }
 
-function countOf(parts: readonly PlacedPart[], settled: SettledTotals): number {
+export function countOf(parts: readonly PlacedPart[], settled: SettledTotals): number {
   let sum = 0;
   for (const { actor, part } of parts)
     if (part.type === "count") sum += part.total - settled.of(actor, part).settled;

@@ -23,7 +23,7 @@
 import { DecodeError } from "../base/byte-reader.ts";
 import { EMPTY_BYTES, base64url, fromBase64url, utf8, utf8Text } from "../base/bytes.ts";
 import { parseActor } from "./actor.ts";
-import { largeValueIn, shownMetadata } from "./large-value.ts";
+import { type LargeValue, largeValueIn, manifestOf, shownMetadata } from "./large-value.ts";
 import { NO_METADATA, type Payload, type PayloadMetadata } from "./payload.ts";
 import {
   type Part,
@@ -85,21 +85,30 @@ function contentToJson({ piece, isTombstone, value, meta }: Payload): Members {
   return text === undefined ? { valueB64: base64url(value) } : { value: text };
 }
 
-/** Throws `DecodeError` for anything that `recordToJson` does not make. */
-export function recordFromJson(json: unknown): Record {
+/** Stands for a large value of which the JSON has only the size. */
+type LargeOf = (sizeBytes: number) => LargeValue;
+
+/**
+ * Throws `DecodeError` for anything that `recordToJson` does not make.
+ *
+ * @param largeOf called for each large value, in order; without it a large value is refused
+ */
+export function recordFromJson(json: unknown, largeOf?: LargeOf): Record {
   const { v, entries } = members(json, ["v", "entries"]);
   if (v !== VERSION) throw new DecodeError(`Cannot read exported key: version ${String(v)}`);
-  const record = list(entries, "entries", ENTRIES_MAX).map(entryFromJson);
+  const record = list(entries, "entries", ENTRIES_MAX).map((entry) =>
+    entryFromJson(entry, largeOf),
+  );
   if (record.length === 0) throw new DecodeError("Cannot read exported key: no entries");
   for (let i = 1; i < record.length; i++)
     if (record[i - 1]!.actor >= record[i]!.actor) throw wrong("entries", "sorted by actor");
   return record;
 }
 
-function entryFromJson(json: unknown): Entry<Payload> {
+function entryFromJson(json: unknown, largeOf?: LargeOf): Entry<Payload> {
   const { actor, counterMax, values } = members(json, ["actor", "counterMax", "values"]);
   const max = positiveInteger(counterMax, "counterMax");
-  const decoded = list(values, "values", Infinity).map(valueFromJson);
+  const decoded = list(values, "values", Infinity).map((value) => valueFromJson(value, largeOf));
   decoded.forEach((value, i) => {
     const before = i === 0 ? 0 : decoded[i - 1]!.counter;
     if (value.counter <= before || value.counter > max)
@@ -108,14 +117,15 @@ function entryFromJson(json: unknown): Entry<Payload> {
   return { actor: parseActor(text(actor, "actor")), counterMax: max, values: decoded };
 }
 
-const CONTENTS = ["deleted", "value", "valueB64", "part", "memo"];
+const CONTENTS = ["deleted", "value", "valueB64", "part", "memo", "large"];
 const PROPERTIES = ["hlc", "expiresAtMs", "contentType", "contentEncoding", "meta"];
-const VALUE_MEMBERS = ["counter", ...PROPERTIES, ...CONTENTS, "large"];
+const VALUE_MEMBERS = ["counter", ...PROPERTIES, ...CONTENTS];
 
-function valueFromJson(json: unknown): DottedValue<Payload> {
+function valueFromJson(json: unknown, largeOf?: LargeOf): DottedValue<Payload> {
   const found = members(json, VALUE_MEMBERS);
   const { hlc, expiresAtMs, contentType, contentEncoding, meta, deleted, part, memo } = found;
-  if (found["large"] !== undefined)
+  const { large } = found;
+  if (large !== undefined && largeOf === undefined)
     throw new DecodeError(
       "Cannot read exported key: exports have no values that lie in chunks, want it put by itself",
     );
@@ -135,16 +145,18 @@ function valueFromJson(json: unknown): DottedValue<Payload> {
     meta: meta === undefined ? NO_METADATA : metadataFromJson(meta),
     value: bytesFromJson(found),
   };
-  return { counter, payload };
+  if (large === undefined || largeOf === undefined) return { counter, payload };
+  const sizeBytes = positiveInteger(members(large, ["size"])["size"], "size");
+  return { counter, payload: { ...payload, ...manifestOf(largeOf(sizeBytes), payload.meta) } };
 }
 
 function bytesFromJson(found: Members): Uint8Array {
-  const { deleted, value, valueB64, part, memo } = found;
+  const { deleted, value, valueB64, part, memo, large } = found;
   if (CONTENTS.filter((name) => found[name] !== undefined).length !== 1)
     throw wrong("value", `exactly one of ${CONTENTS.join(", ")}`);
   if (part !== undefined) return partFromJson(part);
   if (memo !== undefined) return memoFromJson(memo);
-  if (deleted === true) return EMPTY_BYTES;
+  if (deleted === true || large !== undefined) return EMPTY_BYTES;
   if (value !== undefined) return utf8(text(value, "value"));
   const bytes = fromBase64url(text(valueB64, "valueB64"));
   if (bytes === undefined) throw wrong("valueB64", "base64url");

@@ -23,13 +23,13 @@ export const LINKS: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/coordinator/import-state.ts",
-        find: "isVerified: isLinked }",
-        replace: "isVerified: false }",
+        find: "encoded, isVerified }",
+        replace: "encoded, isVerified: false }",
       },
       {
         file: "cluster/coordinator/import-state.ts",
-        find: "if (isLinked && knowLinks(",
-        replace: "if (!isLinked && knowLinks(",
+        find: "if (isVerified && knowLinks(",
+        replace: "if (!isVerified && knowLinks(",
       },
     ],
   },

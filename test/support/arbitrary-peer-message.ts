@@ -149,6 +149,7 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ kind: fc.constant("cursor" as const), body: bytes }),
   fc.record({ kind: fc.constant("script" as const), body: bytes }),
   fc.record({ kind: fc.constant("inventory" as const), body: bytes }),
+  fc.record({ kind: fc.constant("floors" as const), body: bytes }),
 );
 
 const isServing = fc.boolean();
@@ -215,6 +216,7 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
   fc.record({ kind: fc.constant("cursor" as const), body: bytes }),
   fc.record({ kind: fc.constant("script" as const), body: bytes }),
   fc.record({ kind: fc.constant("inventory" as const), body: bytes }),
+  fc.record({ kind: fc.constant("floors" as const), body: bytes }),
   fc.record({
     kind: fc.constant("failed" as const),
     code: fc.constantFrom(...REST_CODES, ...PROCESS_CODES, ...PEER_CODES),

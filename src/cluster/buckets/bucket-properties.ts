@@ -179,6 +179,16 @@ export class Buckets {
     return this.entries.get(name)?.hlc ?? 0;
   }
 
+  /**
+   * Whether a backup of that time may set the properties: the bucket is new or deleted, or has those of an earlier
+   * backup. A restore stamps them with the time of its backup and with no node, so those of an operator always win.
+   */
+  takesSaved(name: string, savedHlc: number): boolean {
+    const entry = this.entries.get(name);
+    if (entry === undefined || entry.isDeleted) return true;
+    return entry.node === FIRST_STAMP.node && (entry.hlc === 0 || entry.hlc < savedHlc);
+  }
+
   /** Somebody has set something of the bucket, written to it, or deleted it. */
   isKnown(name: string): boolean {
     return this.entries.has(name) || this.entries.size >= LISTED_BUCKETS_MAX;
@@ -240,10 +250,11 @@ export class Buckets {
     name: string,
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
+    stamp?: BucketStamp,
   ): Promise<BucketEntry> {
     const explicit = mode === "put" ? properties : { ...this.get(name).explicit, ...properties };
     checkProperties({ ...DEFAULT_BUCKET_PROPERTIES, ...explicit });
-    return this.replace({ ...this.stampAfter(name), name, explicit, isDeleted: false });
+    return this.replace({ ...this.stampAfter(name, stamp), name, explicit, isDeleted: false });
   }
 
   /** @param keepsCopies its n is not changed: layouts say it */
@@ -272,8 +283,7 @@ export class Buckets {
   }
 
   /** Later than what is known of the bucket, however far ahead the clock was that stamped it. */
-  private stampAfter(name: string): BucketStamp {
-    const stamp = this.newStamp();
+  private stampAfter(name: string, stamp: BucketStamp = this.newStamp()): BucketStamp {
     const known = this.entries.get(name);
     if (known === undefined || isLater(stamp, known)) return stamp;
     return { ...stamp, hlc: known.hlc + 1 };

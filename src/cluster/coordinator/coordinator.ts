@@ -14,20 +14,14 @@ import { defineCounters } from "../../base/counters.ts";
 import type { Mechanism } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { Metrics } from "../../base/metrics.ts";
-import { readSent } from "../../base/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
 import { type LargeValue, hasManifest, manifestOf } from "../../causality/large-value.ts";
-import { recordFromJson } from "../../causality/record-json.ts";
-import type { Record } from "../../causality/record.ts";
 import {
   type BucketProperties,
-  type Condition,
-  type Expiry,
   type ExportedKey,
   type InventoryBucket,
   type ListPage,
   type ListRequest,
-  NO_CONDITION,
   type ReadRequest,
   type ReadResult,
   type WatchEvents,
@@ -63,11 +57,18 @@ import { Coordination } from "./coordination.ts";
 import { explainKey } from "./explain.ts";
 import { FallbackActor } from "./fallback-actor.ts";
 import { MINT_MARGIN_MS } from "./forward-write.ts";
-import { type ImportedWrite, importState, untilReached, writeOf } from "./import-state.ts";
-import { isReadOnly, refuseImpossibleWrite } from "./impossible-write.ts";
+import { importState } from "./import-state.ts";
+import { refuseImpossibleWrite } from "./impossible-write.ts";
+import { KeyImport } from "./key-import.ts";
+import { KeyRestore } from "./key-restore.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
 import { CHUNK_BYTES, LargeUpload } from "./large-values.ts";
-import { type CoordinatedWrite, type PendingWrite, coordinatedReply } from "./pending-write.ts";
+import {
+  type CoordinatedWrite,
+  type PendingWrite,
+  coordinatedReply,
+  pendingWrite,
+} from "./pending-write.ts";
 import type { ReadRepair } from "./read-repair.ts";
 
 export class Coordinator implements Mechanism {
@@ -77,12 +78,14 @@ export class Coordinator implements Mechanism {
   readonly fallbackActor: FallbackActor;
   readonly topics: Topics;
   readonly strong: StrongKeys;
+  readonly backups: KeyRestore;
   /** Left out where nothing can be linked. */
   linked: LinkedClusters | undefined = undefined;
   private readonly caches: CacheKeys;
   private readonly node: LocalNode;
   private readonly shared: Coordination;
   private readonly reads: ClientReads;
+  private readonly imports: KeyImport;
   private readonly chunkWrites: ChunkWrites;
   private readonly chunks: ChunkReads;
   readonly sweep: ChunkSweep;
@@ -126,9 +129,15 @@ export class Coordinator implements Mechanism {
       caches: async (body) => this.caches.reports.answer(body),
       inventory: (body) => this.inventory.answer(body),
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
+      floors: (body) => this.backups.floors.answer(body),
       strong: (body, from, budgetMs) => this.answerStrong(body, from, budgetMs),
     };
     this.bucketAdmin = new BucketAdmin(node, this.listing, this.caches, exchange, layouts);
+    const { shared, strong, chunkWrites, bucketAdmin } = this;
+    const counted = this.counted.bind(this);
+    const parts = { shared, strong, chunkWrites, bucketAdmin, counted };
+    this.backups = new KeyRestore(parts);
+    this.imports = new KeyImport(parts, this.backups, this);
   }
 
   start(): void {
@@ -276,11 +285,18 @@ export class Coordinator implements Mechanism {
   /** Another node asks about a strong key, or has a client's write of one that is to be decided here. */
   private answerStrong(body: Uint8Array, from: NodeId, budgetMs: number): Promise<Uint8Array> {
     const question = STRONG_QUESTION.decode(body);
-    if (question.kind !== "write")
+    if (question.kind !== "write" && question.kind !== "restore")
       return this.counted(() => this.strong.answer(question, from, budgetMs));
     const { bucket, key, request, isPassedOn } = question;
     return this.counted(async () => {
-      const write = this.pending(bucket, key, request, budgetMs);
+      const { clock } = this.node;
+      const write =
+        question.kind === "write"
+          ? this.pending(bucket, key, request, budgetMs)
+          : {
+              ...pendingWrite(clock, this.placeOf(bucket, key), key, request, budgetMs),
+              savedHlc: question.savedHlc,
+            };
       const written = await this.strong.write(write, isPassedOn ? "owner" : "node");
       return COORDINATED.encode(coordinatedReply(written));
     });
@@ -296,12 +312,7 @@ export class Coordinator implements Mechanism {
     const { clock, config } = this.node;
     const bucket = this.node.bucket(bucketName);
     refuseImpossibleWrite(bucket.properties, request, config.isDurable);
-    const place = this.node.placeOf(bucket, key);
-    const nowMs = clock.monoMs();
-    const deadlineMonoMs = nowMs + request.timeoutMs;
-    const mintByMonoMs = nowMs + mintWithinMs;
-    const mintByWallMs = clock.wallMs() + mintWithinMs;
-    return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
+    return pendingWrite(clock, this.node.placeOf(bucket, key), key, request, mintWithinMs);
   }
 
   /** A write begins; `stop`, and a change of the ring, wait until it says `leave` with what it gets here. */
@@ -333,8 +344,8 @@ export class Coordinator implements Mechanism {
     return this.listing.page(this.listable(bucketName, "list"), request);
   }
 
-  export(bucketName: string, after: Uint8Array): AsyncIterable<ExportedKey> {
-    return this.listing.export(this.listable(bucketName, "export"), after);
+  export(bucketName: string, after: Uint8Array, isWhole = false): AsyncIterable<ExportedKey> {
+    return this.listing.export(this.listable(bucketName, "export"), after, isWhole);
   }
 
   /** Throws `too-old`, and `not-implemented` while a node runs an older program. */
@@ -354,46 +365,12 @@ export class Coordinator implements Mechanism {
     );
   }
 
-  /**
-   * Mints nothing; importing twice changes nothing. Answers how many concurrent values a lww bucket gave up for it. A
-   * strong bucket and a cache take the newest value as a write, a strong one where it has no newer one.
-   */
-  async importMerge(bucketName: string, exported: ExportedKey): Promise<number> {
-    const record = readSent(() => recordFromJson(exported.record));
-    const { strong, cache, readOnly } = this.node.bucket(bucketName).properties;
-    if (readOnly) throw isReadOnly();
-    if (strong || cache !== null) {
-      const write = writeOf(record, this.effectiveN(bucketName), this.node.nowMs());
-      if (write === undefined) return 0;
-      if (strong) return this.writeNewer(bucketName, exported.key, write);
-      await this.write(bucketName, exported.key, write.request);
-      return write.conflictDropped;
-    }
-    // Not counted yet: neither a change of the ring nor the end of the node waits for it.
-    await untilReached(this.node, record);
-    return this.import(bucketName, exported.key, record);
+  importMerge(bucketName: string, exported: ExportedKey): Promise<number> {
+    return this.imports.merge(bucketName, exported);
   }
 
-  /** What is newer stays, a deletion too. So does what comes in between: it is newer, or the same import. */
-  private async writeNewer(
-    bucketName: string,
-    key: Uint8Array,
-    { request, hlc, conflictDropped }: ImportedWrite,
-  ): Promise<number> {
-    const { siblings, context } = await this.read(bucketName, key, request);
-    if (siblings.some((held) => held.hlc >= hlc)) return 0;
-    const condition: Condition =
-      context === "" ? { kind: "if-none-match", etags: "*" } : NO_CONDITION;
-    // What had no end gets none from the bucket.
-    const expiry: Expiry =
-      request.expiry.kind === "default" ? { kind: "at", wallMs: 0 } : request.expiry;
-    try {
-      await this.write(bucketName, key, { ...request, context, condition, expiry });
-      return conflictDropped;
-    } catch (thrown) {
-      if (thrown instanceof HutchError && thrown.code === "precondition-failed") return 0;
-      throw thrown;
-    }
+  importWrite(bucketName: string, exported: ExportedKey): Promise<number> {
+    return this.imports.write(bucketName, exported);
   }
 
   /**
@@ -411,18 +388,9 @@ export class Coordinator implements Mechanism {
     // From before the bucket was linked: its chunks are in the other cluster.
     if (hasManifest(state))
       throw new HutchError("value-too-large", "Cannot take the value: it lies in chunks");
-    await this.import(bucketName, key, state, untilMs);
-  }
-
-  private import(
-    bucketName: string,
-    key: Uint8Array,
-    record: Record,
-    linkedUntilMs = Infinity,
-  ): Promise<number> {
-    return this.counted(async () => {
+    await this.counted(() => {
       const place = this.placeOf(bucketName, key);
-      return importState(this.shared, { place, record, linkedUntilMs });
+      return importState(this.shared, { place, record: state, linkedUntilMs: untilMs });
     });
   }
 

@@ -27,7 +27,8 @@ export class ExactWrites {
   }
 
   /** A context says as much as an ETag: exactly this is there. Throws `bad-context` for one that is none. */
-  allows({ request, place }: PendingWrite, current: KeyAnswer): boolean {
+  allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
+    if (savedHlc !== undefined) return current.siblings.every(({ hlc }) => hlc < savedHlc);
     const { condition, context } = request;
     if ("etags" in condition && !holds(condition, current)) return false;
     if (context === "" || context === current.context) return true;
@@ -46,10 +47,14 @@ export class ExactWrites {
     return runCommand(request, current, properties, nowMs, seed);
   }
 
-  payloadOf({ place }: PendingWrite, change: WriteRequest, held: Dotted | undefined): Payload {
+  payloadOf(
+    { place, savedHlc }: PendingWrite,
+    change: WriteRequest,
+    held: Dotted | undefined,
+  ): Payload {
     const { node } = this;
     const before = recordOf(held);
-    const hlc = node.tick();
+    const hlc = savedHlc ?? node.tick();
     const { properties } = place.bucket;
     const nowMs = node.trusted.nowMsForWrite();
     refuseOversized(change.value.length, 0, 1);

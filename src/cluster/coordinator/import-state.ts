@@ -1,8 +1,7 @@
 /** A state from an export on its way to the owners of its key: merged, never minted, acknowledged by a quorum. */
 import { HutchError } from "../../base/errors.ts";
-import { distinctValues, isDead } from "../../causality/distinct.ts";
-import { shownValues } from "../../causality/fold.ts";
 import type { Record } from "../../causality/record.ts";
+import { liveValues } from "../../causality/restore-plan.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { type Expiry, type WriteRequest, emptyWrite } from "../../quorum/operation.ts";
 import { levelConsistency } from "../../quorum/parse-consistency.ts";
@@ -17,7 +16,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { LINK_VERSION } from "../peers/peer-protocol.ts";
 import { Replication } from "./replication.ts";
 
-const IMPORT_MS_MAX = 10_000;
+export const IMPORT_MS_MAX = 10_000;
 /** Of values. To read, to encode and to store a state that is longer are three long things: others come in between. */
 const LONG_STATE_BYTES = 1024 * 1024;
 
@@ -29,6 +28,8 @@ export interface ImportedState {
    * which it is too old for that; left out for a state from anywhere else.
    */
   readonly linkedUntilMs?: number;
+  /** The floors of the bucket prove that it undoes no deletion, or an operator has asked for that. */
+  readonly isVerified?: boolean;
   /** Nobody stands in for an owner; so it is with what is linked. */
   readonly isStrict?: boolean;
 }
@@ -62,14 +63,17 @@ export async function importState(shared: Coordination, imported: ImportedState)
     return await spreadState(shared, imported, encoded);
   } catch (thrown) {
     if (!(thrown instanceof HutchError) || thrown.code !== "suspect-state") throw thrown;
-    throw new HutchError(
-      "precondition-failed",
-      "Cannot import the state: it is older than deletions that were collected, and may be " +
-        "one of them; it is kept aside, see /v1/admin/suspects to accept it, or import with " +
-        "mode=write",
-      { cause: thrown },
-    );
+    throw mayBeDeleted(thrown);
   }
+}
+
+export function mayBeDeleted(cause?: unknown): HutchError {
+  return new HutchError(
+    "precondition-failed",
+    "Cannot import the state: it is older than deletions that were collected in this bucket, " +
+      "and may be one of them; import with mode=write, or see /v1/admin/suspects to accept it",
+    { cause },
+  );
 }
 
 /**
@@ -84,8 +88,7 @@ export async function spreadState(
 ): Promise<number> {
   const { clock, replica, trusted, peers, view } = shared.node;
   const { place, record, linkedUntilMs = Infinity } = imported;
-  const isLinked = linkedUntilMs < Infinity;
-  const { isStrict = isLinked } = imported;
+  const { isVerified = linkedUntilMs < Infinity, isStrict = isVerified } = imported;
   const set = new ReplicaSet(view, peers, place);
   const request = requestFor(set.owners.length, isStrict);
   // A hint of our own is no acknowledgement here: only what others store is.
@@ -97,7 +100,7 @@ export async function spreadState(
   const deadline = Math.min(clock.monoMs() + IMPORT_MS_MAX, linkedUntilMs);
   if (clock.monoMs() >= deadline) throw unavailable("write", 0, request.consistency.w);
   const tally = { conflictDropped: 0 };
-  const options = { tally, encoded, isVerified: isLinked };
+  const options = { tally, encoded, isVerified };
   // What the other owners have to be asked about first is refused here, if at all, before anybody is sent anything.
   // Neither is anything stamped here while the wall clock is not believed.
   if (isOwner) trusted.nowMsForWrite();
@@ -105,7 +108,7 @@ export async function spreadState(
   const replication = new Replication(shared, set, place, request, deadline, isOwner);
   if (merged !== undefined) replication.storing(merged.durable);
   replication.record = encoded;
-  if (isLinked && knowLinks(shared.node, set.holders)) replication.purpose = "link";
+  if (isVerified && knowLinks(shared.node, set.holders)) replication.purpose = "link";
   replication.start(undefined);
   void replication.keepOwnHints();
   replication.arm();
@@ -142,9 +145,7 @@ export interface ImportedWrite {
  * newest value. `undefined` where that is none.
  */
 export function writeOf(record: Record, n: number, nowMs: number): ImportedWrite | undefined {
-  const live = distinctValues(shownValues(record), nowMs).filter(
-    ({ payload }) => !isDead(payload, nowMs),
-  );
+  const live = liveValues(record, nowMs);
   if (live.length === 0) return undefined;
   const { value, contentType, contentEncoding, meta, expiresAtMs, hlc } = live[0]!.payload;
   const expiry: Expiry =

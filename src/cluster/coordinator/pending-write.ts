@@ -1,4 +1,5 @@
 /** A client's write on its way through the nodes, and what comes back. */
+import type { Clock } from "../../ports/clock.ts";
 import type { WriteRequest, WriteResult } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { CoordinatedReply } from "../peers/peer-messages.ts";
@@ -15,6 +16,22 @@ export interface PendingWrite {
   readonly mintByMonoMs: number;
   /** The same moment on the wall clock, which goes on while the machine sleeps. */
   readonly mintByWallMs: number;
+  /** Of a restored strong key: the write keeps this time, and is refused unless the key holds an earlier one. */
+  readonly savedHlc?: number;
+}
+
+export function pendingWrite(
+  clock: Clock,
+  place: KeyPlace,
+  key: Uint8Array,
+  request: WriteRequest,
+  mintWithinMs: number,
+): PendingWrite {
+  const nowMs = clock.monoMs();
+  const deadlineMonoMs = nowMs + request.timeoutMs;
+  const mintByMonoMs = nowMs + mintWithinMs;
+  const mintByWallMs = clock.wallMs() + mintWithinMs;
+  return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
 }
 
 /** What the client gets, and what `CoordinatedReply` says besides. */

@@ -114,13 +114,13 @@ export class StrongKeys {
   }
 
   private async forward(
-    { place, key, request }: PendingWrite,
+    { place, key, request, savedHlc }: PendingWrite,
     node: NodeId,
     source: RequestSource,
     leftMs: number,
   ): Promise<CoordinatedWrite> {
     const question = STRONG_QUESTION.encode({
-      kind: "write",
+      ...(savedHlc === undefined ? { kind: "write" } : { kind: "restore", savedHlc }),
       isPassedOn: source !== "client",
       bucket: place.bucket.name,
       key,
@@ -133,7 +133,7 @@ export class StrongKeys {
 
   /** Another node asks. */
   async answer(
-    question: Exclude<StrongQuestion, { kind: "write" }>,
+    question: Exclude<StrongQuestion, { kind: "write" | "restore" }>,
     from: NodeId,
     budgetMs: number,
   ): Promise<Uint8Array> {
@@ -142,7 +142,7 @@ export class StrongKeys {
   }
 
   private async wordOn(
-    question: Exclude<StrongQuestion, { kind: "terms" | "write" }>,
+    question: Exclude<StrongQuestion, { kind: "terms" | "write" | "restore" }>,
     from: NodeId,
     budgetMs: number,
   ): Promise<OwnersWord> {

@@ -23,9 +23,10 @@ import type { BucketExchange } from "../node/bucket-exchange.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CEILING } from "../replica/clock-ceiling.ts";
 import { TERMS } from "../replica/terms.ts";
-import { FACTS } from "../tombstones/partition-facts.ts";
+import { ACCOUNTED, FACTS } from "../tombstones/partition-facts.ts";
 import { SUSPECTS } from "../tombstones/suspect-store.ts";
 import { MERKLE } from "../anti-entropy/merkle-store.ts";
+import { FLOORS } from "../buckets/bucket-floors.ts";
 import { BUCKETS } from "../buckets/bucket-properties.ts";
 import { chunkBucketOf } from "../buckets/chunk-bucket.ts";
 import { HINTS } from "../hints/hint-format.ts";
@@ -62,6 +63,8 @@ export class Restorer {
     this.antiEntropy = antiEntropy;
     this.ownKeys = [
       { table: FACTS, restore: () => facts.rewrite() },
+      { table: FLOORS, restore: () => node.floors.rewrite() },
+      { table: ACCOUNTED, restore: () => facts.rewrite() },
       { table: LAYOUT, restore: () => saveLayouts(store, layouts.current) },
       { table: PROMISE, restore: () => layouts.votes.abstain() },
       { table: BUCKETS, restore: () => healBucketTable(node, exchange) },

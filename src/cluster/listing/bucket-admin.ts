@@ -13,6 +13,7 @@ import {
   FIRST_PAGE,
   type ListRequest,
 } from "../../quorum/operation.ts";
+import { type BucketStamp, FIRST_STAMP } from "../buckets/bucket-entry.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
 import { badProperty, checkProperties } from "../buckets/property-rules.ts";
 import type { CacheReports } from "../cache/cache-reports.ts";
@@ -70,10 +71,24 @@ export class BucketAdmin {
     return n === bucket.properties.n ? bucket.properties : { ...bucket.properties, n };
   }
 
+  /** Sets the properties of a backup where the bucket takes them; returns whether it did. */
+  async restore(
+    name: string,
+    saved: Partial<BucketProperties>,
+    savedHlc: number,
+  ): Promise<boolean> {
+    if (!this.node.buckets.takesSaved(name, savedHlc)) return false;
+    const stamp = { ...FIRST_STAMP, hlc: Math.min(savedHlc, this.node.tick()) };
+    await this.set(name, "patch", saved, stamp);
+    return true;
+  }
+
+  /** @param stamp of the change; now, unless given */
   async set(
     name: string,
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
+    stamp?: BucketStamp,
   ): Promise<void> {
     const before = this.propertiesOf(name);
     const base = mode === "put" ? DEFAULT_BUCKET_PROPERTIES : before;
@@ -85,11 +100,11 @@ export class BucketAdmin {
     if (wanted.strong || before.strong) await this.expectStrong(name, before, wanted);
     if (namesClusters(wanted.consistency) && wanted.consistency !== before.consistency)
       await expectMembers(this.node, LINK_VERSION, `make ${wanted.consistency} the default`);
-    if (wanted.cache !== null) return this.setCache(name, mode, properties, wanted.cache);
+    if (wanted.cache !== null) return this.setCache(name, mode, properties, wanted.cache, stamp);
     if (before.cache !== null) await this.expectNothingCached(name);
     const isAtOnce = await this.changeCopies(name, wanted.n);
     const rest = isAtOnce ? properties : withN(properties, this.node.buckets.get(name));
-    await this.exchange.spread([await this.node.buckets.set(name, mode, rest)]);
+    await this.exchange.spread([await this.node.buckets.set(name, mode, rest, stamp)]);
   }
 
   /** It has one copy of each key; the number that the bucket has without the cache stays written down. */
@@ -98,6 +113,7 @@ export class BucketAdmin {
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
     wanted: CacheProperties,
+    stamp: BucketStamp | undefined,
   ): Promise<void> {
     if ((properties.n ?? 1) !== 1) throw badProperty("n", "1, as a cache has one copy of each key");
     const bucket = this.node.bucket(name);
@@ -108,7 +124,7 @@ export class BucketAdmin {
     this.expectRoom(name, wanted);
     const since = bucket.properties.cache?.since ?? this.node.tick();
     const rest = withN({ ...properties, cache: { ...wanted, since } }, bucket);
-    await this.exchange.spread([await this.node.buckets.set(name, mode, rest)]);
+    await this.exchange.spread([await this.node.buckets.set(name, mode, rest, stamp)]);
     // Caches are often made when the nodes have just started, and what comes next is to be found.
     if (isNew) await this.caches.line.settled();
   }

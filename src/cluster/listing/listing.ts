@@ -82,15 +82,17 @@ export class Listing {
 
   /**
    * Every key after `after`, deleted ones included. What is lost is said at the end, after everything that is there.
+   *
+   * @param isWhole a gap is reported at once: a reader that continues behind its last key would miss it otherwise
    */
-  async *export(bucket: Bucket, after: Uint8Array): AsyncGenerator<ExportedKey> {
+  async *export(bucket: Bucket, after: Uint8Array, isWhole = false): AsyncGenerator<ExportedKey> {
     const lower = after.length === 0 ? after : concatBytes(after, ZERO);
     using scan = this.scan(bucket, { lower, upper: undefined }, false, Infinity);
     try {
       for (const turn = new ScanTurn(); ; scan.next()) {
         const settling = scan.settle();
         if (settling !== undefined) await settling;
-        if (!scan.isValid) break;
+        if (!scan.isValid || (isWhole && scan.gap !== undefined)) break;
         if (turn.add(scan.value.length)) await this.node.clock.sleep(0);
         const exported = { key: scan.key.slice(), record: recordToJson(decodeStored(scan.value)) };
         const durable = this.untilDurable(scan, scan.sequence);

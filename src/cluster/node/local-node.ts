@@ -23,6 +23,7 @@ import {
   bucketNameOf,
   partitionBitsOf,
 } from "../../ring/partition.ts";
+import { BucketFloors } from "../buckets/bucket-floors.ts";
 import { type Bucket, Buckets, type KeyPlace } from "../buckets/bucket-properties.ts";
 import { HintStore } from "../hints/hint-store.ts";
 import { KeyCount } from "../keyspace/key-count.ts";
@@ -85,6 +86,7 @@ export class LocalNode {
   readonly answers: KeyAnswers;
   readonly stamps = new WriteStamps();
   readonly buckets: Buckets;
+  readonly floors: BucketFloors;
   readonly copies: BucketCopies;
   readonly replica: Replica;
   /** Writes that are kept here for owners that are away. */
@@ -126,6 +128,7 @@ export class LocalNode {
     this.answers = new KeyAnswers(this.tokens, this.trusted);
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new Buckets(store, newStamp, () => this.bucketsChanged());
+    this.floors = new BucketFloors(store);
     this.copies = new BucketCopies(this.buckets, views);
     const writer = new RecordWriter(store, this.buckets, views, this.stamps, logger);
     // Where nobody else knows a name it need not change.

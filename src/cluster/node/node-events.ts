@@ -49,6 +49,8 @@ export class NodeEvents {
   readonly bucketsChanged = new Signal();
   /** This copy may lack something that it had, of these partitions, or of all: it vouches for nothing that is older. */
   readonly forgotten = new Signal<readonly number[] | undefined>();
+  /** Another node has told of tombstones that were collected in a partition without this one. */
+  readonly floorLearned = new Signal<{ readonly partition: number; readonly gcFloor: number }>();
   /** This node is in a state that it had before: whatever it has told others since, it does not know. */
   readonly rolledBack = new Signal();
   /** This process stood still for so many ms: what it knows of the others is old, and so is what has queued up. */

@@ -56,6 +56,7 @@ export const REPLY_CODES = {
   cursor: 144,
   script: 145,
   inventory: 146,
+  floors: 147,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** Entries of one page of a scan. */

@@ -52,6 +52,7 @@ export const REQUEST_CODES = {
   cursor: 16,
   script: 17,
   inventory: 18,
+  floors: 19,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -131,6 +131,8 @@ export const TOPIC_KINDS = {
   script: BODY,
   /** Which buckets does the receiver have entries or keys of (`listing/bucket-inventory.ts`)? */
   inventory: BODY,
+  /** How far has the receiver collected the tombstones of a bucket (`node/floor-exchange.ts`)? */
+  floors: BODY,
 };
 
 /** What is asked now and then: each message is its table. */

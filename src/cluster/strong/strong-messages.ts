@@ -5,6 +5,7 @@
  *   accept    store this version, unless you have promised a later term
  *   look      your copy, and whether you vouch for it
  *   write     decide this client's write: you lead the key, or know who does
+ *   restore   the same for a value from a backup, which keeps its time
  *   settle    make sure of what the key holds, and tell me
  *   terms     what have you promised? Take over what I have
  */
@@ -38,18 +39,18 @@ const write: Field<WriteRequest> = {
   read: decodeWriteRequest,
 };
 
+const FORWARDED = { isPassedOn: flag, bucket: text(BUCKET_BYTES_MAX), key: bytes, request: write };
+
 const QUESTION = variants(
   {
     promise: [1, struct({ term: varint, internalKey: bytes })],
     accept: [2, struct({ internalKey: bytes, record: bytes })],
     look: [3, struct({ internalKey: bytes, knownDigest: bytes })],
     /** `isPassedOn` by an owner that had promised the receiver: it goes no further. */
-    write: [
-      4,
-      struct({ isPassedOn: flag, bucket: text(BUCKET_BYTES_MAX), key: bytes, request: write }),
-    ],
+    write: [4, struct(FORWARDED)],
     settle: [5, struct({ isPassedOn: flag, internalKey: bytes })],
     terms: [6, struct({ given: list(GIVEN_PROMISE, TERMS_MAX) })],
+    restore: [7, struct({ ...FORWARDED, savedHlc: varint })],
   },
   "question about a strong key",
 );

@@ -13,6 +13,7 @@
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { CorruptionError, HutchError } from "../../base/errors.ts";
+import { newestFirst } from "../../causality/lww.ts";
 import { mayCollect } from "../../causality/retention.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
 import { type StoreRead, WriteBatch } from "../../storage/store.ts";
@@ -23,8 +24,12 @@ import {
   COLLECT,
   collectVerdicts,
 } from "./collect-messages.ts";
+import { type Floors, NO_FLOORS, joinFloors } from "../buckets/bucket-floors.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { isChunkKey } from "../buckets/chunk-bucket.ts";
+import { decodeStored } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
+import { NativeActors } from "../node/native-actors.ts";
 import type { PartitionFacts } from "./partition-facts.ts";
 import type { QuietMark } from "./quiet-mark.ts";
 
@@ -39,11 +44,13 @@ export class CollectAnswers {
   private readonly node: LocalNode;
   private readonly facts: PartitionFacts;
   private readonly quiet: QuietMark;
+  private readonly actors: NativeActors;
 
   constructor(node: LocalNode, facts: PartitionFacts, quiet: QuietMark) {
     this.node = node;
     this.facts = facts;
     this.quiet = quiet;
+    this.actors = new NativeActors(node);
   }
 
   /** Answers topic `collect`. */
@@ -119,23 +126,37 @@ export class CollectAnswers {
     const batch = new WriteBatch();
     const { writer } = this.node.replica;
     let newest = 0;
+    const floors = new Map<string, Floors>();
     const verdicts = items.map((item): CollectVerdict => {
       const stored = this.read(item);
       if (stored === "damaged" || isLinked(item.place) !== isAboutLinked) return "later";
       if (stored === undefined) return "gone";
       if (!equalBytes(stateDigest(stored.value), item.digest)) return "other";
+      this.noteFloor(floors, item, stored.value);
       writer.drop(batch, item.place, stored.value);
       newest = Math.max(newest, item.newest);
       return "gone";
     });
     if (batch.count > 0) {
       this.facts.raiseIn(batch, partition, newest);
+      for (const [bucket, floor] of floors) this.node.floors.raiseIn(batch, bucket, floor);
       await writer.apply(
         batch,
         items.map(({ place }) => place),
       );
     }
     return verdicts;
+  }
+
+  /** The deletions of linked clusters count as this cluster's own: they were made in the same live bucket. */
+  private noteFloor(floors: Map<string, Floors>, item: PlacedItem, stored: Uint8Array): void {
+    if (isChunkKey(item.internalKey)) return;
+    const [last] = newestFirst(decodeStored(stored));
+    const hlc = last?.payload.hlc ?? item.newest;
+    const isOwn = last === undefined || isLinked(item.place) || this.actors.has(last.actor);
+    const floor = { ...NO_FLOORS, ...(isOwn ? { ownHlc: hlc } : { foreignHlc: hlc }) };
+    const { name } = item.place.bucket;
+    floors.set(name, joinFloors(floors.get(name) ?? NO_FLOORS, floor));
   }
 
   private read({ internalKey }: CollectItem): StoreRead | undefined | "damaged" {

@@ -13,9 +13,13 @@
  * - What is lost with a damaged table is replaced by the careful assumption: the floor is as high as any can be, and
  *   the partition is ours since now. That costs questions about old data.
  */
+import { DecodeError } from "../../base/byte-reader.ts";
+import { attempt } from "../../base/errors.ts";
 import { unattended } from "../../ports/logger.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs } from "../../causality/hlc.ts";
 import { WriteBatch } from "../../storage/store.ts";
+import { OTHER_BUCKETS } from "../buckets/bucket-floors.ts";
+import { LISTED_BUCKETS_MAX } from "../buckets/bucket-properties.ts";
 import { OwnTable, partitionName, partitionNamed } from "../keyspace/own-table.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type Message, type ValueOf, message, struct, u64, u8 } from "../../base/message-table.ts";
@@ -26,6 +30,9 @@ const VERSION = 1;
 const FIELDS = struct({ gcFloor: u64, ownedSince: u64, rank: u8 });
 const ENTRY: Message<ValueOf<typeof FIELDS>> = message(FIELDS, VERSION);
 const ENTRY_BYTES = 1 + FIELDS.bytesMin;
+/** The highest floor that the floors of the buckets account for. Older versions raise floors and leave this entry. */
+export const ACCOUNTED = new OwnTable("floors-accounted");
+const ACCOUNTED_ENTRY: Message<number> = message(u64, 1);
 /** Nowhere: no bucket has so many copies. */
 export const NO_RANK = 255;
 
@@ -36,6 +43,7 @@ export class PartitionFacts {
   private readonly ranks: Uint8Array;
   /** Partitions whose entry on disk may be behind. */
   private readonly dirty = new Set<number>();
+  private highestFloor = 0;
   private saving: Promise<void> | undefined;
 
   constructor(node: LocalNode) {
@@ -45,6 +53,24 @@ export class PartitionFacts {
     this.ownedSinces = new Float64Array(q);
     this.ranks = new Uint8Array(q).fill(NO_RANK);
     this.load();
+    this.accountForFloors();
+  }
+
+  /** A collection that no floor of a bucket tells of, after an upgrade or damage, may have been in any bucket. */
+  private accountForFloors(): void {
+    const { store, floors, buckets, logger } = this.node;
+    let accounted = 0;
+    ACCOUNTED.read(store, (_, value) => {
+      accounted = attempt(DecodeError, () => ACCOUNTED_ENTRY.decode(value)) ?? 0;
+    });
+    const ownHlc = this.gcFloors.reduce((max, floor) => Math.max(max, floor), 0);
+    this.highestFloor = ownHlc;
+    if (ownHlc === 0 || (ownHlc <= accounted && !floors.isIncomplete)) return;
+    const names = buckets.all().map(({ name }) => name);
+    if (names.length >= LISTED_BUCKETS_MAX) names.push(OTHER_BUCKETS);
+    const batch = new WriteBatch().put(ACCOUNTED.start, ACCOUNTED_ENTRY.encode(ownHlc));
+    for (const name of names) floors.raiseIn(batch, name, { ownHlc });
+    void unattended(logger, "bucket_floors_not_saved", async () => store.apply(batch));
   }
 
   /**
@@ -124,6 +150,7 @@ export class PartitionFacts {
     this.gcFloors[partition] = floor;
     this.dirty.add(partition);
     void this.trySave();
+    this.node.events.floorLearned.tell({ partition, gcFloor: floor });
   }
 
   /**
@@ -197,5 +224,8 @@ export class PartitionFacts {
     const ownedSince = this.ownedSinces[partition]!;
     const entry = ENTRY.encode({ gcFloor, ownedSince, rank: this.ranks[partition]! });
     batch.put(FACTS.key(partitionName(partition)), entry);
+    if (gcFloor === 0 || gcFloor < this.highestFloor) return;
+    this.highestFloor = gcFloor;
+    batch.put(ACCOUNTED.start, ACCOUNTED_ENTRY.encode(gcFloor));
   }
 }

@@ -40,7 +40,7 @@ const WAITING_MAX = 1024;
 const SWEEP_EVERY_MS = 3_600_000;
 
 /** What became of a suspect state. */
-export type Consideration = "merged" | "superseded" | "quarantined" | "open";
+export type Consideration = "merged" | "superseded" | "quarantined" | "no-room" | "open";
 
 export class Suspects implements MergeGate {
   /** For the metrics: `hutch_suspect_resurrections` and others. */
@@ -81,7 +81,13 @@ export class Suspects implements MergeGate {
 
   async consider(place: KeyPlace, incoming: Record, options: MergeOptions): Promise<void> {
     const outcome = await this.weigh(place, incoming, options);
-    if (outcome === "open") throw undecided();
+    const isWrite = (options.source?.purpose ?? "write") === "write";
+    if (outcome === "no-room" && isWrite)
+      throw new HutchError(
+        "suspect-state",
+        "Cannot merge the state: it may have been deleted, and there is no room to keep it aside",
+      );
+    if (outcome === "open" || outcome === "no-room") throw undecided();
     // A hint has nowhere else to go, and is as safe in the side table.
     if (outcome === "quarantined" && options.source?.purpose !== "handoff")
       throw new HutchError(
@@ -198,7 +204,7 @@ export class Suspects implements MergeGate {
   ): Promise<Consideration> {
     const { store, id } = this.node;
     const batch = new WriteBatch();
-    if (!this.addTo(batch, place, record, source?.node ?? id)) return "open";
+    if (!this.addTo(batch, place, record, source?.node ?? id)) return "no-room";
     await store.apply(batch);
     return "quarantined";
   }

@@ -13,6 +13,7 @@ import { requireType } from "../text/accept.ts";
 import { emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { Exchange } from "../exchange/exchange.ts";
+import { SAVED_TIME, backupsOf } from "../keys/backup-routes.ts";
 import { NODE_HEADERS } from "../request/header-schema.ts";
 import { TTL_MS_MAX } from "../request/header-values.ts";
 import { readJson } from "../exchange/json-body.ts";
@@ -28,6 +29,7 @@ import {
 } from "../text/spelled.ts";
 
 const PREFIX = "/v1/buckets/";
+const RESTORE_PREFIX = "/v1/restore/";
 /** Replicas beyond this cost more than they protect. */
 const N_MAX = 15;
 const SIBLINGS_MAX = 1000;
@@ -128,6 +130,14 @@ export const bucketRoutes: readonly Route[] = [
     handle: (exchange) => setBucket(exchange, "patch"),
   },
   {
+    method: "PATCH",
+    ...SET,
+    path: `${RESTORE_PREFIX}{bucket}`,
+    summary: "Restore saved properties, unless an operator or a later backup has set some",
+    query: z.object({ until: SAVED_TIME.describe("the end of the backup, in Unix milliseconds") }),
+    handle: restoreBucket,
+  },
+  {
     method: "DELETE",
     path: BUCKET,
     role: "admin",
@@ -183,6 +193,19 @@ async function setBucket(exchange: Exchange, mode: "put" | "patch"): Promise<Res
   if (links !== undefined)
     await exchange.services.links?.expectFree(bucket, links, body.merge === true);
   return jsonAnswer(exchange, await kv.setBucket(bucket, mode, properties));
+}
+
+async function restoreBucket(exchange: Exchange): Promise<Response> {
+  const bucket = bucketOf(exchange, RESTORE_PREFIX);
+  const { kv, limits } = exchange.services;
+  const { links, ...body } = await readJson(exchange, BUCKET_BODY, "bad-property");
+  if (links !== undefined) throw badProperty('a restore sets no "links"');
+  const before = kv.bucket(bucket);
+  const properties = propertiesOf(body, Math.max(limits.valueBytesMax, before.valueBytesMax), null);
+  checkRelations(before, properties, "patch");
+  const savedMs = Number(exchange.query.text("until"));
+  await backupsOf(exchange).restoreProperties(bucket, properties, savedMs);
+  return jsonAnswer(exchange, kv.bucket(bucket));
 }
 
 async function deleteBucket(exchange: Exchange): Promise<Response> {

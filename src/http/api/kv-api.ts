@@ -16,6 +16,7 @@ import type {
   WriteResult,
 } from "../../quorum/operation.ts";
 import type { CommandStore } from "../../redis/bucket-commands.ts";
+import type { BackupApi } from "./backup-api.ts";
 
 export interface KvApi extends CommandStore {
   /** As `/v1/cluster/nodes` shows it and `X-Node` says it. */
@@ -41,8 +42,11 @@ export interface KvApi extends CommandStore {
     start: number,
     end: number,
   ): AsyncGenerator<Uint8Array, void, undefined>;
-  /** All keys after `after` (empty: from the start), in byte order, deleted ones included, from one snapshot. */
-  export(bucket: string, after: Uint8Array): AsyncIterable<ExportedKey>;
+  /**
+   * All keys after `after` (empty: from the start), in byte order, deleted ones included, from one snapshot.
+   * Throws at the end where some cannot be read; with `isWhole` before the first key that may follow a missing one.
+   */
+  export(bucket: string, after: Uint8Array, isWhole?: boolean): AsyncIterable<ExportedKey>;
   /** Throws `too-old`, and `not-implemented` while a node runs an older program. Ends with the node. */
   watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;
   /** Throws `bad-context` or `context-mismatch` unless `context` is a token of this key. */
@@ -51,6 +55,9 @@ export interface KvApi extends CommandStore {
   checkSession(session: string): void;
   /** Merges an exported state (mints nothing); twice is once. Answers how many values a lww bucket gave up. */
   importMerge(bucket: string, exported: ExportedKey): Promise<number>;
+  /** Writes the live values of an exported state over what is there. Answers as `importMerge`. */
+  importWrite?(bucket: string, exported: ExportedKey): Promise<number>;
+  readonly backups?: BackupApi;
   explain(bucket: string, key: Uint8Array): Promise<ExplainAnswer>;
 
   /** What the caches of all nodes hold, and how well they do. */

@@ -3,7 +3,8 @@
  *
  * Exported lines are `{"key","record"}` in byte order from one snapshot, deleted keys included; an export that broke
  * off goes on with `?after=` the last key. An import takes them and plain records in any form that `records/` reads.
- * The state of an exported one is merged, which mints nothing, so twice is once; the others are written.
+ * The state of an exported one is merged, which mints nothing, so twice is once; the others are written, and with
+ * `mode=write` exported ones are too.
  *
  * Memory: the records of one piece of the body, plus at most `concurrentWritesMax` writes under way, each of which
  * waits for a disk sync: that many go into one sync. Records of one key keep their order. When all places are taken the
@@ -48,11 +49,14 @@ import { KeyLanes } from "./key-lanes.ts";
 import { bucketOf, checkKey } from "../exchange/key-path.ts";
 import { refuseNewKey } from "./new-key.ts";
 import { NDJSON_TYPE, ndjsonAnswer } from "../exchange/streams.ts";
-import { spelledWord } from "../text/spelled.ts";
+import { spelledSwitch, spelledWord } from "../text/spelled.ts";
 import { causeFields, keyMember, restCodeOf } from "../text/problem.ts";
 
 export const EXPORT_QUERY = z.object({
   after: z.string().optional().describe("go on behind this key"),
+  whole: spelledSwitch()
+    .optional()
+    .describe("break off where a key may be missing, not at the end; for retries with after"),
 });
 
 const MODES = ["merge", "write"] as const;
@@ -61,7 +65,7 @@ const FORMATS = ["csv", "ndjson"] as const;
 export const IMPORT_QUERY = z.object({
   mode: spelledWord(...MODES)
     .optional()
-    .describe("merge takes only exported records, write only others; by default each is taken"),
+    .describe("merge takes only exported records; write makes new writes of them, too"),
   format: spelledWord(...FORMATS)
     .optional()
     .describe("by the text unless given"),
@@ -103,7 +107,8 @@ async function* exportLines(
   bucket: string,
   after: Uint8Array,
 ): AsyncGenerator<unknown, void, undefined> {
-  for await (const { key, record } of exchange.services.kv.export(bucket, after)) {
+  const isWhole = exchange.query.flag("whole");
+  for await (const { key, record } of exchange.services.kv.export(bucket, after, isWhole)) {
     exchange.grant?.requirePrefix(bucket, EMPTY_BYTES);
     yield { ...keyMember(key), record };
   }
@@ -225,16 +230,12 @@ class Import {
   }
 
   #merge(members: Members, record: unknown): ImportStep {
-    if (this.#mode === "write")
-      throw new HutchError(
-        "bad-request",
-        "Cannot write an exported record: mode=write takes only values",
-      );
-    const key = this.#keyOf(members);
-    return {
-      key,
-      run: () => this.#exchange.services.kv.importMerge(this.#bucket, { key, record }),
-    };
+    const exported = { key: this.#keyOf(members), record };
+    const { kv } = this.#exchange.services;
+    const run = this.#mode === "write" ? kv.importWrite?.bind(kv) : kv.importMerge.bind(kv);
+    if (run === undefined)
+      throw new HutchError("bad-request", "Cannot write an exported record: want only values");
+    return { key: exported.key, run: () => run(this.#bucket, exported) };
   }
 
   #write(members: Members): ImportStep {

@@ -379,6 +379,7 @@ test("an import counts the values that it costs a lww bucket, also where the oth
   const { coordinator } = first!;
   await cluster.run(coordinator.setBucket("demo", "put", { conflicts: "lww" }));
   await cluster.run(first!.mintAlone("real", "newer"));
+  await cluster.run(coordinator.backups.floors.raise("demo", { ownHlc: first!.local.tick() }));
   const exported = { key: utf8("real"), record: recordToJson(decodeRecord(record)) };
   expect(await cluster.run(coordinator.importMerge("demo", exported))).toBe(1);
   expect(first!.stored("real")).toEqual(["newer"]);

@@ -1,0 +1,150 @@
+/**
+ * What a restore does with one key, as a pure function of the state that the cluster holds and the saved state.
+ *
+ * A saved state keeps its version vector, so the usual merge decides most cases: a restore is idempotent, a later write
+ * or tombstone in the cluster wins, and a later backup wins over an earlier one. Three cases need more:
+ *
+ * - A key that was deleted, garbage-collected and written again between two backups has two unrelated vectors. The
+ *   later backup supersedes the values that the earlier one brought (`staleEntries`).
+ * - A tombstone in the cluster that is later than the saved value wins, although it has never seen that value.
+ * - An absent key may have been deleted and garbage-collected. The plan says so (`mayBeCollected`), and the caller
+ *   compares the time of the saved value with the floors of the bucket.
+ */
+import type { Actor } from "./actor.ts";
+import { distinctValues, isDead } from "./distinct.ts";
+import { shownValues } from "./fold.ts";
+import { hasManifest, isManifest } from "./large-value.ts";
+import { collapse, maxHlc, newestFirst } from "./lww.ts";
+import type { Dotted, Record } from "./record.ts";
+import { entryOf, knowsAll, merge } from "./siblings.ts";
+
+/** `undelete` also brings back deleted keys; `overwrite` also replaces live values. */
+export type RestoreMode = "merge" | "undelete" | "overwrite";
+
+export type RestoreOutcome =
+  /** The key was absent or older, and has the saved value now. */
+  | "restored"
+  /** The saved value stands beside a concurrent value of the cluster. */
+  | "siblings"
+  /** The saved value has replaced a live one. */
+  | "overwritten"
+  /** A tombstone of the backup has deleted an older value. */
+  | "removed"
+  | "unchanged"
+  /** The cluster has a later value, which stays. */
+  | "newer"
+  /** The cluster has a later tombstone, which stays. */
+  | "deleted"
+  /** The key is absent, and its tombstone may have been garbage-collected. */
+  | "maybeDeleted"
+  /** The backup has no live value of the key. */
+  | "expired";
+
+export interface RestoreSetting {
+  readonly mode: RestoreMode;
+  readonly nowMs: number;
+  /** The start of the backup; 0 where values of other clusters must not be superseded. */
+  readonly savedFromHlc: number;
+  /** A strong bucket orders the writes of a key itself, so only their times are compared. */
+  readonly conflicts: "siblings" | "lww" | "strong";
+  /** Whether this cluster assigned the versions of the actor. */
+  readonly isNative: (actor: Actor) => boolean;
+}
+
+export interface RestorePlan {
+  readonly outcome: RestoreOutcome;
+  /** The state to store with its versions; `rewrite` for the saved values as new writes; absent for no change. */
+  readonly write?: Record | "rewrite";
+  /** Nothing in the cluster proves that the key has not been deleted since the backup. */
+  readonly mayBeCollected?: boolean;
+}
+
+export function planRestore(held: Record, saved: Record, setting: RestoreSetting): RestorePlan {
+  const { mode, nowMs } = setting;
+  if (mode === "overwrite") {
+    if (!isLive(saved, nowMs)) return { outcome: "expired" };
+    if (looksSame(held, saved, nowMs)) return { outcome: "unchanged" };
+    return { outcome: isLive(held, nowMs) ? "overwritten" : "restored", write: "rewrite" };
+  }
+  const plan = planMerge(held, saved, setting);
+  if (mode === "merge") return plan;
+  if (plan.outcome === "deleted") return { outcome: "restored", write: "rewrite" };
+  return isLive(held, nowMs) ? plan : { ...plan, mayBeCollected: false };
+}
+
+function planMerge(held: Record, saved: Record, setting: RestoreSetting): RestorePlan {
+  const { nowMs, conflicts } = setting;
+  const isStrong = conflicts === "strong";
+  const [isHeldLive, isSavedLive] = [isLive(held, nowMs), isLive(saved, nowMs)];
+  const isLater = maxHlc(held) >= maxHlc(saved);
+  if (isStrong ? isLater : knowsAll(held, saved)) {
+    if (!isHeldLive) return { outcome: isSavedLive ? "deleted" : "expired" };
+    if (!looksSame(held, saved, nowMs)) return { outcome: "newer" };
+    // An interrupted restore may have reached fewer replicas than a quorum.
+    return { outcome: "unchanged", ...(!isStrong && { write: held }) };
+  }
+  if (!isHeldLive && isSavedLive && isLater) return { outcome: "deleted" };
+  const joined = isStrong ? saved : join(held, saved, setting);
+  if (!isSavedLive) {
+    if (!isHeldLive) return { outcome: "expired", write: joined };
+    // Beside a concurrent value the tombstone would only make a conflict.
+    return isLive(joined, nowMs) ? { outcome: "newer" } : { outcome: "removed", write: joined };
+  }
+  const [after, wanted] = [liveValues(joined, nowMs), liveValues(saved, nowMs)];
+  const isBeside = after.length > wanted.length;
+  const hasLost = isHeldLive && isLater && looksSame(held, joined, nowMs);
+  if (hasLost || (isBeside && hasManifest(saved))) return { outcome: "newer" };
+  const isUnbroken = isStrong
+    ? held.length > 0
+    : held.some(({ counterMax }) => counterMax <= maxHlc(saved));
+  return {
+    outcome: isBeside ? "siblings" : "restored",
+    write: joined,
+    mayBeCollected: !isUnbroken,
+  };
+}
+
+function join(held: Record, saved: Record, setting: RestoreSetting): Record {
+  const joined = merge(merge(held, saved), staleEntries(held, saved, setting));
+  return setting.conflicts === "lww" ? collapse(joined) : joined;
+}
+
+/**
+ * The vector that supersedes what an earlier backup has brought and this one no longer has: values of other clusters,
+ * and tombstones, that are older than the backup and than its value. A restored large value has a version of its own
+ * (`rewritten-state.ts`), and is recognised by its time.
+ */
+function staleEntries(held: Record, saved: Record, setting: RestoreSetting): Record {
+  const { nowMs, savedFromHlc, isNative } = setting;
+  const beforeHlc = Math.min(savedFromHlc, maxHlc(saved));
+  const savedTimes = new Set(newestFirst(saved).map(({ payload }) => payload.hlc));
+  const isHeldLive = isLive(held, nowMs);
+  return held
+    .filter(({ actor }) => entryOf(saved, actor) === undefined && !(isHeldLive && isNative(actor)))
+    .filter(({ values }) =>
+      values.every(({ payload }) => payload.hlc < beforeHlc && !savedTimes.has(payload.hlc)),
+    )
+    .map((entry) => ({ ...entry, values: [] }));
+}
+
+/** The values that a GET shows, the newest first. */
+export function liveValues(record: Record, nowMs: number): readonly Dotted[] {
+  const live = shownValues(record).filter(({ payload }) => !isDead(payload, nowMs));
+  return distinctValues(live, nowMs);
+}
+
+export function isLive(record: Record, nowMs: number): boolean {
+  return shownValues(record).some(({ payload }) => !isDead(payload, nowMs));
+}
+
+/** Whether a client sees the same values with the same expiry. Large values are compared by their time. */
+function looksSame(a: Record, b: Record, nowMs: number): boolean {
+  const [left, right] = [liveValues(a, nowMs), liveValues(b, nowMs)];
+  const isSame = (x: Dotted, y: Dotted): boolean =>
+    x.payload.expiresAtMs === y.payload.expiresAtMs &&
+    x.payload.isMerged === y.payload.isMerged &&
+    (isManifest(x.payload)
+      ? isManifest(y.payload) && x.payload.hlc === y.payload.hlc
+      : distinctValues([x, y], nowMs).length === 1);
+  return left.length === right.length && left.every((value, i) => isSame(value, right[i]!));
+}

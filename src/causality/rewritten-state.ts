@@ -1,0 +1,97 @@
+/**
+ * Saved values under new versions. Each function takes an actor that no state has yet, so its versions cannot collide
+ * with those of a replica, and any node may make them.
+ */
+import type { Actor } from "./actor.ts";
+import { boundEntries } from "./bound-entries.ts";
+import { countOf, newestOf, shownParts } from "./fold.ts";
+import { SettledTotals, memoOfReplaced } from "./memos.ts";
+import { type Part, encodeMemo, encodePart } from "./parts.ts";
+import { type Payload, plainValue, tombstone } from "./payload.ts";
+import { type PlacedPart, piecesOf } from "./pieces.ts";
+import type { Record } from "./record.ts";
+import { liveValues } from "./restore-plan.ts";
+import { type DottedValue, merge } from "./siblings.ts";
+
+/**
+ * The live values of `saved` as new writes that supersede everything in `held`. Siblings stay siblings, and a CRDT
+ * stays a CRDT of the same value.
+ *
+ * @param tick returns rising timestamps above all of both states
+ */
+export function rewritten(
+  held: Record,
+  saved: Record,
+  actor: Actor,
+  tick: () => number,
+  nowMs: number,
+): Record {
+  const values: DottedValue<Payload>[] = [];
+  const add = (payloadAt: (counter: number) => Payload): void => {
+    const counter = tick();
+    values.push({ counter, payload: { ...payloadAt(counter), hlc: counter } });
+  };
+  // A concurrent increment continues the old total of its replica; the memo subtracts that total.
+  const memo = memoOfReplaced(held, [], tick(), 0);
+  if (memo.length > 0)
+    add((hlc) => ({ ...tombstone(hlc), piece: "memo", value: encodeMemo(memo) }));
+  for (const { payload } of liveValues(saved, nowMs).toReversed()) {
+    const { isMerged, expiresAtMs } = payload;
+    if (isMerged !== true) add(() => payload);
+    else
+      for (const part of foldedParts(saved))
+        add((since) => {
+          const value = encodePart(part.type === "count" ? { ...part, since } : part);
+          return { ...plainValue(since, value), piece: "part", expiresAtMs };
+        });
+  }
+  const vector = merge(held, saved).map((entry) => ({ ...entry, values: [] }));
+  return boundEntries(withEntry(vector, actor, values));
+}
+
+/** One part for each counter, register and member of the CRDT. */
+function foldedParts(record: Record): readonly Part[] {
+  const { parts, memos } = piecesOf(record);
+  const settled = new SettledTotals(memos);
+  const fields = Map.groupBy(shownParts(parts), ({ part }) => part.field);
+  return [...fields.values()].flatMap((own): readonly Part[] => {
+    const { part } = newestOf(own)!; // a group is never empty
+    if (part.type === "latest") return [part];
+    if (part.type === "member") return distinctMembers(own);
+    return [
+      { ...part, type: "count", since: 0, total: countOf(own, settled), settledTo: 0, settled: 0 },
+    ];
+  });
+}
+
+function distinctMembers(members: readonly PlacedPart[]): readonly Part[] {
+  return [...new Map(members.map(({ part }) => ["json" in part ? part.json : "", part])).values()];
+}
+
+/**
+ * `state` with other payloads in place of some. These get new versions and keep their times: one version must never
+ * have two payloads, and the manifest of a large value differs with every upload.
+ *
+ * @param replacementOf `undefined` for a payload that stays
+ */
+export function withReplacedPayloads(
+  state: Record,
+  replacementOf: (payload: Payload) => Payload | undefined,
+  actor: Actor,
+  tick: () => number,
+): Record {
+  const moved: DottedValue<Payload>[] = [];
+  const rest = state.map((entry) => ({
+    ...entry,
+    values: entry.values.filter((value) => {
+      const payload = replacementOf(value.payload);
+      if (payload !== undefined) moved.push({ counter: tick(), payload });
+      return payload === undefined;
+    }),
+  }));
+  return moved.length === 0 ? state : withEntry(rest, actor, moved);
+}
+
+function withEntry(state: Record, actor: Actor, values: readonly DottedValue<Payload>[]): Record {
+  return merge(state, [{ actor, counterMax: values.at(-1)!.counter, values }]);
+}

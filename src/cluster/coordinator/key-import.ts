@@ -1,0 +1,119 @@
+/** The lines of an export on their way into a bucket of any kind: merged with their versions, or as new writes. */
+import { readSent } from "../../base/byte-reader.ts";
+import { HutchError } from "../../base/errors.ts";
+import { recordFromJson } from "../../causality/record-json.ts";
+import type { Record } from "../../causality/record.ts";
+import { liveValues } from "../../causality/restore-plan.ts";
+import {
+  type Condition,
+  type ExportedKey,
+  NO_CONDITION,
+  type ReadRequest,
+  type ReadResult,
+  type WriteRequest,
+  type WriteResult,
+} from "../../quorum/operation.ts";
+import type { RestoreMode } from "../../quorum/restore.ts";
+import { expectRoomFor } from "../../quorum/whole-value.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { importState, mayBeDeleted, untilReached, writeOf } from "./import-state.ts";
+import { isReadOnly } from "./impossible-write.ts";
+import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
+
+/** The operations of clients. */
+interface ClientKeys {
+  effectiveN(bucket: string): number;
+  read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+}
+
+/** Both methods return the number of concurrent values that the bucket has dropped. */
+export class KeyImport {
+  readonly #parts: RestoreParts;
+  readonly #node: LocalNode;
+  readonly #restore: KeyRestore;
+  readonly #keys: ClientKeys;
+
+  constructor(parts: RestoreParts, restore: KeyRestore, keys: ClientKeys) {
+    this.#parts = parts;
+    this.#node = parts.shared.node;
+    this.#restore = restore;
+    this.#keys = keys;
+  }
+
+  /** Idempotent. A cache takes the newest value as a write, and so does a strong bucket that has no newer one. */
+  async merge(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
+    const exported = readSent(() => recordFromJson(json));
+    const { strong, cache, readOnly } = this.#node.bucket(bucket).properties;
+    if (readOnly) throw isReadOnly();
+    if (strong || cache !== null) return this.#write(bucket, key, exported, "merge");
+    // Not counted yet: neither a layout change nor the end of the node waits for it.
+    await untilReached(this.#node, exported);
+    const verified = await this.#restore.verified(bucket, key, exported);
+    return this.#parts.counted(() => {
+      const place = this.#node.placeOf(this.#node.bucket(bucket), key);
+      const state =
+        verified === undefined ? { record: exported } : { record: verified, isVerified: true };
+      return importState(this.#parts.shared, { place, ...state });
+    });
+  }
+
+  /** The live values replace what is there, with their type, metadata and expiry. A CRDT stays one. */
+  async write(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
+    const exported = readSent(() => recordFromJson(json));
+    if (this.#node.bucket(bucket).properties.readOnly) throw isReadOnly();
+    return this.#write(bucket, key, exported, "overwrite");
+  }
+
+  async #write(
+    bucket: string,
+    key: Uint8Array,
+    record: Record,
+    mode: RestoreMode,
+  ): Promise<number> {
+    const { properties } = this.#node.bucket(bucket);
+    const live = liveValues(record, this.#node.nowMs());
+    for (const { payload } of live) expectRoomFor(payload.value.length, properties);
+    const keepsAll = !properties.strong && properties.conflicts === "siblings";
+    if (properties.cache !== null) return this.#writeAsClient(bucket, key, record, "overwrite");
+    try {
+      const outcome = await this.#restore.importWrite(bucket, key, record, mode);
+      if (outcome === "maybeDeleted") throw mayBeDeleted();
+      const isWritten = outcome === "restored" || outcome === "overwritten";
+      return isWritten && !keepsAll ? live.length - 1 : 0;
+    } catch (thrown) {
+      if (!isOlderNode(thrown)) throw thrown;
+      return this.#writeAsClient(bucket, key, record, mode);
+    }
+  }
+
+  /** For a cache, and for a strong bucket during a rolling upgrade: the value gets the time of this write. */
+  async #writeAsClient(
+    bucket: string,
+    key: Uint8Array,
+    record: Record,
+    mode: RestoreMode,
+  ): Promise<number> {
+    const write = writeOf(record, this.#keys.effectiveN(bucket), this.#node.nowMs());
+    if (write === undefined) return 0;
+    let { request } = write;
+    // A strong key that had no expiry gets none from the bucket.
+    if (request.expiry.kind === "default" && this.#node.bucket(bucket).properties.strong)
+      request = { ...request, expiry: { kind: "at", wallMs: 0 } };
+    if (mode === "merge") {
+      const { siblings, context } = await this.#keys.read(bucket, key, request);
+      if (siblings.some(({ hlc }) => hlc >= write.hlc)) return 0;
+      const condition: Condition =
+        context === "" ? { kind: "if-none-match", etags: "*" } : NO_CONDITION;
+      request = { ...request, context, condition };
+    }
+    try {
+      await this.#keys.write(bucket, key, request);
+      return write.conflictDropped;
+    } catch (thrown) {
+      // A write that came in between is newer, or belongs to the same import.
+      if (thrown instanceof HutchError && thrown.code === "precondition-failed") return 0;
+      throw thrown;
+    }
+  }
+}

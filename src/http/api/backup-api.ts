@@ -1,0 +1,32 @@
+/** What the routes of backups need of a node (`cluster/coordinator/key-restore.ts`). */
+import type { LargeValue } from "../../causality/large-value.ts";
+import type { BucketProperties, ExportedKey } from "../../quorum/operation.ts";
+import type {
+  BackupSpan,
+  LargeSource,
+  RestoreOutcome,
+  RestoreRequest,
+} from "../../quorum/restore.ts";
+
+export interface BackupApi {
+  /** The exported state of one key, and its large values in order; `undefined` for an absent key. */
+  save(
+    bucket: string,
+    key: Uint8Array,
+  ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined>;
+  /** Sets saved properties, unless an operator or a later backup has set some; returns whether it did. */
+  restoreProperties(
+    bucket: string,
+    saved: Partial<BucketProperties>,
+    savedMs: number,
+  ): Promise<boolean>;
+  /** Reads the key's large values from `source`, unless it is a dry run. */
+  restore(
+    bucket: string,
+    saved: ExportedKey,
+    request: RestoreRequest,
+    source: LargeSource,
+  ): Promise<RestoreOutcome>;
+  /** Records that all keys of a backup have been restored. */
+  complete(bucket: string, span: BackupSpan): Promise<void>;
+}
