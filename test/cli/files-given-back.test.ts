@@ -1,7 +1,8 @@
 /** Files that people give back to the command line, changed by hand or written by something else: refused with a reason, never a TypeError. */
 import { describe, expect, test } from "bun:test";
 import { parseReport } from "../../src/cli/bench/bench-report.ts";
-import { parseManifest, restoreQuestion } from "../../src/cli/admin/snapshot.ts";
+import { parseManifest } from "../../src/cli/backup/manifest.ts";
+import { restoreQuestion } from "../../src/cli/backup/restore.ts";
 
 describe("`hutch bench --compare`", () => {
   const latency = { p50Ms: 1, p99Ms: 2, p999Ms: 3 };
@@ -40,13 +41,16 @@ describe("`hutch snapshot restore`", () => {
     ["a bucket that is a path", { ...whole, buckets: [{ name: "../x" }] }],
     ["a bucket whose name is a list", { ...whole, buckets: [{ name: ["demo"] }] }],
     ["no cluster", { ...whole, cluster: 7 }],
+    ["a time that is none", { ...whole, at: "\r" }],
     ["no time", { ...whole, at: undefined }],
   ])("refuses a list with %s", (_, manifest) => {
-    expect(() => parseManifest(JSON.stringify(manifest))).toThrow("snapshot.json names no");
+    expect(() => parseManifest(JSON.stringify(manifest))).toThrow("it names no");
   });
 
   test("what the list says of itself is shown, not obeyed", () => {
-    const manifest = parseManifest(JSON.stringify({ ...whole, cluster: "\x1b[2J", at: "\r" }));
-    expect(restoreQuestion(manifest)).toBe("Restore 1 bucket of \\u001b[2J as of \\r?");
+    const manifest = parseManifest(JSON.stringify({ ...whole, cluster: "\x1b[2J" }));
+    expect(restoreQuestion(manifest)).toBe(
+      "Restore 1 bucket of \\u001b[2J as of 2026-11-22T02:00:00Z?",
+    );
   });
 });

@@ -2,6 +2,7 @@
 import { ANSWER_DECODERS } from "./answer-decoders.ts";
 import { CAUSALITY_DECODERS } from "./causality-decoders.ts";
 import { COMMAND_DECODERS } from "./command-decoders.ts";
+import { BACKUP_DECODERS } from "./backup-decoders.ts";
 import { FILE_DECODERS } from "./file-decoders.ts";
 import { LOG_DECODERS } from "./log-decoders.ts";
 import { OWN_ENTRIES_DECODERS } from "./own-entries-decoders.ts";
@@ -40,6 +41,7 @@ export const DECODERS: readonly Decoder[] = [
   ...COMMAND_DECODERS,
   ...TEXT_DECODERS,
   ...FILE_DECODERS,
+  ...BACKUP_DECODERS,
   ...SNAPSHOT_DECODERS,
   ...ANSWER_DECODERS,
 ];

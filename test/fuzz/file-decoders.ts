@@ -7,8 +7,6 @@ import {
   parseReport,
   ratiosOf,
 } from "../../src/cli/bench/bench-report.ts";
-import { parseSavedKey } from "../../src/cli/admin/saved-large-values.ts";
-import { parseManifest, restoreQuestion } from "../../src/cli/admin/snapshot.ts";
 import { checkedLine } from "../../src/storage/checked-line.ts";
 import { readSummary, summaryBytes } from "../../src/storage/snapshot-files.ts";
 import { type Decoder, decoder, REFUSED } from "./decoder.ts";
@@ -56,19 +54,6 @@ const report = fc.tuple(latency, latency, count).map(([all, read, rate]): BenchR
 }));
 const [NOW] = fc.sample(report, { seed: 1, numRuns: 1 }) as [BenchReport];
 
-const manifest = fc
-  .array(fc.constantFrom("demo", "users", "0.b_c-d"), { maxLength: 3 })
-  .map((names) => ({
-    at: "2026-11-22T02:00:00Z",
-    cluster: "hutch",
-    buckets: names.map((name) => ({ name, n: 3, conflicts: "siblings", ttl: 0 })),
-  }));
-
-const savedKey = fc.record({
-  key: fc.string({ minLength: 1 }),
-  values: fc.array(fc.record({ contentType: fc.string(), metadata: fc.constant({ a: "b" }) })),
-});
-
 export const FILE_DECODERS: readonly Decoder[] = [
   decoder({
     name: "summary of a snapshot",
@@ -97,35 +82,6 @@ export const FILE_DECODERS: readonly Decoder[] = [
       if (!ratios.every((one) => typeof one.then === "number"))
         throw new Error("it is compared with what is no number");
       return [ratios.length, differences(then, NOW)];
-    },
-    refusals: ["usage"],
-  }),
-  decoder({
-    name: "list of saved buckets",
-    covers: ["cli/admin/snapshot.ts parseManifest"],
-    valid: manifest.map((one) => utf8(JSON.stringify(one))),
-    decode: (input) => {
-      const read = parsedWith(parseManifest, input);
-      if (read === REFUSED) return REFUSED;
-      // They become parts of paths, and of a question in a terminal.
-      if (!read.buckets.every(({ name }) => /^[\w.-]+$/.test(name)))
-        throw new Error("a path leads away");
-      if (/[\x00-\x1f\x7f]/.test(restoreQuestion(read))) throw new Error("the question is obeyed");
-      return read;
-    },
-    refusals: ["usage"],
-  }),
-  decoder({
-    name: "what belongs to a saved large value",
-    covers: ["cli/admin/saved-large-values.ts parseSavedKey"],
-    valid: savedKey.map((one) => utf8(JSON.stringify(one))),
-    decode: (input) => {
-      const read = parsedWith(parseSavedKey, input);
-      if (read === REFUSED) return REFUSED;
-      const texts = (read.values ?? []).flatMap(({ metadata }) => Object.values(metadata!));
-      if (read.key.length === 0 || texts.some((text) => typeof text !== "string"))
-        throw new Error("nobody could be asked to store it");
-      return read;
     },
     refusals: ["usage"],
   }),

@@ -2,6 +2,7 @@
 import { Argument, Option } from "commander";
 import type { HutchCommand } from "../console/hutch-command.ts";
 import type { Options } from "../console/option-values.ts";
+import { addBackups } from "./backup-commands.ts";
 import {
   type Commands,
   CONFIG_OPTION,
@@ -149,34 +150,19 @@ export const CHANGE_COMMANDS: Commands = {
   snapshot(program) {
     const snapshot = program
       .command("snapshot")
-      .summary("snapshots of the nodes' disks; all buckets saved to a directory, and restored")
+      .summary("snapshots of the nodes' disks; backups of all buckets")
       .description(
         "Two ways to keep what a cluster has. `take` makes each node keep its files as they are, " +
           "within a moment: for a lost disk, or a lost cluster. `save` writes all buckets to a " +
-          "directory here, key by key: for other clusters, and to bring single things back.",
+          "directory or S3, key by key: for other clusters, and to bring single things back.",
       )
       .examples(
         "hutch snapshot take monday",
-        "hutch snapshot rm monday --yes",
         "hutch snapshot save backup-monday",
         "hutch snapshot restore backup-monday --yes",
       );
     addNodeSnapshots(snapshot);
-    clientCommand(snapshot, "save <DIR>", "save all buckets")
-      .description(
-        "Saves the keys and properties of all buckets. Interrupted, it goes on where it was when started again.",
-      )
-      .examples("hutch snapshot save backup-monday")
-      .does(async () => (await import("../admin/snapshot.ts")).saveSnapshot);
-    clientCommand(snapshot, "restore <DIR>", "bring saved buckets back")
-      .description(
-        "Merges what was saved into the cluster: what is newer there stays, and restoring " +
-          "twice changes nothing. What was deleted since stays deleted for as long as the " +
-          "cluster remembers that.",
-      )
-      .option(...YES)
-      .examples("hutch snapshot restore backup-monday")
-      .does(async () => (await import("../admin/snapshot.ts")).restoreSnapshot);
+    addBackups(snapshot);
   },
 
   token(program) {

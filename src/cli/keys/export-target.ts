@@ -74,12 +74,6 @@ export function openTarget(
   });
 }
 
-/** An export into `file` that was cut short does not go on. */
-export function dropPart(file: string): void {
-  rmSync(markOf(file), { force: true });
-  rmSync(partOf(file), { force: true });
-}
-
 function partOf(file: string): string {
   return `${file}.hutch-part`;
 }

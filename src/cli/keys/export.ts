@@ -7,13 +7,14 @@
  * time. The name of the file says which, with commas or tabs, and whether gzip packs it.
  */
 
-import { concatBytes, fromBase64url, utf8 } from "../../base/bytes.ts";
+import { fromBase64url, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { withRetries } from "../console/with-retries.ts";
 import { checkBucket, connect } from "../console/connect.ts";
 import { note } from "../console/terminal.ts";
 import { subjectIn } from "./bookmark.ts";
+import { wholeExport, wholeLines } from "./export-lines.ts";
 import { ExportTable } from "./export-table.ts";
 import { type ExportTarget, openTarget } from "./export-target.ts";
 import type { Options } from "../console/option-values.ts";
@@ -23,22 +24,8 @@ const PAGE_KEYS = 1000;
 const TABLE_NAME = /\.(?:csv|tsv|tab)(?:\.gz)?$/i;
 const TABBED_NAME = /\.(?:tsv|tab)(?:\.gz)?$/i;
 
-/** Takes the keys whose values are too large for a line. */
-export interface LargeKeys {
-  add(key: Uint8Array): void;
-}
-
-/**
- * Lines say of large values only how large they are.
- *
- * @param large gets the keys that would have such lines, which the file then lacks
- */
-export async function exportFile(
-  bucket: string,
-  file: string,
-  options: Options,
-  large?: LargeKeys,
-): Promise<void> {
+/** Lines say of large values only how large they are. */
+export async function exportFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
   const client = connect(options);
   const isCsv = (options["format"] ?? (TABLE_NAME.test(file) ? "csv" : "ndjson")) === "csv";
@@ -57,7 +44,7 @@ export async function exportFile(
           target,
           new ExportTable(options["plainCells"] === true, separator),
         )
-      : await exportLines(client, bucket, target, large);
+      : await exportLines(client, bucket, target);
     target.finish();
     note(`exported ${count} ${count === 1 ? "key" : "keys"}`);
   } catch (error) {
@@ -67,22 +54,15 @@ export async function exportFile(
 }
 
 /** @returns how many keys were written now, without those of an earlier part */
-async function exportLines(
-  client: Client,
-  bucket: string,
-  target: ExportTarget,
-  large: LargeKeys | undefined,
-): Promise<number> {
+async function exportLines(client: Client, bucket: string, target: ExportTarget): Promise<number> {
   let count = 0;
   let largeCount = 0;
   let { lastKey } = target;
   await withRetries(async () => {
-    for await (const lines of wholeLines(await client.export(bucket, lastKey))) {
+    for await (const lines of wholeLines(await wholeExport(client, bucket, lastKey))) {
       const key = keyOfLine(lines.last);
-      const { plain, largeKeys } = apart(lines.bytes);
-      for (const largeKey of largeKeys) large?.add(largeKey);
-      await target.write(large === undefined ? lines.bytes : plain, key);
-      if (large === undefined) largeCount += largeKeys.length;
+      await target.write(lines.bytes, key);
+      largeCount += largeCountOf(lines.bytes);
       lastKey = key;
       count += lines.count;
     }
@@ -101,47 +81,11 @@ function tellLeftOut(largeCount: number): void {
 /** In a text its quotes would be escaped. */
 const LARGE = Buffer.from(`"large":{"size":`);
 
-/** The keys of lines that lack a large value, and all other lines. */
-function apart(lines: Uint8Array): { plain: Uint8Array; largeKeys: readonly Uint8Array[] } {
+function largeCountOf(lines: Uint8Array): number {
   const text = Buffer.from(lines.buffer, lines.byteOffset, lines.length);
-  const largeKeys: Uint8Array[] = [];
-  const plain: Uint8Array[] = [];
-  let begin = 0;
-  for (let at = text.indexOf(LARGE); at >= 0; at = text.indexOf(LARGE, begin)) {
-    const start = text.lastIndexOf(NEWLINE, at) + 1;
-    plain.push(lines.subarray(begin, start));
-    begin = text.indexOf(NEWLINE, at) + 1;
-    largeKeys.push(keyOfLine(lines.subarray(start, begin)));
-  }
-  if (begin === 0) return { plain: lines, largeKeys };
-  return { plain: concatBytes(...plain, lines.subarray(begin)), largeKeys };
-}
-
-interface WholeLines {
-  readonly bytes: Uint8Array;
-  readonly last: Uint8Array;
-  readonly count: number;
-}
-
-/** Only whole lines reach the file: what a broken connection left of one is asked for again. */
-async function* wholeLines(stream: ReadableStream<Uint8Array>): AsyncGenerator<WholeLines> {
-  let pending: Uint8Array[] = [];
-  for await (const chunk of stream) {
-    const end = chunk.lastIndexOf(NEWLINE) + 1;
-    if (end > 0) {
-      const bytes = concatBytes(...pending, chunk.subarray(0, end));
-      const last = bytes.subarray(bytes.lastIndexOf(NEWLINE, bytes.length - 2) + 1);
-      yield { bytes, last, count: countOf(bytes) };
-      pending = [];
-    }
-    if (end < chunk.length) pending.push(chunk.subarray(end));
-  }
-  if (pending.length > 0) throw new Error("the export ended in the middle of a line");
-}
-
-function countOf(bytes: Uint8Array): number {
   let count = 0;
-  for (const byte of bytes) if (byte === NEWLINE) count++;
+  for (let at = text.indexOf(LARGE); at >= 0; at = text.indexOf(LARGE, text.indexOf(NEWLINE, at)))
+    count++;
   return count;
 }
 

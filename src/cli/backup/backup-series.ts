@@ -1,0 +1,76 @@
+/** A place with one backup in each of its dated folders, as `save --keep` writes them. */
+
+import { HutchError } from "../../base/errors.ts";
+import { note, visible } from "../console/terminal.ts";
+import { type Backup, MANIFEST, readBackup } from "./manifest.ts";
+import type { Place } from "./place.ts";
+
+const DATED = /^\d{4}-\d\d-\d\dt\d\d-\d\d-\d\d(?:-\d{3})?z$/;
+
+/** `2026-12-25t02-00-00-123z`; later names sort behind earlier ones. */
+export function datedName(date: Date): string {
+  return date.toISOString().toLowerCase().replaceAll(/[:.]/g, "-");
+}
+
+/** The newest first. */
+async function datedFolders(place: Place): Promise<readonly string[]> {
+  const entries = await Array.fromAsync(place.list());
+  const dated = entries.filter(({ name, isFolder }) => isFolder && DATED.test(name));
+  return dated.map(({ name }) => name).sort((a, b) => (a < b ? 1 : -1));
+}
+
+/** The backup in the place itself, else the newest finished one of its series; `undefined` without any. */
+export async function findBackup(place: Place): Promise<Backup | undefined> {
+  const own = await readBackup(place);
+  if (own !== undefined) return own;
+  for (const name of await datedFolders(place)) {
+    const backup = await readBackup(place.child(name));
+    if (backup === undefined) note(`skipping ${name}, which is unfinished`);
+    else {
+      note(`the newest backup is ${visible(backup.place.shown)}`);
+      return backup;
+    }
+  }
+  return undefined;
+}
+
+export function noBackup(verb: string, place: Place): HutchError {
+  return new HutchError(
+    "usage",
+    `Cannot ${verb} "${place.shown}": no ${MANIFEST} there; \`hutch snapshot save\` writes it last`,
+  );
+}
+
+/**
+ * Keeps the newest `count` backups of the cluster, and removes its older ones and the unfinished ones among them. The
+ * backups of other clusters stay: an empty replacement of a lost cluster must not rotate them away.
+ *
+ * @param newest the folder that was just finished; folders with later names are left alone
+ */
+export async function removeOldBackups(
+  place: Place,
+  newest: string,
+  clusterId: string,
+  count: number,
+): Promise<void> {
+  let keptCount = 1;
+  for (const name of (await datedFolders(place)).filter((name) => name < newest)) {
+    const folder = place.child(name);
+    const backup = await readBackup(folder).catch(damageOf);
+    if (typeof backup === "string") note(`keeping ${name}: ${visible(backup)}`);
+    else if (backup !== undefined && backup.manifest.clusterId !== clusterId)
+      note(`keeping ${name}, which is a backup of another cluster`);
+    else if (keptCount < count) keptCount += backup === undefined ? 0 : 1;
+    else {
+      // The manifest goes first, so an interruption leaves no backup that looks whole.
+      await folder.remove(MANIFEST);
+      await folder.removeAll();
+      note(`removed ${backup === undefined ? "the unfinished backup" : "the old backup"} ${name}`);
+    }
+  }
+}
+
+function damageOf(thrown: unknown): string {
+  if (thrown instanceof HutchError && thrown.code.startsWith("data-")) return thrown.message;
+  throw thrown;
+}

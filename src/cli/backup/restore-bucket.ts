@@ -1,0 +1,140 @@
+/** Restores the keys of one bucket, with a bookmark from which an interrupted restore continues. */
+
+import { mkdirSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { base64url, startsWith, utf8Text } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors.ts";
+import { type RestoreCounts, noCounts } from "../../quorum/restore.ts";
+import { Progress } from "../console/progress.ts";
+import { countText } from "../console/table.ts";
+import { note, visible } from "../console/terminal.ts";
+import { Bookmark, type Subject } from "../keys/bookmark.ts";
+import { type KeySender, type Sent, addCounts } from "./key-sender.ts";
+import type { SavedKey, SavedKeys } from "./saved-keys.ts";
+import { parseSavedLine } from "./saved-line.ts";
+
+const BATCH_KEYS_MAX = 1000;
+const BATCH_BYTES_MAX = 1024 * 1024;
+/** A node restores 64 keys of a request at a time; a few requests fill its group commits. */
+const REQUESTS_AT_ONCE = 3;
+/** Further keys that failed are only counted. */
+const FAILURES_SHOWN_MAX = 20;
+/** An older bookmark is ignored: the cluster may have lost the keys again. */
+const BOOKMARK_MS_MAX = 24 * 3_600_000;
+
+export interface BucketResult {
+  readonly counts: RestoreCounts;
+  readonly failed: number;
+}
+
+interface Position {
+  /** The number of saved keys that are done. */
+  readonly done: number;
+  readonly counts: RestoreCounts;
+  readonly savedMs: number;
+}
+
+/** A request under way, and the number of saved keys that are done when it and all before it have ended. */
+interface Sending {
+  readonly sent: Promise<Sent>;
+  readonly done: number;
+}
+
+export class BucketRestore {
+  readonly #sender: KeySender;
+  readonly #keys: SavedKeys;
+  readonly #bookmark: Bookmark | undefined;
+  readonly #counts = noCounts();
+  #failed = 0;
+  readonly #sending: Sending[] = [];
+  readonly #progress = new Progress();
+
+  /** @param subject all that the position depends on; `undefined` for a run that always starts at the first key */
+  constructor(sender: KeySender, keys: SavedKeys, subject: Subject | string | undefined) {
+    this.#sender = sender;
+    this.#keys = keys;
+    this.#bookmark = subject === undefined ? undefined : bookmarkOf(subject);
+  }
+
+  async run(prefix: Uint8Array): Promise<BucketResult> {
+    try {
+      await this.#sendAll(prefix, this.#resume());
+      while (this.#sending.length > 0) await this.#finishOldest();
+    } finally {
+      await Promise.allSettled(this.#sending.map(({ sent }) => sent));
+      this.#progress.stop();
+    }
+    this.#bookmark?.remove();
+    return { counts: this.#counts, failed: this.#failed };
+  }
+
+  #resume(): number {
+    // The bookmark was saved here for this very subject.
+    const position = this.#bookmark?.load() as Position | undefined;
+    if (position === undefined || Date.now() - position.savedMs > BOOKMARK_MS_MAX) return 0;
+    note(`going on after ${countText(position.done)} keys`);
+    addCounts(this.#counts, position.counts);
+    return position.done;
+  }
+
+  async #sendAll(prefix: Uint8Array, skipCount: number): Promise<void> {
+    let batch: Uint8Array[] = [];
+    let batchBytes = 0;
+    let read = 0;
+    const flush = async (done: number): Promise<void> => {
+      if (batch.length > 0) await this.#start(this.#sender.lines(batch), done);
+      [batch, batchBytes] = [[], 0];
+    };
+    for await (const key of this.#keys) {
+      if (++read <= skipCount || !hasPrefix(key, prefix)) continue;
+      if (key.large.length > 0) {
+        await flush(read - 1);
+        await this.#start(this.#sender.large(key), read);
+        continue;
+      }
+      batch.push(key.line);
+      batchBytes += key.line.length;
+      if (batch.length >= BATCH_KEYS_MAX || batchBytes >= BATCH_BYTES_MAX) await flush(read);
+    }
+    await flush(read);
+  }
+
+  async #start(sent: Promise<Sent>, done: number): Promise<void> {
+    // Its turn reports a failure; until then it is not an unhandled rejection.
+    void Promise.allSettled([sent]);
+    if (this.#sending.push({ sent, done }) >= REQUESTS_AT_ONCE) await this.#finishOldest();
+  }
+
+  async #finishOldest(): Promise<void> {
+    const { sent, done } = this.#sending.shift()!; // the callers have looked
+    const { counts, failures } = await sent;
+    addCounts(this.#counts, counts);
+    for (const { line, detail } of failures)
+      if (++this.#failed <= FAILURES_SHOWN_MAX) note(`key ${keyText(line)}: ${visible(detail)}`);
+    // The bookmark never passes a key that failed.
+    if (this.#failed === 0)
+      this.#bookmark?.save({ done, counts: this.#counts, savedMs: Date.now() } satisfies Position);
+    const { keys = NaN, tombstones = 0 } = this.#keys.contents ?? {};
+    this.#progress.counted(done / (keys + tombstones), done, "keys");
+  }
+}
+
+function hasPrefix({ line }: SavedKey, prefix: Uint8Array): boolean {
+  return prefix.length === 0 || startsWith(parseSavedLine(line, 0).key, prefix);
+}
+
+function keyText(line: Uint8Array): string {
+  const { key } = parseSavedLine(line, 0);
+  return `"${visible(utf8Text(key) ?? base64url(key))}"`;
+}
+
+/** In the user's state directory, since a restore never writes to the backup. */
+function bookmarkOf(subject: Subject | string): Bookmark {
+  const home = process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
+  const directory = join(home, "hutch");
+  // Where it cannot be made, the bookmark says so when it is first saved.
+  attempt(Error, () => mkdirSync(directory, { recursive: true, mode: 0o700 }));
+  const name = Bun.SHA256.hash(JSON.stringify(subject), "hex").slice(0, 32);
+  return new Bookmark(join(directory, `restore-${name}.json`), subject);
+}

@@ -1,0 +1,44 @@
+/** The properties of a restored bucket: a new one gets the saved ones, and those that an operator has set stay. */
+
+import { HutchError } from "../../base/errors.ts";
+import type { Client } from "../../client/client.ts";
+import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
+import { note, visible } from "../console/terminal.ts";
+import { withRetries } from "../console/with-retries.ts";
+import type { NamedBucket } from "./bucket-list.ts";
+import { explainOlderNode } from "./key-sender.ts";
+
+/** Rejects with `bucket-not-empty` where the bucket `target` is of another kind than the saved one. */
+export async function restoreProperties(
+  client: Client,
+  bucket: NamedBucket,
+  target: string,
+  savedMs: number,
+): Promise<void> {
+  // The links lead to the partners of the saved cluster, which a copy must not join unasked.
+  const { name: _, links = [], ...properties } = bucket;
+  const path = `/v1/restore/${target}?until=${savedMs}`;
+  const patch = (): Promise<unknown> =>
+    client.ask("PATCH", path, properties).catch(explainOlderNode);
+  const here = (await withRetries(patch, "trying again")) as BucketProperties; // by the node's contract
+  const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
+  if (kindOf(here) !== kindOf(saved))
+    throw new HutchError(
+      "bucket-not-empty",
+      `Cannot restore into bucket "${target}": it is ${kindOf(here)} here and ${kindOf(saved)} in the backup`,
+    );
+  if (links.length > 0 && here.links.length === 0)
+    note(
+      `bucket ${target} was linked to ${visible(links.join(", "))}; \`hutch link\` links it again`,
+    );
+  const differences = (Object.keys(properties) as (keyof BucketProperties)[])
+    .map((name) => ({ name, now: JSON.stringify(here[name]), then: JSON.stringify(saved[name]) }))
+    .filter(({ now, then }) => now !== then)
+    .map(({ name, now, then }) => `${name} ${now} (saved: ${then})`);
+  if (differences.length > 0)
+    note(`bucket ${target} keeps its properties: ${visible(differences.join(", "))}`);
+}
+
+function kindOf({ strong, cache }: BucketProperties): string {
+  return cache ? "a cache" : strong ? "strong" : "an ordinary bucket";
+}

@@ -1,0 +1,53 @@
+/** What a restore has done or would do, in words. */
+
+import type { RestoreCounts, RestoreOutcome } from "../../quorum/restore.ts";
+import { countText, counted } from "../console/table.ts";
+
+const CHANGES: Partial<Record<RestoreOutcome, string>> = {
+  overwritten: "over a live value",
+  siblings: "as a sibling of a concurrent value",
+};
+
+const REASONS: Partial<Record<RestoreOutcome, string>> = {
+  unchanged: "unchanged",
+  newer: "newer in the cluster",
+  deleted: "deleted in the cluster",
+  maybeDeleted: "absent and possibly deleted in the cluster",
+  expired: "deleted or expired in the backup",
+};
+
+export function writtenCount({ restored, siblings, overwritten }: RestoreCounts): number {
+  return restored + siblings + overwritten;
+}
+
+/** `restored 1,200 keys (3 over a live value), left 5 (4 unchanged, 1 newer in the cluster)` */
+export function countsText(counts: RestoreCounts, isDryRun: boolean): string {
+  const [restore, remove, leave] = isDryRun
+    ? ["would restore", "delete", "leave"]
+    : ["restored", "deleted", "left"];
+  const leftCount = outcomesIn(REASONS).reduce((sum, outcome) => sum + counts[outcome], 0);
+  return [
+    `${restore} ${counted(writtenCount(counts), "key")}${details(counts, CHANGES)}`,
+    ...(counts.removed > 0 ? [`${remove} ${countText(counts.removed)} as the backup has`] : []),
+    ...(leftCount > 0 ? [`${leave} ${countText(leftCount)}${details(counts, REASONS)}`] : []),
+  ].join(", ");
+}
+
+function details(counts: RestoreCounts, words: Partial<Record<RestoreOutcome, string>>): string {
+  const parts = outcomesIn(words)
+    .filter((outcome) => counts[outcome] > 0)
+    .map((outcome) => `${countText(counts[outcome])} ${words[outcome]}`);
+  return parts.length === 0 ? "" : ` (${parts.join(", ")})`;
+}
+
+function outcomesIn(words: Partial<Record<RestoreOutcome, string>>): readonly RestoreOutcome[] {
+  return Object.keys(words) as RestoreOutcome[]; // its type allows no others
+}
+
+/** The options that would restore the keys which were left. */
+export function adviceOn({ newer, deleted, maybeDeleted }: RestoreCounts): readonly string[] {
+  return [
+    ...(deleted + maybeDeleted > 0 ? ["--undelete brings deleted keys back"] : []),
+    ...(newer > 0 ? ["--bucket NAME --overwrite writes the saved values over newer ones"] : []),
+  ];
+}

@@ -1,0 +1,98 @@
+/** How far an unfinished backup has come, in a file of its place. The next `save` to that place continues there. */
+
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors.ts";
+import { note } from "../console/terminal.ts";
+import type { BucketCheckpoint, BucketSaver, SaveObserver } from "./bucket-saver.ts";
+import { type BucketContents, isContents } from "./manifest.ts";
+import type { Place } from "./place.ts";
+
+const PROGRESS = "snapshot.hutch-progress";
+const CHECKPOINT_EVERY_MS = 5000;
+/** After a longer interruption the backup starts anew: its first buckets would be much older than it seems. */
+const PAUSE_MS_MAX = 24 * 3_600_000;
+/** What an unfinished backup leaves that a new one would not overwrite. */
+const LEFT_OVER = /\.ndjson(?:\.\d{6}\.gz|\.hutch-part(?:\.json)?)?$|\.large$/;
+
+export interface Checkpoint {
+  readonly clusterId: string;
+  readonly startedMs: number;
+  readonly savedMs: number;
+  readonly done: readonly BucketContents[];
+  readonly current?: BucketCheckpoint | undefined;
+}
+
+export class SaveProgress implements SaveObserver {
+  readonly startedMs: number;
+  /** By bucket. */
+  readonly done: Map<string, BucketContents>;
+  /** The bucket in which the last run was interrupted. */
+  readonly interrupted: BucketCheckpoint | undefined;
+  readonly #place: Place;
+  readonly #clusterId: string;
+  #savedMs: number;
+
+  private constructor(place: Place, checkpoint: Checkpoint) {
+    this.#place = place;
+    this.#clusterId = checkpoint.clusterId;
+    this.#savedMs = Date.now();
+    this.startedMs = checkpoint.startedMs;
+    this.done = new Map(checkpoint.done.map((contents) => [contents.bucket, contents]));
+    this.interrupted = checkpoint.current;
+  }
+
+  /** Also finds out early whether the place takes files. */
+  static async open(place: Place, clusterId: string, startedMs: number): Promise<SaveProgress> {
+    const bytes = await place.read(PROGRESS);
+    const found = bytes && parseCheckpoint(bytes);
+    if (found?.clusterId === clusterId && startedMs - found.savedMs < PAUSE_MS_MAX) {
+      note(`going on with the backup that began at ${new Date(found.startedMs).toISOString()}`);
+      return new SaveProgress(place, found);
+    }
+    if (bytes !== undefined) await removeLeftOvers(place);
+    const progress = new SaveProgress(place, { clusterId, startedMs, savedMs: 0, done: [] });
+    await progress.#save(undefined);
+    return progress;
+  }
+
+  async advanced(saver?: BucketSaver): Promise<void> {
+    if (Date.now() - this.#savedMs >= CHECKPOINT_EVERY_MS)
+      await this.#save(await saver?.checkpoint());
+  }
+
+  remove(): Promise<void> {
+    return this.#place.remove(PROGRESS);
+  }
+
+  async #save(current: BucketCheckpoint | undefined): Promise<void> {
+    const { startedMs } = this;
+    const done = [...this.done.values()];
+    const checkpoint = {
+      clusterId: this.#clusterId,
+      startedMs,
+      savedMs: Date.now(),
+      done,
+      current,
+    };
+    await this.#place.write(PROGRESS, utf8(JSON.stringify(checkpoint satisfies Checkpoint)));
+    this.#savedMs = Date.now();
+  }
+}
+
+/** `undefined` for a file that is damaged or of another version: the backup starts anew then. */
+export function parseCheckpoint(bytes: Uint8Array): Checkpoint | undefined {
+  const json = Object(attempt(SyntaxError, () => JSON.parse(utf8Text(bytes) ?? "")));
+  const { startedMs, savedMs, done, current } = json;
+  const isCurrent =
+    current === undefined ||
+    (isContents(current?.contents) &&
+      typeof current.lastKey === "string" &&
+      Array.isArray(current.waiting));
+  const isTimed = Number.isSafeInteger(startedMs) && Number.isSafeInteger(savedMs);
+  return isTimed && isCurrent && Array.isArray(done) && done.every(isContents) ? json : undefined;
+}
+
+async function removeLeftOvers(place: Place): Promise<void> {
+  for (const { name, isFolder } of await Array.fromAsync(place.list()))
+    if (LEFT_OVER.test(name)) await (isFolder ? place.child(name).removeAll() : place.remove(name));
+}

@@ -1,0 +1,62 @@
+/** `hutch snapshot save`, `verify` and `restore`. */
+import { Option } from "commander";
+import type { HutchCommand } from "../console/hutch-command.ts";
+import { YES, clientCommand, jsonOption, oneMore } from "./command-parts.ts";
+
+const PLACE = "PLACE is a directory, or s3://BUCKET/PATH with the usual AWS_* variables.";
+
+export function addBackups(snapshot: HutchCommand): void {
+  clientCommand(snapshot, "save <PLACE>", "back up all buckets")
+    .description(
+      `Saves the keys and properties of all buckets, or fails. ${PLACE} An interrupted backup ` +
+        "continues when the command is run again.",
+    )
+    .option("--keep <NUMBER>", "write to a dated folder, then keep only this many backups")
+    .examples(
+      "hutch snapshot save backup-monday",
+      "hutch snapshot save s3://backups/hutch --keep 14",
+    )
+    .does(async () => (await import("../backup/save.ts")).saveSnapshot);
+  snapshot
+    .command("verify <PLACE>")
+    .summary("check a backup against its checksums")
+    .description(
+      "Reads a whole backup, the newest of a series, or uploaded node snapshots, and compares " +
+        `lengths and SHA-256 sums with the manifest. It needs no cluster. ${PLACE}`,
+    )
+    .examples("hutch snapshot verify backup-monday", "hutch snapshot verify s3://backups/hutch")
+    .does(async () => verify);
+  clientCommand(snapshot, "restore <PLACE>", "bring saved keys back")
+    .description(
+      "Verifies a backup, or the newest of a series, and restores the keys that are missing or " +
+        "older. Newer values, deletions and changed properties stay, unless an option says otherwise.",
+    )
+    .option("--bucket <NAME>", "only this bucket; may be repeated", oneMore)
+    .option("--prefix <TEXT>", "only the keys that begin with it")
+    .option("--as <NAME>", "restore into this bucket instead")
+    .option("--undelete", "also bring back the keys that were deleted since")
+    .addOption(
+      new Option("--overwrite", "write the saved values over what is there").conflicts("undelete"),
+    )
+    .option("--dry-run", "only count")
+    .addOption(jsonOption())
+    .option(...YES)
+    .examples(
+      "hutch snapshot restore backup-monday",
+      "hutch snapshot restore backup-monday --bucket users --prefix eu/ --overwrite",
+      "hutch snapshot restore backup-monday --bucket users --as users-monday",
+    )
+    .does(async () => (await import("../backup/restore.ts")).restoreSnapshot);
+}
+
+/** A place may hold backups, node snapshots or both. */
+async function verify(text: string): Promise<void> {
+  const place = (await import("../backup/open-place.ts")).openPlace(text);
+  const { findBackup, noBackup } = await import("../backup/backup-series.ts");
+  const backup = await findBackup(place);
+  const { hasUploadedSnapshots, verifyUploadedSnapshots } = await import("../snapshots/verify.ts");
+  const hasSnapshots = await hasUploadedSnapshots(place);
+  if (backup === undefined && !hasSnapshots) throw noBackup("verify", place);
+  if (backup !== undefined) await (await import("../backup/verify.ts")).verifyBackup(backup);
+  if (hasSnapshots) await verifyUploadedSnapshots(place);
+}

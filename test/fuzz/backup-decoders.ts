@@ -1,0 +1,127 @@
+/** The files of a backup, and what nodes say about the floors of buckets. */
+import fc from "fast-check";
+import { utf8 } from "../../src/base/bytes.ts";
+import { parseFirstFormatKey } from "../../src/cli/backup/first-format.ts";
+import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts";
+import { restoreQuestion } from "../../src/cli/backup/restore.ts";
+import { parseCheckpoint } from "../../src/cli/backup/save-progress.ts";
+import { parseSavedLine } from "../../src/cli/backup/saved-line.ts";
+import { FLOOR_ENTRY } from "../../src/cluster/buckets/bucket-floors.ts";
+import { ALL_FLOORS, FLOOR_QUESTION, ONE_FLOOR } from "../../src/cluster/node/floor-exchange.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../src/quorum/operation.ts";
+import { whole } from "./arbitrary-cluster.ts";
+import { type Decoder, decoder, REFUSED } from "./decoder.ts";
+
+const textOf = (input: Uint8Array): string => Buffer.from(input).toString("utf8");
+const json = (value: unknown): Uint8Array => utf8(JSON.stringify(value));
+
+const bucket = fc.constantFrom("demo", "users", "0.b_c-d");
+const names = fc.uniqueArray(bucket, { maxLength: 2 });
+const file = { name: "demo.ndjson", bytes: 9, parts: 1, sha256: "0".repeat(64) };
+const contentsOf = (name: string) => ({
+  bucket: name,
+  keys: 1,
+  tombstones: 0,
+  largeValues: 0,
+  largeBytes: 0,
+  file,
+});
+const at = "2026-11-22T02:00:00Z";
+const floors = fc.record({ ownHlc: whole, foreignHlc: whole, baselineHlc: whole });
+
+export const BACKUP_DECODERS: readonly Decoder[] = [
+  decoder({
+    name: "manifest of a backup",
+    covers: ["cli/backup/manifest.ts parseManifest"],
+    valid: fc.tuple(names, fc.boolean()).map(([all, isFirstFormat]) => {
+      const buckets = all.map((name) => ({ name, ...DEFAULT_BUCKET_PROPERTIES }));
+      const first = { at, cluster: "hutch", buckets };
+      const added = { startedAt: at, clusterId: "00", contents: all.map(contentsOf) };
+      return isFirstFormat ? json(first) : encodeManifest({ ...first, ...added });
+    }),
+    decode: (input) => {
+      const read = parseManifest(textOf(input));
+      // They become parts of paths, and of a question in a terminal.
+      if (!read.buckets.every(({ name }) => /^[\w.-]+$/.test(name)))
+        throw new Error("a path leads away");
+      if (/[\x00-\x1f\x7f]/.test(restoreQuestion(read))) throw new Error("the question is obeyed");
+      return read;
+    },
+    refusals: ["data-corrupt", "data-refused"],
+  }),
+  decoder({
+    name: "checkpoint of a backup",
+    covers: ["cli/backup/save-progress.ts parseCheckpoint"],
+    valid: names.map((all) =>
+      json({
+        clusterId: "00",
+        startedMs: 1,
+        savedMs: 2,
+        done: all.map(contentsOf),
+        current: { contents: contentsOf("next"), lastKey: "YQ", waiting: ["Yg"] },
+      }),
+    ),
+    decode: (input) => parseCheckpoint(input) ?? REFUSED,
+    refusals: [],
+  }),
+  decoder({
+    name: "line of a backup",
+    covers: ["cli/backup/saved-line.ts parseSavedLine"],
+    valid: fc.string({ minLength: 1 }).map((key) => {
+      const values = [
+        { counter: 1, large: { size: 9 } },
+        { counter: 2, deleted: true },
+      ];
+      return json({ key, record: { v: 1, entries: [{ values }] }, values: { files: [file] } });
+    }),
+    decode: (input) => parseSavedLine(input, 0),
+    refusals: ["data-corrupt"],
+  }),
+  decoder({
+    name: "large value in the first format of backups",
+    covers: ["cli/backup/first-format.ts parseFirstFormatKey"],
+    valid: fc
+      .record({
+        key: fc.string({ minLength: 1 }),
+        values: fc.array(
+          fc.record({ contentType: fc.string(), metadata: fc.constant({ a: "b" }) }),
+        ),
+      })
+      .map(json),
+    decode: (input) => parseFirstFormatKey(textOf(input)) ?? REFUSED,
+    refusals: [],
+  }),
+  ...(
+    [
+      ["buckets/bucket-floors.ts FLOOR_ENTRY", FLOOR_ENTRY, floors],
+      ["node/floor-exchange.ts ONE_FLOOR", ONE_FLOOR, floors],
+      [
+        "node/floor-exchange.ts ALL_FLOORS",
+        ALL_FLOORS,
+        fc.array(fc.record({ bucket, floors }), { maxLength: 3 }),
+      ],
+      [
+        "node/floor-exchange.ts FLOOR_QUESTION",
+        FLOOR_QUESTION,
+        fc.oneof(
+          fc.record({ kind: fc.constant("one"), bucket, partition: fc.nat() }),
+          fc.record({ kind: fc.constant("all") }),
+          fc.record({ kind: fc.constant("raise"), bucket, floors }),
+        ),
+      ],
+    ] as [
+      string,
+      { encode(value: any): Uint8Array; decode(bytes: Uint8Array): unknown },
+      fc.Arbitrary<unknown>,
+    ][]
+  ).map(([name, message, valid]) =>
+    decoder({
+      name,
+      covers: [`cluster/${name}`],
+      valid: valid.map(message.encode),
+      decode: message.decode,
+      encode: message.encode,
+      refusals: ["decode"],
+    }),
+  ),
+];
