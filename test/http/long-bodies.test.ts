@@ -117,7 +117,8 @@ describe("long bodies", () => {
     const routes = ROUTES.filter((route) => route.body?.schema !== undefined);
     expect(routes.length).toBeGreaterThan(8);
     for (const { method, path } of routes) {
-      const line = `${method} ${path.replaceAll(/\{\w+\}/g, "n1")}`;
+      const query = path.startsWith("/v1/restore/") ? "?until=1" : "";
+      const line = `${method} ${path.replaceAll(/\{\w+\}/g, "n1")}${query}`;
       const list = path === "/v1/batch" ? "ops" : "changes";
       const body = `{"${list}":[${"{},".repeat(MIB / 4)}`;
       await problemOf(await f.send(line, body, JSON_TYPE), 413, "value-too-large");
