@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts";
 import type { BenchReport } from "../../src/cli/bench/bench-report.ts";
 import { NodeProcess, freePort, hutch, runInTerminal, startCommand } from "./node-process.ts";
 
@@ -169,16 +170,20 @@ test("a snapshot has values that no line has room for, with all that belongs to 
     await put(path, film, { "Content-Encoding": encoding });
   await run("buckets", "set", "films", "--value-bytes-max", "1MiB");
   const save = await run("snapshot", "save", saved);
-  expect([save.exitCode, save.stderr]).toEqual([0, expect.stringContaining("saved 6 keys with")]);
+  expect([save.exitCode, save.stderr]).toEqual([
+    0,
+    expect.stringContaining("films: 7 keys, 6 large values"),
+  ]);
   await run("delete", "films/gone");
   const list = join(saved, "snapshot.json");
-  const linked = readFileSync(list, "utf8").replaceAll(`"links": []`, `"links": ["http://eu:1"]`);
-  writeFileSync(list, linked);
+  const manifest = parseManifest(readFileSync(list, "utf8"));
+  const buckets = manifest.buckets.map((bucket) => ({ ...bucket, links: ["http://eu:1"] }));
+  writeFileSync(list, encodeManifest({ ...manifest, buckets }));
   const other = await NodeProcess.start(join(directory, "films-there"));
   try {
     for (const [at, said] of [
-      [other.url, "restored 6 keys with large values"],
-      [url, "left 6 keys with large values as here"],
+      [other.url, "films: restored 7 keys"],
+      [url, "films: restored 0 keys, left 7 (6 unchanged, 1 deleted in the cluster)"],
     ] as const) {
       const there = { environment: { HUTCH_URL: at } };
       const restored = await hutch(["snapshot", "restore", saved, "--yes"], there);

@@ -201,7 +201,7 @@ describe("an export", () => {
 
   test("a snapshot that was cut short goes on only with the same cluster", async () => {
     const saved = join(directory, "saved");
-    await cutShort(join(saved, "large.ndjson.hutch-part.json"), ["snapshot", "save", saved]);
+    await cutShort(join(saved, "snapshot.hutch-progress"), ["snapshot", "save", saved]);
     await run(elsewhere, "put", "small/a", "there");
     // Has come from here, too.
     const film = join(saved, "small.large", "0123.json");

@@ -11,6 +11,7 @@ import { CACHES } from "./cache-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
+import { RESTORES } from "./restore-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
@@ -36,7 +37,8 @@ export type OwnRun =
   | "strong scenarios"
   | "large"
   | "linked"
-  | "copies";
+  | "copies"
+  | "restores";
 
 export interface PlantedBug {
   readonly name: string;
@@ -611,4 +613,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...LARGE,
   ...LINKS,
   ...COPIES,
+  ...RESTORES,
 ];

@@ -24,6 +24,7 @@ import { runLarge } from "../support/large-run.ts";
 import { linkedLate, runLinked } from "../support/linked-run.ts";
 import { MergingRun } from "../support/merging-run.ts";
 import { MirrorRun } from "../support/mirror-run.ts";
+import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
 import { runStrong } from "../support/strong-run.ts";
 import { runTold } from "../support/told-run.ts";
@@ -91,6 +92,7 @@ const OWN_RUNS = {
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   copies: runCopies,
+  restores: runRestores,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;
 
 async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told" | "story">> {

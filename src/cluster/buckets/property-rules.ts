@@ -76,7 +76,7 @@ function checkLinks(properties: BucketProperties): void {
     throw badProperty("links", "none: what a cache forgets another cluster would bring back");
   // Larger ones lie in chunks, which stay where they are.
   if (valueBytesMax > WHOLE_VALUE_BYTES_MAX && (links.length > 0 || readOnly))
-    throw badProperty("valueBytesMax", "at most 16MiB where the bucket is linked");
+    throw badProperty("valueBytesMax", "at most 16MiB where the bucket is linked or read-only");
 }
 
 /** Addresses of one cluster, with commas between them. */

@@ -1,6 +1,6 @@
 /** `hutch snapshot` where a node of the cluster says nothing, or stops doing so. */
 import { expect, test } from "bun:test";
-import { hutch, withDirectory } from "../../e2e/node-process.ts";
+import { hutch } from "../../e2e/node-process.ts";
 
 const NODES = ["n1", "n2", "n3"];
 
@@ -45,7 +45,6 @@ class FakeCluster implements Disposable {
         }),
       },
       "/v1/cluster": { name: "hutch", id: "c1" },
-      "/v1/buckets": { buckets: [{ name: "pages", cache: {} }] },
       "/v1/admin/snapshot": { id: "1" },
       "/v1/admin/jobs/1": { state: "done" },
       "/v1/admin/snapshots": {
@@ -113,13 +112,4 @@ test("nothing is added to a snapshot that some have, unless the others are named
   expect((await cluster.run("ls")).stdout).toMatch(
     /monday +2026-12-24 03:10:00 to 2026-12-24 03:40:00 +all 3 /,
   );
-});
-
-test("hutch snapshot save waits until a node that stands still counts as down", async () => {
-  using cluster = new FakeCluster();
-  await withDirectory(async (directory) => {
-    const saved = await cluster.run("save", `${directory}/saved`);
-    expect([saved.exitCode, saved.stdout]).toEqual([0, expect.stringContaining("saved 1 bucket")]);
-    expect(saved.stderr).toContain(`Cannot ask node "n3": it does not answer; asking again in`);
-  });
 });

@@ -1,4 +1,5 @@
 /** Old states after a collection: late hints and packets, old replicas, restored backups. None of them brings a deleted value back. */
+import { NO_FLOORS } from "../../../src/cluster/buckets/bucket-floors.ts";
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { type Record, decodeRecord } from "../../../src/causality/record.ts";
@@ -379,7 +380,9 @@ test("an import counts the values that it costs a lww bucket, also where the oth
   const { coordinator } = first!;
   await cluster.run(coordinator.setBucket("demo", "put", { conflicts: "lww" }));
   await cluster.run(first!.mintAlone("real", "newer"));
-  await cluster.run(coordinator.backups.floors.raise("demo", { ownHlc: first!.local.tick() }));
+  await cluster.run(
+    first!.local.floors.merge([["demo", { ...NO_FLOORS, ownHlc: first!.local.tick() }]]),
+  );
   const exported = { key: utf8("real"), record: recordToJson(decodeRecord(record)) };
   expect(await cluster.run(coordinator.importMerge("demo", exported))).toBe(1);
   expect(first!.stored("real")).toEqual(["newer"]);

@@ -1,0 +1,41 @@
+/** Mistakes in the restore of backups. */
+import type { Edit, PlantedBug } from "./bugs.ts";
+
+const bug = (name: string, what: string, edit: Edit): PlantedBug => ({
+  name,
+  what,
+  foundBy: "restores",
+  edits: [edit],
+});
+
+export const RESTORES: readonly PlantedBug[] = [
+  bug(
+    "bucket-floor-not-raised",
+    "A replica drops a tombstone and leaves the floor of its bucket.",
+    {
+      file: "cluster/tombstones/collect-answers.ts",
+      find: "      this.noteFloor(floors, item, stored.value);\n",
+      replace: "",
+    },
+  ),
+  bug("floors-not-fetched", "A replaced node does not fetch the floors of the other owners.", {
+    file: "cluster/tombstones/partition-facts.ts",
+    find: "    this.node.events.floorLearned.tell({ partition, gcFloor: floor });\n",
+    replace: "",
+  }),
+  bug("own-tombstones-stop-restore", "The tombstones of a backup count against its own keys.", {
+    file: "cluster/buckets/bucket-floors.ts",
+    find: "foreignHlc > (untilHlc ?? baselineHlc) && ",
+    replace: "",
+  }),
+  bug("strong-restore-takes-new-time", "A restored strong key gets the time of the restore.", {
+    file: "cluster/coordinator/exact-write.ts",
+    find: "savedHlc ?? node.tick()",
+    replace: "node.tick()",
+  }),
+  bug("earlier-backup-stays", "A later backup leaves the unrelated values of an earlier one.", {
+    file: "causality/restore-plan.ts",
+    find: "merge(merge(held, saved), staleEntries(held, saved, setting))",
+    replace: "merge(held, saved)",
+  }),
+];
