@@ -11,7 +11,7 @@ const page = pageText("docs/operations.md");
 
 describe("docs/operations.md", () => {
   test.skipIf(!CAN_WALK)(
-    "every command in its order: add, weigh, leave, replace, lost disk, scrub, repair, snapshot",
+    "every command in its order: add, weigh, leave, replace, lost disk, scrub, repair",
     async () => {
       await withDirectory(async (directory) => {
         const walk = new Walk(directory, { HUTCH_PRESET: "local" });

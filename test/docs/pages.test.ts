@@ -23,6 +23,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/scaling.md": ["docs/scaling.test.ts"],
   "docs/security.md": ["e2e/security-page.test.ts", "e2e/secure-cluster.test.ts"],
   "docs/simulator.md": ["e2e/sim-command.test.ts"],
+  "docs/backup.md": ["docs/backup.test.ts"],
   "docs/snapshots.md": ["docs/snapshots.test.ts"],
   "docs/strong.md": ["docs/strong.test.ts"],
   "docs/tour.md": ["docs/readme.test.ts"],
@@ -31,6 +32,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
 /** How many blocks of each page are not run; each says why. Lower it where one is, raise it for none that could be. */
 const NOT_RUN: Readonly<Record<string, number>> = {
   "README.md": 1,
+  "docs/backup.md": 2,
   "docs/scaling.md": 1,
   "docs/security.md": 1,
   "docs/simulator.md": 3,

@@ -1,0 +1,26 @@
+/** docs/backup.md: its commands in their order, against a real S3 server or, without one, a directory. */
+import { expect, test } from "bun:test";
+import { withDirectory } from "../e2e/node-process.ts";
+import { blocksOf, pageText } from "../support/pages.ts";
+import { HAS_S3_SERVER, S3Server } from "../support/s3-server.ts";
+import { CAN_WALK, Walk } from "../support/walk.ts";
+
+test.skipIf(!CAN_WALK)(
+  "docs/backup.md: save, verify, rehearse, recover a lost cluster, undo a mistake",
+  async () => {
+    await withDirectory(async (directory) => {
+      const s3 = HAS_S3_SERVER ? await S3Server.start() : undefined;
+      const page = pageText("docs/backup.md");
+      const variables = { HUTCH_PRESET: "local", XDG_STATE_HOME: directory, ...s3?.environment };
+      const walk = new Walk(directory, variables);
+      try {
+        await walk.run(blocksOf(s3 ? page : page.replaceAll("s3://", "")));
+        expect(walk.count).toBeGreaterThan(15);
+      } finally {
+        await walk.close();
+        await s3?.stop();
+      }
+    });
+  },
+  120_000,
+);
