@@ -11,7 +11,11 @@ test.skipIf(!CAN_WALK)(
     await withDirectory(async (directory) => {
       const s3 = HAS_S3_SERVER ? await S3Server.start() : undefined;
       const page = pageText("docs/backup.md");
-      const variables = { HUTCH_PRESET: "local", XDG_STATE_HOME: directory, ...s3?.environment };
+      const variables = {
+        HUTCH_PRESET: "local",
+        XDG_STATE_HOME: `${directory}/state`,
+        ...s3?.environment,
+      };
       const walk = new Walk(directory, variables);
       try {
         await walk.run(blocksOf(s3 ? page : page.replaceAll("s3://", "")));

@@ -112,8 +112,8 @@ export class BucketRestore {
     addCounts(this.#counts, counts);
     for (const { line, detail } of failures)
       if (++this.#failed <= FAILURES_SHOWN_MAX) note(`key ${keyText(line)}: ${visible(detail)}`);
-    // The bookmark never passes a key that failed.
-    if (this.#failed === 0)
+    // The bookmark never passes a key that failed, and a bucket of one request needs none.
+    if (this.#failed === 0 && this.#sending.length > 0)
       this.#bookmark?.save({ done, counts: this.#counts, savedMs: Date.now() } satisfies Position);
     const { keys = NaN, tombstones = 0 } = this.#keys.contents ?? {};
     this.#progress.counted(done / (keys + tombstones), done, "keys");
