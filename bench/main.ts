@@ -23,6 +23,7 @@ const FILES = {
   watch: "watch",
   values: "values",
   cache: "cache",
+  backup: "backup",
 } as const;
 
 const words = process.argv.slice(2);

@@ -11,7 +11,7 @@ const START_MS_MAX = 20_000;
 export const HAS_S3_SERVER =
   RCLONE !== null && Bun.spawnSync([RCLONE, "serve", "s3", "--help"]).stdout.includes("--auth-key");
 if (!HAS_S3_SERVER)
-  console.warn("skipped: the tests of s3:// need rclone 1.65 or later on the PATH");
+  console.log("skipped: the tests of s3:// need rclone 1.65 or later on the PATH");
 
 export class S3Server {
   /** The directory that holds the objects of the bucket `backups`. */
