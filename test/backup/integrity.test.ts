@@ -155,6 +155,7 @@ test("an empty cluster can be saved, verified and restored", async () => {
 const INTERRUPTED = [
   { title: "to a directory", isS3: false, args: [] },
   { title: "to S3", isS3: true, args: [] },
+  { title: "with --keep", isS3: false, args: ["--keep", "2"] },
 ];
 
 for (const { title, isS3, args } of INTERRUPTED)

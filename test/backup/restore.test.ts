@@ -215,6 +215,14 @@ describe("the backups of two days", () => {
     expect(Object.keys(await target.contents("strong-large"))).toHaveLength(3);
   });
 
+  test("a dry run does not promise the keys of a bucket of another kind", async () => {
+    const target = await site.node();
+    await target.put("strong/key", "written before the bucket could become strong");
+    const dry = await target.run("snapshot", "restore", monday, "--dry-run");
+    expect(dry.stderr).toContain("bucket plain: would restore");
+    expect(dry.stderr).not.toContain("bucket strong: would restore");
+  });
+
   test("wrong selections are refused", async () => {
     const restore = (...args: string[]) =>
       source.run("snapshot", "restore", monday, "--yes", ...args);

@@ -148,6 +148,18 @@ describe.concurrent("a failing target leaves no manifest and keeps the older bac
     expectExit(await verify(place), 0);
   });
 
+  test.skipIf(!CAN_MOUNT)("a backup that fits succeeds after one that did not", async () => {
+    await using own = new Site();
+    const place = smallPlaceIn(own);
+    const store = await own.node();
+    await store.fill("users", 10, { bytes: 100_000 });
+    expectFailure(await store.run("snapshot", "save", place, "--keep", "1"), /no space|full/i);
+    for (const key of Object.keys(await store.contents("users")).slice(1))
+      await store.delete(`users/${key}`);
+    await store.save(place, "--keep", "1");
+    expect(readdirSync(place)).toHaveLength(1);
+  });
+
   test("the folder is removed during the save", async () => {
     const place = site.path("vanishing");
     await big.save(place, "--keep", "1");
