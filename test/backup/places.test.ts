@@ -116,6 +116,8 @@ describe.skipIf(!HAS_S3_SERVER)("object storage", () => {
   test("lists more than one page of objects", async () => {
     fs.mkdirSync(join(s3.objects, "many"));
     for (let i = 0; i < 1010; i++) fs.writeFileSync(join(s3.objects, "many", `f${i}`), "");
+    // The server keeps the listing of a directory for a moment.
+    await Bun.sleep(200);
     const place = S3Place.open("s3://backups/many", s3.environment);
     expect(await namesIn(place)).toHaveLength(1010);
   });

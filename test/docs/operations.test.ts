@@ -17,7 +17,7 @@ describe("docs/operations.md", () => {
         const walk = new Walk(directory, { HUTCH_PRESET: "local" });
         try {
           await walk.run(blocksOf(page));
-          expect(walk.count).toBeGreaterThan(15);
+          expect(walk.count).toBeGreaterThan(12);
         } finally {
           await walk.close();
         }

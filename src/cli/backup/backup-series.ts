@@ -4,11 +4,12 @@ import { HutchError } from "../../base/errors.ts";
 import { note, visible } from "../console/terminal.ts";
 import { type Backup, MANIFEST, readBackup } from "./manifest.ts";
 import type { Place } from "./place.ts";
+import { canResume, checkpointIn } from "./save-progress.ts";
 
 const DATED = /^\d{4}-\d\d-\d\dt\d\d-\d\d-\d\d(?:-\d{3})?z$/;
 
 /** `2026-12-25t02-00-00-123z`; later names sort behind earlier ones. */
-export function datedName(date: Date): string {
+function datedName(date: Date): string {
   return date.toISOString().toLowerCase().replaceAll(/[:.]/g, "-");
 }
 
@@ -17,6 +18,16 @@ async function datedFolders(place: Place): Promise<readonly string[]> {
   const entries = await Array.fromAsync(place.list());
   const dated = entries.filter(({ name, isFolder }) => isFolder && DATED.test(name));
   return dated.map(({ name }) => name).sort((a, b) => (a < b ? 1 : -1));
+}
+
+/** The folder for the cluster's next backup: the newest one if it can be continued, else a new one. */
+export async function nextFolder(place: Place, clusterId: string, now: Date): Promise<string> {
+  const [newest] = await datedFolders(place);
+  if (newest === undefined) return datedName(now);
+  const folder = place.child(newest);
+  const checkpoint = await checkpointIn(folder);
+  const isOpen = checkpoint !== undefined && canResume(checkpoint, clusterId);
+  return isOpen && (await folder.read(MANIFEST)) === undefined ? newest : datedName(now);
 }
 
 /** The backup in the place itself, else the newest finished one of its series; `undefined` without any. */
@@ -42,7 +53,7 @@ export function noBackup(verb: string, place: Place): HutchError {
 }
 
 /**
- * Keeps the newest `count` backups of the cluster, and removes its older ones and the unfinished ones among them. The
+ * Keeps the newest `count` backups of the cluster, and removes its older and its unfinished ones. The
  * backups of other clusters stay: an empty replacement of a lost cluster must not rotate them away.
  *
  * @param newest the folder that was just finished; folders with later names are left alone
@@ -57,10 +68,15 @@ export async function removeOldBackups(
   for (const name of (await datedFolders(place)).filter((name) => name < newest)) {
     const folder = place.child(name);
     const backup = await readBackup(folder).catch(damageOf);
-    if (typeof backup === "string") note(`keeping ${name}: ${visible(backup)}`);
-    else if (backup !== undefined && backup.manifest.clusterId !== clusterId)
+    if (typeof backup === "string") {
+      note(`keeping ${name}: ${visible(backup)}`);
+      continue;
+    }
+    // A folder with neither file is what an interrupted removal has left.
+    const owner = backup?.manifest ?? (await checkpointIn(folder)) ?? { clusterId };
+    if (owner.clusterId !== clusterId)
       note(`keeping ${name}, which is a backup of another cluster`);
-    else if (keptCount < count) keptCount += backup === undefined ? 0 : 1;
+    else if (backup !== undefined && keptCount < count) keptCount++;
     else {
       // The manifest goes first, so an interruption leaves no backup that looks whole.
       await folder.remove(MANIFEST);

@@ -160,11 +160,9 @@ export class BucketSaver implements AsyncDisposable {
   }
 }
 
-/** A place has retried by itself, and says so with `retry: "no"`. */
+/** Whether a retry may help. A place has retried by itself. */
 export function isOfCluster(error: unknown): boolean {
-  const isOfPlace =
-    error instanceof HutchError && error.code === "unavailable" && error.retry === "no";
-  return !isOfPlace && isAwayOrBusy(error);
+  return isAwayOrBusy(error) && !(error instanceof HutchError && "place" in error.data);
 }
 
 /** A key whose tombstone was collected since the export has nothing to save. */

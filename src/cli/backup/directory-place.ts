@@ -174,7 +174,7 @@ async function trying<Result>(
 function failure(verb: string, path: string, cause: unknown): HutchError {
   const code = CODES[systemCodeOf(cause)] ?? "io-error";
   const message = `Cannot ${verb} "${path}": ${systemReason(cause)}`;
-  return new HutchError(code, message, { cause, retry: "no" });
+  return new HutchError(code, message, { cause, retry: "no", data: { place: path } });
 }
 
 function undefinedIfMissing(thrown: unknown): undefined {

@@ -2,7 +2,7 @@
  * A place that holds backups: a directory, or a prefix in S3-compatible object storage.
  *
  * Names are relative to the place and use "/" between folders. Every method rejects with a `HutchError` that names the
- * place and the cause.
+ * place and the cause; one that the storage has caused has the member `place` in its data.
  */
 
 export interface Place {

@@ -22,11 +22,7 @@ export async function restoreProperties(
     client.ask("PATCH", path, properties).catch(explainOlderNode);
   const here = (await withRetries(patch, "trying again")) as BucketProperties; // by the node's contract
   const saved = { ...DEFAULT_BUCKET_PROPERTIES, ...properties };
-  if (kindOf(here) !== kindOf(saved))
-    throw new HutchError(
-      "bucket-not-empty",
-      `Cannot restore into bucket "${target}": it is ${kindOf(here)} here and ${kindOf(saved)} in the backup`,
-    );
+  if (kindOf(here) !== kindOf(saved)) throw otherKind(target, here, saved);
   if (links.length > 0 && here.links.length === 0)
     note(
       `bucket ${target} was linked to ${visible(links.join(", "))}; \`hutch link\` links it again`,
@@ -37,6 +33,34 @@ export async function restoreProperties(
     .map(({ name, now, then }) => `${name} ${now} (saved: ${then})`);
   if (differences.length > 0)
     note(`bucket ${target} keeps its properties: ${visible(differences.join(", "))}`);
+}
+
+/** For a dry run: rejects as `restoreProperties` would where `target` holds keys and is of another kind. */
+export async function expectSameKind(
+  client: Client,
+  bucket: NamedBucket,
+  target: string,
+): Promise<void> {
+  const path = `/v1/buckets/${target}`;
+  const here = (await withRetries(() => client.json(path))) as BucketProperties; // by the node's contract
+  if (kindOf(here) === kindOf(bucket)) return;
+  // A bucket has another kind than the ordinary one only where it was set so.
+  const isSet = Boolean(here.cache) || here.strong;
+  if (isSet || (await withRetries(() => isUsed(client, target))))
+    throw otherKind(target, here, bucket);
+}
+
+/** Tombstones count too. */
+async function isUsed(client: Client, bucket: string): Promise<boolean> {
+  for await (const _ of await client.export(bucket)) return true;
+  return false;
+}
+
+function otherKind(target: string, here: BucketProperties, saved: BucketProperties): HutchError {
+  return new HutchError(
+    "bucket-not-empty",
+    `Cannot restore into bucket "${target}": it is ${kindOf(here)} here and ${kindOf(saved)} in the backup`,
+  );
 }
 
 function kindOf({ strong, cache }: BucketProperties): string {

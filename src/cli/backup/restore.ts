@@ -21,7 +21,7 @@ import { KeySender, addCounts } from "./key-sender.ts";
 import { type Backup, type Manifest, spanOf } from "./manifest.ts";
 import { openPlace } from "./open-place.ts";
 import { BucketRestore, type BucketResult } from "./restore-bucket.ts";
-import { restoreProperties } from "./restore-properties.ts";
+import { expectSameKind, restoreProperties } from "./restore-properties.ts";
 import { adviceOn, countsText, writtenCount } from "./restore-report.ts";
 import { SavedKeys } from "./saved-keys.ts";
 import { verifyBuckets } from "./verify.ts";
@@ -112,7 +112,8 @@ class Restore {
     for (const bucket of this.buckets) {
       const target = String(this.#options["as"] ?? bucket.name);
       try {
-        if (!isDryRun) await restoreProperties(client, bucket, target, spanOf(manifest).untilMs);
+        if (isDryRun) await expectSameKind(client, bucket, target);
+        else await restoreProperties(client, bucket, target, spanOf(manifest).untilMs);
       } catch (error) {
         if (!(error instanceof HutchError) || !REFUSALS.includes(error.code)) throw error;
         note(visible(error.message));
@@ -171,7 +172,7 @@ function listed(names: readonly string[]): string {
 function expectWhole({ buckets, counts, refused }: Result): void {
   if (refused.length > 0)
     throw new HutchError(
-      "bucket-not-empty",
+      "data-refused",
       `Cannot restore ${listed(refused)}: the saved properties do not fit here; all other buckets ` +
         `are restored, and --bucket ${refused[0]} --as NAME restores into a new bucket`,
     );

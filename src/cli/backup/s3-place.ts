@@ -126,7 +126,7 @@ export class S3Place implements Place {
         if (code !== "unavailable" || attempt === ATTEMPTS_MAX) {
           const shown = name === "" ? this.shown : `${this.shown}/${name}`;
           const message = `Cannot ${verb} "${shown}": ${reason}`;
-          throw new HutchError(code, message, { cause, retry: "no" });
+          throw new HutchError(code, message, { cause, retry: "no", data: { place: shown } });
         }
         await Bun.sleep(PAUSE_MS_MIN * 2 ** (attempt - 1));
       }

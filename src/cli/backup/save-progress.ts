@@ -1,7 +1,11 @@
-/** How far an unfinished backup has come, in a file of its place. The next `save` to that place continues there. */
+/**
+ * How far an unfinished backup has come, in a file of its place. The next `save` to that place continues there.
+ *
+ * The file names the run that wrote it last. A run that finds another name there has been taken over, and ends.
+ */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import { attempt } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import { note } from "../console/terminal.ts";
 import type { BucketCheckpoint, BucketSaver, SaveObserver } from "./bucket-saver.ts";
 import { type BucketContents, isContents } from "./manifest.ts";
@@ -16,6 +20,7 @@ const LEFT_OVER = /\.ndjson(?:\.\d{6}\.gz|\.hutch-part(?:\.json)?)?$|\.large$/;
 
 export interface Checkpoint {
   readonly clusterId: string;
+  readonly run: string;
   readonly startedMs: number;
   readonly savedMs: number;
   readonly done: readonly BucketContents[];
@@ -28,11 +33,15 @@ export class SaveProgress implements SaveObserver {
   readonly done: Map<string, BucketContents>;
   /** The bucket in which the last run was interrupted. */
   readonly interrupted: BucketCheckpoint | undefined;
+  /** Another run has written some of the files. */
+  readonly isResumed: boolean;
+  readonly #run = crypto.randomUUID();
   readonly #place: Place;
   readonly #clusterId: string;
   #savedMs: number;
 
-  private constructor(place: Place, checkpoint: Checkpoint) {
+  private constructor(place: Place, checkpoint: Omit<Checkpoint, "run">) {
+    this.isResumed = checkpoint.savedMs > 0;
     this.#place = place;
     this.#clusterId = checkpoint.clusterId;
     this.#savedMs = Date.now();
@@ -45,19 +54,27 @@ export class SaveProgress implements SaveObserver {
   static async open(place: Place, clusterId: string, startedMs: number): Promise<SaveProgress> {
     const bytes = await place.read(PROGRESS);
     const found = bytes && parseCheckpoint(bytes);
-    if (found?.clusterId === clusterId && startedMs - found.savedMs < PAUSE_MS_MAX) {
+    const isResumed = found !== undefined && canResume(found, clusterId);
+    if (isResumed)
       note(`going on with the backup that began at ${new Date(found.startedMs).toISOString()}`);
-      return new SaveProgress(place, found);
-    }
-    if (bytes !== undefined) await removeLeftOvers(place);
-    const progress = new SaveProgress(place, { clusterId, startedMs, savedMs: 0, done: [] });
-    await progress.#save(undefined);
+    else if (bytes !== undefined) await removeLeftOvers(place);
+    const fresh = { clusterId, startedMs, savedMs: 0, done: [] };
+    const progress = new SaveProgress(place, isResumed ? found : fresh);
+    await progress.#save(progress.interrupted);
     return progress;
   }
 
   async advanced(saver?: BucketSaver): Promise<void> {
-    if (Date.now() - this.#savedMs >= CHECKPOINT_EVERY_MS)
-      await this.#save(await saver?.checkpoint());
+    if (Date.now() - this.#savedMs < CHECKPOINT_EVERY_MS) return;
+    await this.expectOwn();
+    await this.#save(await saver?.checkpoint());
+  }
+
+  async expectOwn(): Promise<void> {
+    const found = await checkpointIn(this.#place);
+    if (found?.run === this.#run) return;
+    const why = found === undefined ? "its files were removed" : "another `save` has taken it over";
+    throw new HutchError("io-error", `Cannot finish the backup in "${this.#place.shown}": ${why}`);
   }
 
   remove(): Promise<void> {
@@ -69,6 +86,7 @@ export class SaveProgress implements SaveObserver {
     const done = [...this.done.values()];
     const checkpoint = {
       clusterId: this.#clusterId,
+      run: this.#run,
       startedMs,
       savedMs: Date.now(),
       done,
@@ -77,6 +95,15 @@ export class SaveProgress implements SaveObserver {
     await this.#place.write(PROGRESS, utf8(JSON.stringify(checkpoint satisfies Checkpoint)));
     this.#savedMs = Date.now();
   }
+}
+
+export async function checkpointIn(place: Place): Promise<Checkpoint | undefined> {
+  const bytes = await place.read(PROGRESS);
+  return bytes && parseCheckpoint(bytes);
+}
+
+export function canResume(checkpoint: Checkpoint, clusterId: string): boolean {
+  return checkpoint.clusterId === clusterId && Date.now() - checkpoint.savedMs < PAUSE_MS_MAX;
 }
 
 /** `undefined` for a file that is damaged or of another version: the backup starts anew then. */

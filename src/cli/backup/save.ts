@@ -5,23 +5,30 @@
  * file is durable and was found in the place. Old backups are removed only after that.
  */
 
-import { HutchError } from "../../base/errors.ts";
+import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
+import type { ClusterSummary } from "../../quorum/administration.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { counted } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
-import { datedName, removeOldBackups } from "./backup-series.ts";
+import { nextFolder, removeOldBackups } from "./backup-series.ts";
 import { allBuckets } from "./bucket-list.ts";
 import { BucketSaver } from "./bucket-saver.ts";
-import { type BucketContents, MANIFEST, encodeManifest, largeFolderOf } from "./manifest.ts";
+import {
+  type Backup,
+  type BucketContents,
+  MANIFEST,
+  encodeManifest,
+  largeFolderOf,
+} from "./manifest.ts";
 import { openPlace } from "./open-place.ts";
 import { type Place, shownIn } from "./place.ts";
 import { reportBackup } from "./report-backup.ts";
 import { SaveProgress } from "./save-progress.ts";
-import { type SavedFile, storedNamesOf } from "./saved-file.ts";
-import { contentsText, largeKeysIn } from "./saved-keys.ts";
+import { type SavedFile, isDamage, storedNamesOf } from "./saved-file.ts";
+import { SavedKeys, contentsText, largeKeysIn } from "./saved-keys.ts";
 
 export async function saveSnapshot(target: string, options: Options): Promise<void> {
   const series = openPlace(target);
@@ -32,14 +39,26 @@ export async function saveSnapshot(target: string, options: Options): Promise<vo
       `Cannot save to "${series.shown}": it holds a finished snapshot; want a new place, which ` +
         "with --keep gets a dated folder for each backup",
     );
-  const started = new Date();
-  const folder = datedName(started);
-  const place = keepCount === undefined ? series : series.child(folder);
-  const { name: cluster, id: clusterId } = await ask(
-    connect(options, ANSWER_TIMEOUT_MS),
-    "/v1/cluster",
-  );
-  const progress = await SaveProgress.open(place, clusterId, started.getTime());
+  const cluster = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster");
+  if (keepCount === undefined) return saveTo(series, cluster, options);
+  const folder = await nextFolder(series, cluster.id, new Date());
+  const place = series.child(folder);
+  try {
+    await saveTo(place, cluster, options);
+  } catch (error) {
+    // The unfinished folder would keep the space from every later backup.
+    if (error instanceof HutchError && error.code === "disk-full") await discard(place);
+    throw error;
+  }
+  await removeOldBackups(series, folder, cluster.id, keepCount);
+}
+
+async function saveTo(
+  place: Place,
+  { name: cluster, id: clusterId }: ClusterSummary,
+  options: Options,
+): Promise<void> {
+  const progress = await SaveProgress.open(place, clusterId, Date.now());
   const buckets = await allBuckets(options);
   const client = connect(options);
   const contents: BucketContents[] = [];
@@ -47,17 +66,30 @@ export async function saveSnapshot(target: string, options: Options): Promise<vo
     if (cache) note(`bucket ${name}, a cache: its properties, without its keys`);
     else
       contents.push(progress.done.get(name) ?? (await saveBucket(client, place, name, progress)));
-  await expectStored(place, contents, progress);
   const times = {
     startedAt: new Date(progress.startedMs).toISOString(),
     at: new Date().toISOString(),
   };
-  await place.write(MANIFEST, encodeManifest({ ...times, cluster, clusterId, buckets, contents }));
+  const manifest = { ...times, cluster, clusterId, buckets, contents };
+  await progress.expectOwn();
+  await expectStored({ place, manifest }, progress.isResumed).catch(async (error: unknown) => {
+    if (!isDamage(error)) throw error;
+    await progress.remove();
+    throw new HutchError("io-error", `${error.message}; run the command again`, { cause: error });
+  });
+  await place.write(MANIFEST, encodeManifest(manifest));
   await progress.remove();
   note(`in all: ${contentsText(contents)}`);
   print(`saved ${counted(buckets.length, "bucket")} to ${place.shown}`);
   await reportBackup("export", options);
-  if (keepCount !== undefined) await removeOldBackups(series, folder, clusterId, keepCount);
+}
+
+async function discard(place: Place): Promise<void> {
+  try {
+    await place.removeAll();
+  } catch (error) {
+    note(`the unfinished backup stays: ${messageOf(error)}`);
+  }
 }
 
 async function saveBucket(
@@ -80,38 +112,37 @@ async function saveBucket(
 }
 
 function undefinedIfDamaged(error: unknown): undefined {
-  if (!(error instanceof HutchError) || !["data-corrupt", "no-such-snapshot"].includes(error.code))
-    throw error;
+  if (!isDamage(error)) throw error;
   note(`${error.message}; saving the bucket anew`);
   return undefined;
 }
 
-/** Another program may have removed files while the backup ran, or between two of its runs. */
-async function expectStored(
-  place: Place,
-  contents: readonly BucketContents[],
-  progress: SaveProgress,
-): Promise<void> {
-  const expectIn = async (sizes: ReadonlyMap<string, number>, file: SavedFile): Promise<void> => {
+/**
+ * Another program may have removed files while the backup ran. The files of a continued backup are read whole: they
+ * have lain there for a while, and the earlier run may have written to them for a moment longer.
+ */
+async function expectStored(backup: Backup, isResumed: boolean): Promise<void> {
+  const { place, manifest } = backup;
+  if (isResumed) {
+    for (const keys of SavedKeys.of(backup).values()) await keys.verify();
+    return;
+  }
+  const expectIn = (sizes: ReadonlyMap<string, number>, file: SavedFile): void => {
     const isThere = (name: string): boolean =>
       file.parts === undefined ? sizes.get(name) === file.bytes : sizes.has(name);
     if (storedNamesOf(file).every(isThere)) return;
-    await progress.remove();
-    throw new HutchError(
-      "io-error",
-      `Cannot finish the backup: "${shownIn(place, file.name)}" was removed or changed meanwhile; ` +
-        "run the command again",
-    );
+    const why = `"${shownIn(place, file.name)}" was removed or changed meanwhile`;
+    throw new HutchError("data-corrupt", `Cannot finish the backup: ${why}`);
   };
   const sizes = await sizesIn(place, "");
-  for (const { bucket, file, largeIndex } of contents) {
-    await expectIn(sizes, file);
+  for (const { bucket, file, largeIndex } of manifest.contents ?? []) {
+    expectIn(sizes, file);
     if (largeIndex === undefined) continue;
     const folder = largeFolderOf(bucket);
     const largeSizes = await sizesIn(place.child(folder), `${folder}/`);
-    await expectIn(largeSizes, largeIndex);
+    expectIn(largeSizes, largeIndex);
     for await (const { files } of largeKeysIn(place, largeIndex))
-      for (const large of files) await expectIn(largeSizes, large);
+      for (const large of files) expectIn(largeSizes, large);
   }
 }
 

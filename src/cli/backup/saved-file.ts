@@ -93,6 +93,11 @@ export async function* readSavedFile(place: Place, file: SavedFile): AsyncGenera
     throw new HutchError("data-corrupt", `${tried}: its SHA-256 sum differs from the saved one`);
 }
 
+/** Whether reading has failed because a file is damaged or missing, and not because its place is unreachable. */
+export function isDamage(error: unknown): error is HutchError {
+  return error instanceof HutchError && ["data-corrupt", "no-such-snapshot"].includes(error.code);
+}
+
 /** The names in the place that hold the file. */
 export function storedNamesOf({ name, parts }: SavedFile): readonly string[] {
   if (parts === undefined) return [name];

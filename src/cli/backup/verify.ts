@@ -4,6 +4,7 @@ import { HutchError } from "../../base/errors.ts";
 import { counted } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
 import type { Backup } from "./manifest.ts";
+import { isDamage } from "./saved-file.ts";
 import { SavedKeys, contentsText } from "./saved-keys.ts";
 
 /** Further damaged buckets are only counted. */
@@ -35,11 +36,7 @@ export async function verifyBuckets(
     try {
       count += await keys.verify();
     } catch (error) {
-      if (
-        !(error instanceof HutchError) ||
-        !["data-corrupt", "no-such-snapshot"].includes(error.code)
-      )
-        throw error;
+      if (!isDamage(error)) throw error;
       if (damaged.push(name) <= DAMAGED_SHOWN_MAX) note(visible(error.message));
     }
   if (damaged.length === 0) return count;

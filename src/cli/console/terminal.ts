@@ -134,7 +134,8 @@ function adviceFor(thrown: unknown): string {
   if (!(thrown instanceof HutchError)) return "";
   const { cause } = thrown;
   if (cause instanceof NoAnswer && cause.advice !== "") return cause.advice;
-  return ADVICE[thrown.code] ?? "";
+  // The usual advice is about a node, and does not fit a place of backups.
+  return "place" in thrown.data ? "" : (ADVICE[thrown.code] ?? "");
 }
 
 /** The script `hutch` says how it was called: `./hutch` in a checkout, `npx hutch` beside an application. */

@@ -31,6 +31,7 @@ import type {
 } from "../../quorum/restore.ts";
 import { mayHaveDeleted } from "../buckets/bucket-floors.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { CHUNK_FORMAT } from "../buckets/chunk-bucket.ts";
 import type { BucketAdmin } from "../listing/bucket-admin.ts";
 import { FloorExchange } from "../node/floor-exchange.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -103,14 +104,23 @@ export class KeyRestore {
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
     if (request.isDryRun) return plan.outcome;
-    await saved.upload(plan.state, source, (body) =>
-      new LargeUpload(this.#parts.chunkWrites, bucket, key, CHUNK_BYTES).store(body),
-    );
+    await saved.upload(plan.state, source, (body) => this.#upload(bucket, key, body));
     const actor = plan.write === "rewrite" ? this.#actors.newRewriter() : this.#actors.newCopier();
     const state = withReplacedPayloads(plan.state, saved.uploadedAs, actor, () =>
       this.#node.tick(),
     );
     return (await this.#write(bucket, key, state)) ? plan.outcome : "newer";
+  }
+
+  async #upload(
+    bucket: string,
+    key: Uint8Array,
+    body: AsyncIterable<Uint8Array>,
+  ): Promise<LargeValue> {
+    const { store } = this.#node;
+    // The limit of the bucket may be low, so its properties have not raised the format.
+    if (store.format < CHUNK_FORMAT) await store.raiseFormat(CHUNK_FORMAT);
+    return new LargeUpload(this.#parts.chunkWrites, bucket, key, CHUNK_BYTES).store(body);
   }
 
   /** A whole backup is restored. An earlier one must not bring back the keys that this one lacks. */
