@@ -52,6 +52,8 @@ const HEADER_NAME = /^[a-z0-9!#$%&'*+\-.^_`|~]+$/;
 const CONTROL = /[\x00-\x08\x0a-\x1f\x7f]/;
 /** The end of the year 9999, the last that RFC 3339 can write. */
 const EXPIRES_AT_MS_MAX = 253_402_300_799_999;
+/** The latest expiry that a Redis command stores; a restore takes whatever a cluster can hold. */
+const SAVED_EXPIRES_AT_MS_MAX = 8.64e15;
 
 export function recordToJson(record: Record): Members {
   return { v: VERSION, entries: record.map(entryToJson) };
@@ -91,7 +93,7 @@ type LargeOf = (sizeBytes: number) => LargeValue;
 /**
  * Throws `DecodeError` for anything that `recordToJson` does not make.
  *
- * @param largeOf called for each large value, in order; without it a large value is refused
+ * @param largeOf given for a backup, and called for each large value in order; without it a large value is refused
  */
 export function recordFromJson(json: unknown, largeOf?: LargeOf): Record {
   const { v, entries } = members(json, ["v", "entries"]);
@@ -135,7 +137,7 @@ function valueFromJson(json: unknown, largeOf?: LargeOf): DottedValue<Payload> {
     ...(part !== undefined && { piece: "part" }),
     ...(memo !== undefined && { piece: "memo" }),
     hlc: hlc === undefined ? counter : positiveInteger(hlc, "hlc"),
-    expiresAtMs: expiresAtMs === undefined ? 0 : expiryFromJson(expiresAtMs),
+    expiresAtMs: expiresAtMs === undefined ? 0 : expiryFromJson(expiresAtMs, largeOf !== undefined),
     contentType: headerFromJson(contentType, "contentType", CONTENT_TYPE_LENGTH_MAX),
     contentEncoding: headerFromJson(
       contentEncoding,
@@ -163,9 +165,10 @@ function bytesFromJson(found: Members): Uint8Array {
   return bytes;
 }
 
-function expiryFromJson(json: unknown): number {
+function expiryFromJson(json: unknown, isSaved: boolean): number {
   const expiresAtMs = positiveInteger(json, "expiresAtMs");
-  if (expiresAtMs > EXPIRES_AT_MS_MAX) throw wrong("expiresAtMs", "before the year 10000");
+  if (expiresAtMs > (isSaved ? SAVED_EXPIRES_AT_MS_MAX : EXPIRES_AT_MS_MAX))
+    throw wrong("expiresAtMs", "before the year 10000");
   return expiresAtMs;
 }
 

@@ -10,13 +10,19 @@
  * - An absent key may have been deleted and garbage-collected. The plan says so (`mayBeCollected`), and the caller
  *   compares the time of the saved value with the floors of the bucket.
  */
-import type { Actor } from "./actor.ts";
+import { type Actor, parseActor } from "./actor.ts";
 import { distinctValues, isDead } from "./distinct.ts";
 import { shownValues } from "./fold.ts";
-import { hasManifest, isManifest } from "./large-value.ts";
+import { isManifest } from "./large-value.ts";
 import { collapse, maxHlc, newestFirst } from "./lww.ts";
 import type { Dotted, Record } from "./record.ts";
 import { entryOf, knowsAll, merge } from "./siblings.ts";
+
+/**
+ * The actor of saved values that have no version: large ones in the first format of backups. Nothing tells whether a
+ * live value of the cluster has replaced them, so they never become its siblings.
+ */
+export const UNVERSIONED: Actor = parseActor("0".repeat(24));
 
 /** `undelete` also brings back deleted keys; `overwrite` also replaces live values. */
 export type RestoreMode = "merge" | "undelete" | "overwrite";
@@ -47,8 +53,8 @@ export interface RestoreSetting {
   readonly savedFromHlc: number;
   /** A strong bucket orders the writes of a key itself, so only their times are compared. */
   readonly conflicts: "siblings" | "lww" | "strong";
-  /** Whether this cluster assigned the versions of the actor. */
-  readonly isNative: (actor: Actor) => boolean;
+  /** Whether a client of this bucket has made the last write of the actor, and no restore or import. */
+  readonly isOwnWrite: (actor: Actor, counter: number) => boolean;
 }
 
 export interface RestorePlan {
@@ -93,10 +99,11 @@ function planMerge(held: Record, saved: Record, setting: RestoreSetting): Restor
   const [after, wanted] = [liveValues(joined, nowMs), liveValues(saved, nowMs)];
   const isBeside = after.length > wanted.length;
   const hasLost = isHeldLive && isLater && looksSame(held, joined, nowMs);
-  if (hasLost || (isBeside && hasManifest(saved))) return { outcome: "newer" };
-  const isUnbroken = isStrong
-    ? held.length > 0
-    : held.some(({ counterMax }) => counterMax <= maxHlc(saved));
+  if (hasLost || (isBeside && entryOf(saved, UNVERSIONED) !== undefined))
+    return { outcome: "newer" };
+  // An old tombstone proves nothing: an earlier backup may have brought it after the key was collected.
+  const isUnbroken =
+    isHeldLive && (isStrong || held.some(({ counterMax }) => counterMax <= maxHlc(saved)));
   return {
     outcome: isBeside ? "siblings" : "restored",
     write: joined,
@@ -115,12 +122,13 @@ function join(held: Record, saved: Record, setting: RestoreSetting): Record {
  * (`rewritten-state.ts`), and is recognised by its time.
  */
 function staleEntries(held: Record, saved: Record, setting: RestoreSetting): Record {
-  const { nowMs, savedFromHlc, isNative } = setting;
+  const { nowMs, savedFromHlc, isOwnWrite } = setting;
   const beforeHlc = Math.min(savedFromHlc, maxHlc(saved));
   const savedTimes = new Set(newestFirst(saved).map(({ payload }) => payload.hlc));
   const isHeldLive = isLive(held, nowMs);
   return held
-    .filter(({ actor }) => entryOf(saved, actor) === undefined && !(isHeldLive && isNative(actor)))
+    .filter(({ actor }) => entryOf(saved, actor) === undefined)
+    .filter(({ actor, counterMax }) => !(isHeldLive && isOwnWrite(actor, counterMax)))
     .filter(({ values }) =>
       values.every(({ payload }) => payload.hlc < beforeHlc && !savedTimes.has(payload.hlc)),
     )

@@ -31,8 +31,9 @@ export function rewritten(
     const counter = tick();
     values.push({ counter, payload: { ...payloadAt(counter), hlc: counter } });
   };
-  // A concurrent increment continues the old total of its replica; the memo subtracts that total.
-  const memo = memoOfReplaced(held, [], tick(), 0);
+  // A concurrent increment, or a later backup, continues the old total of a replica; the memo subtracts that total.
+  const replaced = merge(held, saved);
+  const memo = memoOfReplaced(replaced, [], tick(), 0);
   if (memo.length > 0)
     add((hlc) => ({ ...tombstone(hlc), piece: "memo", value: encodeMemo(memo) }));
   for (const { payload } of liveValues(saved, nowMs).toReversed()) {
@@ -45,7 +46,7 @@ export function rewritten(
           return { ...plainValue(since, value), piece: "part", expiresAtMs };
         });
   }
-  const vector = merge(held, saved).map((entry) => ({ ...entry, values: [] }));
+  const vector = replaced.map((entry) => ({ ...entry, values: [] }));
   return boundEntries(withEntry(vector, actor, values));
 }
 

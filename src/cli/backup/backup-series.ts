@@ -1,6 +1,7 @@
 /** A place with one backup in each of its dated folders, as `save --keep` writes them. */
 
 import { HutchError } from "../../base/errors.ts";
+import { countText, counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { type Backup, MANIFEST, readBackup } from "./manifest.ts";
 import type { Place } from "./place.ts";
@@ -34,15 +35,39 @@ export async function nextFolder(place: Place, clusterId: string, now: Date): Pr
 export async function findBackup(place: Place): Promise<Backup | undefined> {
   const own = await readBackup(place);
   if (own !== undefined) return own;
-  for (const name of await datedFolders(place)) {
+  const names = await datedFolders(place);
+  for (const [at, name] of names.entries()) {
     const backup = await readBackup(place.child(name));
     if (backup === undefined) note(`skipping ${name}, which is unfinished`);
     else {
+      await expectNoSuccessor(place, backup, names.slice(at + 1));
       note(`the newest backup is ${visible(backup.place.shown)}`);
       return backup;
     }
   }
   return undefined;
+}
+
+/** The schedule may have saved the nearly empty successor of a lost cluster, before anybody has restored it. */
+async function expectNoSuccessor(
+  place: Place,
+  newest: Backup,
+  older: readonly string[],
+): Promise<void> {
+  const keysOf = ({ manifest }: Backup): number =>
+    (manifest.contents ?? []).reduce((sum, { keys }) => sum + keys, 0);
+  const own = keysOf(newest);
+  for (const name of older) {
+    const backup = await readBackup(place.child(name)).catch(damageOf);
+    if (typeof backup !== "object" || backup.manifest.clusterId === newest.manifest.clusterId)
+      continue;
+    if (2 * own >= keysOf(backup)) return;
+    throw new HutchError(
+      "usage",
+      `Cannot choose a backup: the newest, "${newest.place.shown}", has ${counted(own, "key")}, and ` +
+        `"${backup.place.shown}" of an earlier cluster has ${countText(keysOf(backup))}; name one of them`,
+    );
+  }
 }
 
 export function noBackup(verb: string, place: Place): HutchError {

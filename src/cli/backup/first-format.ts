@@ -10,6 +10,7 @@
 import { base64url, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
+import { UNVERSIONED } from "../../causality/restore-plan.ts";
 import { keyMember } from "../../http/text/problem.ts";
 import { largeFolderOf } from "./manifest.ts";
 import { type Place, shownIn } from "./place.ts";
@@ -18,8 +19,6 @@ import { keyIn } from "./saved-line.ts";
 const ABOUT = ".json";
 /** A PUT of up to this size is never cut into chunks. */
 const SMALL_BYTES_MAX = 1024 * 1024;
-/** No node has this id. */
-const ACTOR = "0".repeat(24);
 
 export interface FirstFormatKey {
   readonly key: Uint8Array;
@@ -60,7 +59,7 @@ export async function* firstFormatLargeKeys(
       large.push(() => place.stream(file));
     }
     const counterMax = hlcOfWallMs(savedMs) + values.length - 1;
-    const record = { v: 1, entries: [{ actor: ACTOR, counterMax, values }] };
+    const record = { v: 1, entries: [{ actor: UNVERSIONED, counterMax, values }] };
     yield { line: utf8(`${JSON.stringify({ ...keyMember(saved.key), record })}\n`), large };
   }
 }

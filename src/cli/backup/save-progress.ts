@@ -13,8 +13,8 @@ import type { Place } from "./place.ts";
 
 const PROGRESS = "snapshot.hutch-progress";
 const CHECKPOINT_EVERY_MS = 5000;
-/** After a longer interruption the backup starts anew: its first buckets would be much older than it seems. */
-const PAUSE_MS_MAX = 24 * 3_600_000;
+/** An older backup starts anew: a nightly run must not pass off the buckets of last night as its own. */
+const RESUMED_AGE_MS_MAX = 20 * 3_600_000;
 /** What an unfinished backup leaves that a new one would not overwrite. */
 const LEFT_OVER = /\.ndjson(?:\.\d{6}\.gz|\.hutch-part(?:\.json)?)?$|\.large$/;
 
@@ -103,7 +103,9 @@ export async function checkpointIn(place: Place): Promise<Checkpoint | undefined
 }
 
 export function canResume(checkpoint: Checkpoint, clusterId: string): boolean {
-  return checkpoint.clusterId === clusterId && Date.now() - checkpoint.savedMs < PAUSE_MS_MAX;
+  return (
+    checkpoint.clusterId === clusterId && Date.now() - checkpoint.startedMs < RESUMED_AGE_MS_MAX
+  );
 }
 
 /** `undefined` for a file that is damaged or of another version: the backup starts anew then. */

@@ -196,6 +196,7 @@ export class KeyRestore {
     await untilReached(node, saved);
     const held = await this.#read(bucket, key);
     const { strong, conflicts, links } = node.bucket(bucket).properties;
+    const { baselineHlc } = node.floors.of(bucket);
     const nowMs = node.nowMs();
     const plan = planRestore(held, saved, {
       mode,
@@ -203,7 +204,7 @@ export class KeyRestore {
       // The values of linked clusters are live writes, and no remains of an earlier backup.
       savedFromHlc: links.length > 0 ? 0 : hlcOfWallMs(span?.fromMs ?? 0),
       conflicts: strong ? "strong" : conflicts,
-      isNative: this.#actors.has,
+      isOwnWrite: (actor, counter) => counter > baselineHlc && this.#actors.has(actor),
     });
     const { write = [], mayBeCollected = false } = plan;
     // The question also finds a replica of a strong key whose version cannot keep the saved time.

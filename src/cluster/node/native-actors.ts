@@ -16,11 +16,11 @@ export class NativeActors {
     this.#copier = clusterWideNode("copier", node.originId);
   }
 
-  readonly has = (actor: Actor): boolean => {
+  has(actor: Actor): boolean {
     const id = nodeOf(actor);
     const { members, removed } = this.#node.view.state;
     return members.has(id) || removed.has(id) || id === this.#timeline || id === this.#rewriter;
-  };
+  }
 
   /** An unused actor for saved values that become new writes of this cluster. */
   newRewriter(): Actor {

@@ -31,6 +31,7 @@ import { keyMember, restCodeOf } from "../text/problem.ts";
 import { spelledSwitch, spelledWord } from "../text/spelled.ts";
 import { bytesOf } from "./batch-routes.ts";
 import { KeyLanes } from "./key-lanes.ts";
+import { RECORD_BOUNDS } from "./transfer-routes.ts";
 
 const BYTES_TYPE = "application/octet-stream";
 /** A stored state has at most 32 MiB, and JSON needs up to six bytes for a control character. */
@@ -125,7 +126,7 @@ async function restoreKeys(exchange: Exchange): Promise<Response> {
   return jsonAnswer(exchange, { counts: task.counts, errors } satisfies RestoreAnswer);
 }
 
-/** The keys of one request. A line that cannot be read ends the request, since the bytes behind it have no length. */
+/** The keys of one request. A key with large values that fails ends the request, since its bytes follow. */
 class Restore {
   readonly counts = noCounts();
   readonly errors: RestoreAnswer["errors"][number][] = [];
@@ -156,11 +157,14 @@ class Restore {
         await room.untilThereIs(bytes.length);
         exchange.requireAllowed();
         const text = utf8Text(bytes) ?? "";
-        const saved = await this.#decoded(text);
         if (text.includes(LARGE_MARK)) {
-          await this.#restore(saved, reader);
+          await this.#restore(await this.#decoded(text), reader);
           continue;
         }
+        const saved = await this.#decoded(text).catch((thrown: unknown) =>
+          this.#fail(line, thrown),
+        );
+        if (saved === undefined) continue;
         const takenBytes = room.take(bytes.length);
         await lanes.add(base64url(saved.key), async () => {
           await this.#restore(saved, reader).catch((thrown: unknown) => this.#fail(line, thrown));
@@ -179,8 +183,8 @@ class Restore {
       throw new HutchError("bad-request", 'Cannot restore the line: want an exported "record"');
     const key = checkKey(bytesOf(members, "key", "bad-key"));
     this.#exchange.grant?.requirePrefix(this.#bucket, key);
-    // The length of the line bounds the number of values; a saved set must come back whatever its size.
-    const bounds = { valuesMax: members.record.length };
+    // The length of the line bounds the work; a saved set or map must come back whatever its size.
+    const bounds = { ...RECORD_BOUNDS, valuesMax: Infinity, restBytesMax: Infinity };
     return { key, record: await turns.run(parseJsonSteps(members.record, bounds)) };
   }
 
@@ -190,7 +194,7 @@ class Restore {
     this.counts[outcome]++;
   }
 
-  #fail(line: number, thrown: unknown): void {
+  #fail(line: number, thrown: unknown): undefined {
     const code = restCodeOf(thrown);
     const { id: requestId, services } = this.#exchange;
     if (code === "internal")

@@ -42,7 +42,7 @@ import {
 } from "../request/header-values.ts";
 import { checkOptions, consistencyOf, timeoutOf } from "../exchange/headers.ts";
 import { checkBodyType } from "../exchange/json-body.ts";
-import { type JsonBounds, parseJsonSteps } from "../text/json-text.ts";
+import { JSON_DEPTH_MAX, type JsonBounds, parseJsonSteps } from "../text/json-text.ts";
 import { expectStorable } from "../request/limits.ts";
 import { changeOf } from "./change-body.ts";
 import { KeyLanes } from "./key-lanes.ts";
@@ -81,7 +81,11 @@ export const IMPORT_QUERY = z.object({
 });
 
 /** Of an exported state: it has those of all its siblings, and of their metadata. */
-const RECORD_BOUNDS: JsonBounds = { valuesMax: 64 * 1024 };
+export const RECORD_BOUNDS: JsonBounds = {
+  valuesMax: 64 * 1024,
+  // A field of a map may be as deep as a PATCH, and lies seven levels down.
+  depthMax: JSON_DEPTH_MAX + 7,
+};
 
 const TABLE_TYPES = ["text/csv", "text/tab-separated-values"];
 const IMPORT_TYPES = [

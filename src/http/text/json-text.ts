@@ -32,6 +32,10 @@ export interface JsonBounds {
   readonly valuesMax?: number;
   /** Entries of one list. */
   readonly listLengthMax?: number;
+  /** `JSON_DEPTH_MAX` unless given. */
+  readonly depthMax?: number;
+  /** Of the text without its long strings; 4 MiB unless given. */
+  readonly restBytesMax?: number;
 }
 
 /** @throws HutchError `bad-json`, `value-too-large` */
@@ -64,6 +68,8 @@ interface Place {
 class Builder implements JsonListener {
   readonly #valuesMax: number;
   readonly #listLengthMax: number;
+  readonly #depthMax: number;
+  readonly #restBytesMax: number;
   readonly #root: Place = { holder: {}, name: 0 };
   /** In what is open, the innermost last. */
   readonly #places: Place[] = [this.#root];
@@ -73,7 +79,14 @@ class Builder implements JsonListener {
   /** Of the text so far, without its long strings and its spaces. */
   #restBytes = 0;
 
-  constructor({ valuesMax = Infinity, listLengthMax = Infinity }: JsonBounds = {}) {
+  constructor({
+    valuesMax = Infinity,
+    listLengthMax = Infinity,
+    depthMax = JSON_DEPTH_MAX,
+    restBytesMax = REST_BYTES_MAX,
+  }: JsonBounds = {}) {
+    this.#depthMax = depthMax;
+    this.#restBytesMax = restBytesMax;
     this.#valuesMax = valuesMax;
     this.#listLengthMax = listLengthMax;
   }
@@ -85,8 +98,8 @@ class Builder implements JsonListener {
   }
 
   open(isObject: boolean): void {
-    if (this.#places.length > JSON_DEPTH_MAX)
-      throw badJson(`it is more than ${JSON_DEPTH_MAX} levels deep`);
+    if (this.#places.length > this.#depthMax)
+      throw badJson(`it is more than ${this.#depthMax} levels deep`);
     this.#count();
     const holder = isObject ? {} : ([] as unknown as Place["holder"]);
     this.#put(holder);
@@ -132,8 +145,8 @@ class Builder implements JsonListener {
 
   #take(bytes: number): void {
     this.#restBytes += bytes;
-    if (this.#restBytes > REST_BYTES_MAX)
-      throw tooLarge(`${REST_BYTES_MAX} bytes besides its long strings`);
+    if (this.#restBytes > this.#restBytesMax)
+      throw tooLarge(`${this.#restBytesMax} bytes besides its long strings`);
   }
 
   #put(value: unknown): void {
