@@ -1,7 +1,7 @@
 /**
  * What a PATCH makes of a plain JSON value, where one leader decides on all changes of a key, so that nothing has to
  * merge. The words are those of `change.ts`; a set is a list in which each member stands once, and a field or a key is
- * gone when its last member is taken out.
+ * gone when its last member is taken out. A number that the change does not name keeps its digits.
  */
 import { utf8, utf8Text } from "../base/bytes.ts";
 import type { HutchError } from "../base/errors.ts";
@@ -10,6 +10,21 @@ import { wrongType } from "./change-parts.ts";
 import { WHOLE_KEY } from "./parts.ts";
 
 type Fields = Record<string, unknown>;
+
+/** A number that `JSON.stringify` writes as it was read. */
+interface RawNumber {
+  readonly rawJSON: string;
+}
+
+/** The runtime has access to the source text of JSON; the types of ES2024 do not. */
+const SOURCE_JSON = JSON as unknown as {
+  parse(
+    text: string,
+    reviver: (name: string, value: unknown, context: { source?: string }) => unknown,
+  ): unknown;
+  rawJSON(text: string): RawNumber;
+  isRawJSON(value: unknown): value is RawNumber;
+};
 
 /** `undefined` stands for no value, before and after. Throws `wrong-type` for what the change does not fit. */
 export function changedJson(
@@ -24,13 +39,21 @@ export function changedJson(
 
 function parsed(bytes: Uint8Array): unknown {
   try {
-    return JSON.parse(utf8Text(bytes) ?? "");
+    return SOURCE_JSON.parse(utf8Text(bytes) ?? "", (_name, value, { source = "" }) =>
+      typeof value === "number" && String(value) !== source ? SOURCE_JSON.rawJSON(source) : value,
+    );
   } catch {
     throw unfit("the key holds no JSON");
   }
 }
 
-function fieldsOf(whole: unknown, { field, word }: ChangeStep): Fields {
+/** For counting and comparing, in which `1.0` is 1. */
+function plain(value: unknown): unknown {
+  return SOURCE_JSON.isRawJSON(value) ? Number(value.rawJSON) : value;
+}
+
+function fieldsOf(json: unknown, { field, word }: ChangeStep): Fields {
+  const whole = plain(json);
   if (typeof whole === "object" && whole !== null && !Array.isArray(whole)) return whole as Fields; // just checked
   throw unfit(`"${word}" is about field "${field}", and the key holds no object`);
 }
@@ -53,8 +76,9 @@ function changed(value: unknown, step: ChangeStep): unknown {
     case "set":
       return JSON.parse(step.json);
     case "increment": {
-      if (value !== undefined && !Number.isSafeInteger(value)) throw unfit("it is no count");
-      const sum = ((value as number | undefined) ?? 0) + step.amount;
+      const count = value === undefined ? 0 : plain(value);
+      if (!Number.isSafeInteger(count)) throw unfit("it is no count");
+      const sum = (count as number) + step.amount; // just checked
       if (Number.isSafeInteger(sum)) return sum;
       throw unfit("the count would be 2^53 or more");
     }
@@ -62,7 +86,7 @@ function changed(value: unknown, step: ChangeStep): unknown {
     case "remove": {
       if (value !== undefined && !Array.isArray(value)) throw unfit("it is no list of members");
       const members = (value ?? []) as readonly unknown[];
-      const others = members.filter((member) => JSON.stringify(member) !== step.json);
+      const others = members.filter((member) => JSON.stringify(plain(member)) !== step.json);
       const isThere = others.length < members.length;
       if (step.word === "add") return isThere ? value : [...members, JSON.parse(step.json)];
       if (!isThere) return value;

@@ -244,12 +244,14 @@ export class BucketCommands {
     );
   }
 
-  /** Made again when the bucket has another number of copies. */
+  /** Made again when the bucket has another replication factor, or becomes strong. */
   #options(): ReadRequest {
     const { store, timeoutMs } = this.world;
     const n = store.effectiveN(this.bucket);
-    if (this.#made?.consistency.n === n) return this.#made;
-    const consistency = levelConsistency("QUORUM", n, true);
+    const level = store.bucket(this.bucket).strong ? "STRONG" : "QUORUM";
+    if (this.#made?.consistency.n === n && this.#made.consistency.level === level)
+      return this.#made;
+    const consistency = levelConsistency(level, n, true);
     return (this.#made = { consistency, timeoutMs, session: "" });
   }
 }

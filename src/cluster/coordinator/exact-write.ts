@@ -10,6 +10,7 @@ import { type Dotted, recordOf } from "../../causality/record.ts";
 import { contextOf } from "../../causality/siblings.ts";
 import type { BucketProperties, Expiry, Sibling, WriteRequest } from "../../quorum/operation.ts";
 import { expectRoomFor } from "../../quorum/whole-value.ts";
+import { kindOf } from "../../redis/typed-value.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { extendedTo } from "../replica/change-decision.ts";
 import { type CommandWrite, runCommand } from "../replica/command-write.ts";
@@ -63,6 +64,7 @@ export class ExactWrites {
 }
 
 const JSON_TYPE = "application/json";
+const JSON_TYPES = /^application\/(?:[^;]+\+)?json\s*(?:;|$)/i;
 
 /** The PUT or the DELETE that a change comes to. */
 export function madeBy(patch: WriteRequest, value: Uint8Array | undefined): WriteRequest {
@@ -78,9 +80,16 @@ function patched(
 ): WriteRequest {
   const value = changedJson(newestLive?.value, decodeChange(request.value));
   if (value !== undefined) expectRoomFor(value.length, properties);
-  const expiry =
-    newestLive === undefined ? request.expiry : expiryAfter(newestLive, request, nowMs);
-  return { ...madeBy(request, value), expiry };
+  const made = madeBy(request, value);
+  if (newestLive === undefined) return made;
+  const expiry = expiryAfter(newestLive, request, nowMs);
+  return { ...made, ...(value !== undefined && describedAs(newestLive)), expiry };
+}
+
+/** A changed value keeps its metadata, and a JSON type of its own such as `application/ld+json`. */
+function describedAs({ contentType, meta }: Sibling): Pick<WriteRequest, "contentType" | "meta"> {
+  const isOwnType = JSON_TYPES.test(contentType) && kindOf(contentType) === "string";
+  return { contentType: isOwnType ? contentType : JSON_TYPE, meta };
 }
 
 /** A key keeps its end, unless the change names a later one. */

@@ -1,9 +1,10 @@
 /** A write that a command decides: what it makes of the value that is stored at this moment. */
 import { readSent } from "../../base/byte-reader.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
+import type { BucketProperties, Expiry, Sibling, WriteRequest } from "../../quorum/operation.ts";
 import { type StoredEntry, decodeCall, runCall } from "../../redis/minted-call.ts";
+import { kindOf } from "../../redis/typed-value.ts";
 import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, expectWhole, wholeBytesMax } from "../../quorum/whole-value.ts";
 
@@ -43,5 +44,15 @@ export function runCommand(
   const { bytes, contentType, expiresAtMs } = entry;
   expectRoomFor(bytes.length, { valueBytesMax }, ", and a list, hash or set is one value");
   const expiry: Expiry = { kind: "at", wallMs: expiresAtMs };
-  return { change: { ...request, value: bytes, contentType, expiry }, result };
+  const kept = stored !== undefined && isSameValue(entry, stored) && descriptionOf(stored);
+  return { change: { ...request, value: bytes, contentType, ...kept, expiry }, result };
+}
+
+/** A command such as `EXPIRE` has left the bytes and their Redis type as they were. */
+function isSameValue({ bytes, contentType }: StoredEntry, stored: Sibling): boolean {
+  return kindOf(contentType) === kindOf(stored.contentType) && equalBytes(bytes, stored.value);
+}
+
+function descriptionOf({ contentType, contentEncoding, meta }: Sibling): Partial<WriteRequest> {
+  return { contentType, contentEncoding, meta };
 }
