@@ -74,6 +74,13 @@ describe.each([
   });
 });
 
+test("a node that has not heard of its own join holds no version back", () => {
+  const property = fc.property(arbitrarySteps(250), (steps) => {
+    expect(new LayoutWorld({ isForced: true }).run(steps).seen.length).toBeGreaterThan(1);
+  });
+  fc.assert(property, { seed: 166802086, path: "31", numRuns: 1, endOnFailure: true });
+});
+
 describe("staged changes", () => {
   test("of two for one node the later stamp wins, and `none` takes back", () => {
     const update: LayoutChange = { kind: "update", node: idB, weight: 5 };

@@ -151,7 +151,8 @@ export class LayoutWorld {
     this.#become(node, node.state.retired());
     const oldest = node.state.layouts[0]!.version;
     for (const { member, state, isDead } of this.nodes) {
-      if (isDead || !nodes.has(member.id) || state.removed.has(member.id)) continue;
+      // A node that is no member as far as it knows refuses all requests, and so reads from no version.
+      if (isDead || !nodes.has(member.id) || !state.members.has(member.id)) continue;
       expect(state.readLayout.version).toBeGreaterThanOrEqual(oldest);
     }
   }
