@@ -8,7 +8,7 @@
 import { readFileSync } from "node:fs";
 import { MerkleIndex } from "../src/cluster/anti-entropy/merkle-index.ts";
 import { Coordinator } from "../src/cluster/coordinator/coordinator.ts";
-import { WriteForwarding } from "../src/cluster/coordinator/forward-write.ts";
+import { WriteForwarding } from "../src/cluster/request/forward-write.ts";
 import { PeerLink } from "../src/cluster/peers/peer-link.ts";
 import { ServerLink } from "../src/cluster/peers/peer-server-link.ts";
 import { RecordWriter } from "../src/cluster/replica/record-writer.ts";

@@ -6,9 +6,9 @@
  *   | dots varint, each: node id 8, incarnation varint, counter varint
  *   | SipHash-2-4 of all that under the cluster secret, 8 bytes                                       in base64url
  *
- * It means something only for the key and the cluster it was made for. The replica that uses it lowers its counters to
- * what it knows (`clampContext`). With at most 128 entries (docs/decisions/context-bound.md) it stays below 8 KiB:
- * 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
+ * It means something only for the key and the cluster it was made for. A replica believes it, also where it has
+ * not seen the versions that it names (docs/decisions/sealed-contexts.md). With at most 128 entries
+ * (docs/decisions/context-bound.md) it stays below 8 KiB: 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
  */
 import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";

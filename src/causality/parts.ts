@@ -1,6 +1,7 @@
 /**
- * Pieces of a value that merges by itself: what PATCH writes. Each has a dot of its own, so that `merge` treats it as
- * it treats any value; `fold.ts` makes JSON of them, `change-parts.ts` changes them.
+ * The parts of a CRDT value, which PATCH writes: a PN-counter, an add-wins observed-remove set, and a map of these and
+ * of last-writer-wins registers. Each part has a dot of its own, so that `merge` treats it as it treats any value;
+ * `fold.ts` makes JSON of them, `change-parts.ts` changes them.
  *
  *   part    type u8 | field (bytes, "" for the key itself) | body
  *     1 count       since varint | total whole | settled up to varint | settled whole

@@ -12,7 +12,7 @@ import type { NodeMembership } from "./membership/node-membership.ts";
 import type { LocalNode } from "./node/local-node.ts";
 import { admitted, recordIn, takeState } from "./node/take-state.ts";
 import type { Coordinator } from "./coordinator/coordinator.ts";
-import { coordinatedReply } from "./coordinator/pending-write.ts";
+import { coordinatedReply } from "./request/pending-write.ts";
 import type { HintedHandoff } from "./handoff/hinted-handoff.ts";
 import type {
   CoordinateMessage,
@@ -82,7 +82,7 @@ export class NodePeerHandler {
     node.foreground.operations++;
     if (internalKey[MARK_AT] === IDEMPOTENCY_KEY_MARK) return this.readSide(internalKey);
     const place = node.locate(internalKey);
-    if (place.bucket.properties.cache !== null)
+    if (place.bucket.kind.name === "cache")
       return recordReply(this.coordinator.cachedRecord(place), knownDigest, true);
     const isOwner = node.isOwner(place);
     const { value, durable } = node.readHere(place, !isOwner);

@@ -122,6 +122,11 @@ export type Condition =
 
 export const NO_CONDITION: Condition = { kind: "none" };
 
+/** The stored value decides the write: it has an ETag condition, or it is a Redis command. */
+export function dependsOnStored({ condition }: WriteRequest): boolean {
+  return condition.kind !== "none";
+}
+
 /** With what a read says, too. */
 export interface WriteRequest extends ReadRequest {
   /** `patch`: a change of a value that merges by itself. */

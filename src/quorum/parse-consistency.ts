@@ -14,6 +14,7 @@
 import { HutchError } from "../base/errors.ts";
 import type { Consistency } from "./consistency.ts";
 import type { BucketProperties } from "./operation.ts";
+import { kindOf } from "./bucket-kind.ts";
 
 export type Level = Exclude<Consistency["level"], "">;
 
@@ -109,7 +110,11 @@ export function consistencyFor(
 ): Consistency {
   if (text === undefined) return defaultConsistency(properties, effectiveN);
   const request = parseConsistency(text);
-  if (request.kind === "level" && request.level === "STRONG" && !properties.strong)
+  if (
+    request.kind === "level" &&
+    request.level === "STRONG" &&
+    kindOf(properties).name !== "strong"
+  )
     throw refused(text, 'the bucket is not strong, want {"strong":true} on an empty one');
   if (request.kind === "level")
     return levelConsistency(request.level, effectiveN, properties.strict);
@@ -129,8 +134,9 @@ export function checkDefaultConsistency(text: string, n: number, strict: boolean
 
 /** The bucket's default, with every count clamped to what the layout can give. */
 function defaultConsistency(properties: BucketProperties, n: number): Consistency {
-  if (properties.strong) return levelConsistency("STRONG", n, true);
-  if (properties.cache !== null) return levelConsistency("ONE", n, false);
+  const { defaultLevel } = kindOf(properties);
+  if (defaultLevel !== undefined)
+    return levelConsistency(defaultLevel, n, defaultLevel === "STRONG");
   // The word that nearly every bucket has, without a parse.
   if (properties.consistency === "QUORUM") return levelConsistency("QUORUM", n, properties.strict);
   const request = parseConsistency(properties.consistency);

@@ -44,6 +44,7 @@ import type { Scripts } from "./scripts.ts";
 import { decodeValue } from "./typed-value.ts";
 import type { Words } from "./words.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
+import { kindOf } from "../quorum/bucket-kind.ts";
 
 /** What the commands need of a node. */
 export interface CommandStore {
@@ -248,7 +249,7 @@ export class BucketCommands {
   #options(): ReadRequest {
     const { store, timeoutMs } = this.world;
     const n = store.effectiveN(this.bucket);
-    const level = store.bucket(this.bucket).strong ? "STRONG" : "QUORUM";
+    const level = kindOf(store.bucket(this.bucket)).defaultLevel ?? "QUORUM";
     if (this.#made?.consistency.n === n && this.#made.consistency.level === level)
       return this.#made;
     const consistency = levelConsistency(level, n, true);

@@ -39,7 +39,7 @@ const FORK_FORMAT = 2;
 
 /** 2024-01-01. */
 const INCARNATION_EPOCH_MS = 1_704_067_200_000;
-/** Those with the highest bit are a fallback's (`cluster/coordinator/fallback-actor.ts`). */
+/** Those with the highest bit are a fallback's (`cluster/replicated/fallback-actor.ts`). */
 const INCARNATION_MAX = 0x7fffffff;
 /**
  * A state that was put back does not know what incarnations its lost future has used. They are at or above the seconds

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { ClockCeiling } from "../../src/cluster/replica/clock-ceiling.ts";
-import { FallbackActor } from "../../src/cluster/coordinator/fallback-actor.ts";
+import { FallbackActor } from "../../src/cluster/replicated/fallback-actor.ts";
 import type { LocalNode } from "../../src/cluster/node/local-node.ts";
 import { SuspectStore } from "../../src/cluster/tombstones/suspect-store.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
@@ -65,7 +65,7 @@ export const OWN_ENTRIES_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "lease of a fallback",
-    covers: ["cluster/coordinator/fallback-actor.ts"],
+    covers: ["cluster/replicated/fallback-actor.ts"],
     valid: fc.integer({ min: 0x80000000, max: 0xfffff000 }).map((end) => {
       const writer = new ByteWriter(9);
       writer.u8(1);

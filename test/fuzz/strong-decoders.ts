@@ -41,7 +41,7 @@ const question: fc.Arbitrary<message.StrongQuestion> = fc.oneof(
   }),
   fc.record({ kind: fc.constant("terms" as const), given }),
 );
-const word: fc.Arbitrary<message.OwnersWord> = fc.record({
+const word: fc.Arbitrary<message.ReplicaReply> = fc.record({
   isYes: fc.boolean(),
   promised,
   vouches: fc.boolean(),
@@ -83,7 +83,7 @@ const row = <T>(
 
 export const STRONG_DECODERS: readonly Decoder[] = [
   row("question about a strong key", "STRONG_QUESTION", message.STRONG_QUESTION, question),
-  row("word of an owner", "OWNERS_WORD", message.OWNERS_WORD, word),
+  row("word of an owner", "REPLICA_REPLY", message.REPLICA_REPLY, word),
   row(
     "promises of an owner",
     "KEPT_TERMS",

@@ -149,7 +149,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
     foundBy: "uneven copies",
     edits: [
       {
-        file: "cluster/coordinator/coordinate-get.ts",
+        file: "cluster/replicated/coordinate-get.ts",
         find: `const isCounted = replica.role === "primary" ? isServing : value !== undefined;`,
         replace: `const isCounted = replica.role === "primary" || value !== undefined;`,
       },
@@ -185,7 +185,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
     foundBy: "uneven copies",
     edits: [
       {
-        file: "cluster/coordinator/coordinate-get.ts",
+        file: "cluster/replicated/coordinate-get.ts",
         find: '    if (this.isDifferent) this.repair();\n    else this.resolve("");',
         replace: `    this.resolve(this.isDifferent ? "done" : "");`,
       },
@@ -262,7 +262,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "uneven copies",
     edits: [
       {
-        file: "cluster/coordinator/coordinate-get.ts",
+        file: "cluster/replicated/coordinate-get.ts",
         find: "    this.writeBack(stale, value, needed - holders, deadlineMonoMs);",
         replace: `    this.repairLater(stale, value);
     this.resolve("done");`,
@@ -482,7 +482,7 @@ const WATCHING: readonly PlantedBug[] = [
     foundBy: "told",
     edits: [
       {
-        file: "cluster/coordinator/client-reads.ts",
+        file: "cluster/replicated/client-reads.ts",
         find: "    const durable = store.whenDurable(stored.sequence);\n",
         replace: "    const durable = undefined as Promise<void> | undefined;\n",
       },
@@ -508,7 +508,7 @@ const SHARING: readonly PlantedBug[] = [
     foundBy: "hot key",
     edits: [
       {
-        file: "cluster/coordinator/shared-reads.ts",
+        file: "cluster/replicated/shared-reads.ts",
         find: "    const outcome = read();\n",
         replace: `    const joined = slot as Slot & { outcome?: Promise<ReadOutcome> | undefined };
     const outcome = (joined.outcome ??= read());
@@ -569,7 +569,7 @@ const MERGING: readonly PlantedBug[] = [
     foundBy: "merging",
     edits: [
       {
-        file: "cluster/coordinator/coordinate-put.ts",
+        file: "cluster/replicated/coordinate-put.ts",
         find: `      if (request.idempotencyKey !== "") await this.recallElsewhere(write, set);`,
         replace: `      if (request.idempotencyKey !== "")
         this.recallElsewhere(write, set).catch(() => undefined);`,

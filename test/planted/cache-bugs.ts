@@ -1,7 +1,7 @@
 /** Mistakes about who has the keys of caches (`src/cluster/cache`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
 
-const LINE = "cluster/cache/first-in-line.ts";
+const LINE = "cluster/cache/cache-primary.ts";
 
 export const CACHES: readonly PlantedBug[] = [
   {

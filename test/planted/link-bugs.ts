@@ -22,12 +22,12 @@ export const LINKS: readonly PlantedBug[] = [
     foundBy: "linked",
     edits: [
       {
-        file: "cluster/coordinator/import-state.ts",
+        file: "cluster/replicated/import-state.ts",
         find: "encoded, isVerified }",
         replace: "encoded, isVerified: false }",
       },
       {
-        file: "cluster/coordinator/import-state.ts",
+        file: "cluster/replicated/import-state.ts",
         find: "if (isVerified && knowLinks(",
         replace: "if (!isVerified && knowLinks(",
       },

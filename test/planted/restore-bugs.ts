@@ -29,7 +29,7 @@ export const RESTORES: readonly PlantedBug[] = [
     replace: "",
   }),
   bug("strong-restore-takes-new-time", "A restored strong key gets the time of the restore.", {
-    file: "cluster/coordinator/exact-write.ts",
+    file: "cluster/request/exact-write.ts",
     find: "savedHlc ?? node.tick()",
     replace: "node.tick()",
   }),

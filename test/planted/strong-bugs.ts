@@ -105,7 +105,7 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/coordinator/strong-write.ts",
+        file: "cluster/strong/strong-write.ts",
         find: `if (!this.exact.allows(write, current)) return { kind: "refused" };`,
         replace: `if (!this.exact.allows(write, current)) throw preconditionFailed(current, { fencingToken: 0 });`,
       },

@@ -38,6 +38,7 @@ import { ManualClock } from "./manual-clock.ts";
 import { LIST } from "./one-node.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
 import { StillClock } from "./still-clock.ts";
+import { BUCKET_KINDS } from "../../src/quorum/bucket-kind.ts";
 
 export const ZONE = { dc: "d", rack: "r", host: "h" };
 
@@ -97,6 +98,7 @@ export function viewOf(
 export function testBucket(changes: Partial<BucketProperties> = {}, name = "demo"): Bucket {
   const properties = { ...DEFAULT_BUCKET_PROPERTIES, ...changes };
   return {
+    kind: BUCKET_KINDS.replicated,
     name,
     prefix: bucketPrefix(name),
     properties,

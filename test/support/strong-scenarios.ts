@@ -7,9 +7,9 @@ import { groupOf, termOf } from "../../src/causality/timeline.ts";
 import { ROUND_MS_MAX } from "../../src/cluster/strong/owners.ts";
 import { encodedSingle } from "../../src/cluster/strong/strong-copy.ts";
 import {
-  type OwnersWord,
+  type ReplicaReply,
   type StrongQuestion,
-  OWNERS_WORD,
+  REPLICA_REPLY,
   STRONG_QUESTION,
 } from "../../src/cluster/strong/strong-messages.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
@@ -63,8 +63,8 @@ class Scene {
   }
 
   /** As one node asks another. */
-  ask(from: number, to: number, question: StrongQuestion): OwnersWord {
-    return OWNERS_WORD.decode(this.askFor(from, to, question));
+  ask(from: number, to: number, question: StrongQuestion): ReplicaReply {
+    return REPLICA_REPLY.decode(this.askFor(from, to, question));
   }
 
   askFor(from: number, to: number, question: StrongQuestion): Uint8Array {
@@ -76,7 +76,7 @@ class Scene {
     return reply.body;
   }
 
-  promise(from: number, to: number, term: number, key = "key"): OwnersWord {
+  promise(from: number, to: number, term: number, key = "key"): ReplicaReply {
     const { internalKey } = this.addressOf(key);
     return this.ask(from, to, { kind: "promise", term, internalKey });
   }

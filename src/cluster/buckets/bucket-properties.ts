@@ -32,6 +32,7 @@ import {
 import { OwnTable } from "../keyspace/own-table.ts";
 import { CHUNK_FORMAT, bucketOfChunks, chunkBucketOf, takesChunks } from "./chunk-bucket.ts";
 import { checkProperties } from "./property-rules.ts";
+import { type BucketKind, kindOf } from "../../quorum/bucket-kind.ts";
 
 export const BUCKETS = new OwnTable("bucket/");
 /** Buckets that are written down; later ones work, with the defaults, and are not listed. */
@@ -46,6 +47,7 @@ export interface Bucket {
   readonly name: string;
   readonly prefix: Uint8Array;
   readonly properties: BucketProperties;
+  readonly kind: BucketKind;
   /** `properties` as people see them: a cache has one copy, however many the bucket has without it. */
   readonly shown: BucketProperties;
   readonly explicit: Partial<BucketProperties>;
@@ -352,7 +354,8 @@ function makeBucket(
   const all = { ...DEFAULT_BUCKET_PROPERTIES, ...explicit };
   const properties = { ...all, n: Math.min(all.n, N_MAX) };
   const shown = shownOf(properties);
-  return { name, prefix: bucketPrefix(name), properties, shown, explicit, isListed, unknown };
+  const kind = kindOf(properties);
+  return { name, prefix: bucketPrefix(name), properties, kind, shown, explicit, isListed, unknown };
 }
 
 function shownOf(properties: BucketProperties): BucketProperties {

@@ -16,7 +16,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { encodedSingle } from "../strong/strong-copy.ts";
 import { CacheMemory } from "./cache-memory.ts";
 import { type CacheCounts, CACHES_MAX } from "./cache-counts.ts";
-import { FirstInLine } from "./first-in-line.ts";
+import { CachePrimary } from "./cache-primary.ts";
 
 const COUNTED = ["hits", "misses", "evictions"] as const;
 
@@ -33,7 +33,7 @@ export interface CachedValue {
 }
 
 export class Caches {
-  readonly line: FirstInLine;
+  readonly line: CachePrimary;
   private readonly node: LocalNode;
   private readonly byBucket = new Map<string, Cache>();
   /** Of caches that are gone. */
@@ -41,7 +41,7 @@ export class Caches {
 
   constructor(node: LocalNode) {
     this.node = node;
-    this.line = new FirstInLine(node);
+    this.line = new CachePrimary(node);
     node.events.bucketsChanged.on(() => this.letGo());
   }
 

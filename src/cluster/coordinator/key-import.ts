@@ -16,9 +16,11 @@ import {
 import type { RestoreMode } from "../../quorum/restore.ts";
 import { expectRoomFor } from "../../quorum/whole-value.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { importState, mayBeDeleted, untilReached, writeOf } from "./import-state.ts";
-import { isReadOnly } from "./impossible-write.ts";
+import { importState, mayBeDeleted, untilReached } from "../replicated/import-state.ts";
+import { isReadOnly } from "../request/impossible-write.ts";
 import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
+import { levelConsistency } from "../../quorum/parse-consistency.ts";
+import { importedWrite } from "../request/imported-write.ts";
 
 /** The operations of clients. */
 interface ClientKeys {
@@ -44,13 +46,13 @@ export class KeyImport {
   /** Idempotent. A cache takes the newest value as a write, and so does a strong bucket that has no newer one. */
   async merge(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
-    const { strong, cache, readOnly } = this.#node.bucket(bucket).properties;
-    if (readOnly) throw isReadOnly();
-    if (strong || cache !== null) return this.#write(bucket, key, exported, "merge");
+    const { kind, properties } = this.#node.bucket(bucket);
+    if (properties.readOnly) throw isReadOnly();
+    if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
     // Not counted yet: neither a layout change nor the end of the node waits for it.
     await untilReached(this.#node, exported);
     const verified = await this.#restore.verified(bucket, key, exported);
-    return this.#parts.counted(() => {
+    return this.#parts.gate.counted(() => {
       const place = this.#node.placeOf(this.#node.bucket(bucket), key);
       const state =
         verified === undefined ? { record: exported } : { record: verified, isVerified: true };
@@ -71,11 +73,14 @@ export class KeyImport {
     record: Record,
     mode: RestoreMode,
   ): Promise<number> {
-    const { properties } = this.#node.bucket(bucket);
+    const { kind, properties } = this.#node.bucket(bucket);
     const live = liveValues(record, this.#node.nowMs());
     for (const { payload } of live) expectRoomFor(payload.value.length, properties);
-    const keepsAll = !properties.strong && properties.conflicts === "siblings";
-    if (properties.cache !== null) return this.#writeAsClient(bucket, key, record, "overwrite");
+    const keepsAll = kind.mergesVersions && properties.conflicts === "siblings";
+    if (!kind.isDurable) {
+      if (live.length > 0) await this.#writeToCache(bucket, key, record);
+      return Math.max(0, live.length - 1);
+    }
     try {
       const outcome = await this.#restore.importWrite(bucket, key, record, mode);
       if (outcome === "maybeDeleted") throw mayBeDeleted();
@@ -87,29 +92,36 @@ export class KeyImport {
     }
   }
 
-  /** For a cache, and for a strong bucket during a rolling upgrade: the value gets the time of this write. */
+  #writeToCache(bucket: string, key: Uint8Array, record: Record): Promise<boolean> {
+    const { gate, protocols } = this.#parts;
+    return gate.counted(() =>
+      protocols.cache.import(this.#node.placeOf(this.#node.bucket(bucket), key), key, record),
+    );
+  }
+
+  /** During a rolling upgrade: the value gets the time of this write. */
   async #writeAsClient(
     bucket: string,
     key: Uint8Array,
     record: Record,
     mode: RestoreMode,
   ): Promise<number> {
-    const write = writeOf(record, this.#keys.effectiveN(bucket), this.#node.nowMs());
-    if (write === undefined) return 0;
-    let { request } = write;
-    // A strong key that had no expiry gets none from the bucket.
-    if (request.expiry.kind === "default" && this.#node.bucket(bucket).properties.strong)
-      request = { ...request, expiry: { kind: "at", wallMs: 0 } };
+    const nowMs = this.#node.nowMs();
+    const live = liveValues(record, nowMs);
+    if (live.length === 0) return 0;
+    const level = this.#node.bucket(bucket).kind.defaultLevel ?? "QUORUM";
+    const consistency = levelConsistency(level, this.#keys.effectiveN(bucket), true);
+    let request = importedWrite(record, consistency, nowMs);
     if (mode === "merge") {
       const { siblings, context } = await this.#keys.read(bucket, key, request);
-      if (siblings.some(({ hlc }) => hlc >= write.hlc)) return 0;
+      if (siblings.some(({ hlc }) => hlc >= live[0]!.payload.hlc)) return 0;
       const condition: Condition =
         context === "" ? { kind: "if-none-match", etags: "*" } : NO_CONDITION;
       request = { ...request, context, condition };
     }
     try {
       await this.#keys.write(bucket, key, request);
-      return write.conflictDropped;
+      return live.length - 1;
     } catch (thrown) {
       // A write that came in between is newer, or belongs to the same import.
       if (thrown instanceof HutchError && thrown.code === "precondition-failed") return 0;

@@ -16,12 +16,12 @@ import type { LargeValue } from "../../causality/large-value.ts";
 import { maxHlc } from "../../causality/lww.ts";
 import { recordToJson } from "../../causality/record-json.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
-import { type RestorePlan, isLive, liveValues, planRestore } from "../../causality/restore-plan.ts";
+import { type RestorePlan, isLive, planRestore } from "../../causality/restore-plan.ts";
 import { rewritten, withReplacedPayloads } from "../../causality/rewritten-state.ts";
 import { knowsAll, merge } from "../../causality/siblings.ts";
 import { unmarked } from "../../causality/timeline.ts";
-import { type BucketProperties, type ExportedKey, emptyWrite } from "../../quorum/operation.ts";
-import { levelConsistency } from "../../quorum/parse-consistency.ts";
+import type { BucketKindName } from "../../quorum/bucket-kind.ts";
+import type { BucketProperties, ExportedKey } from "../../quorum/operation.ts";
 import type {
   BackupSpan,
   LargeSource,
@@ -30,21 +30,22 @@ import type {
   RestoreRequest,
 } from "../../quorum/restore.ts";
 import { mayHaveDeleted } from "../buckets/bucket-floors.ts";
-import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import { CHUNK_FORMAT } from "../buckets/chunk-bucket.ts";
-import type { BucketAdmin } from "../listing/bucket-admin.ts";
+import type { BucketAdmin } from "./bucket-admin.ts";
 import { FloorExchange } from "../node/floor-exchange.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { NativeActors } from "../node/native-actors.ts";
-import type { ChunkWrites } from "./chunk-writes.ts";
-import { gatherState } from "./coordinate-get.ts";
-import type { Coordination } from "./coordination.ts";
-import { IMPORT_MS_MAX, importState, untilReached } from "./import-state.ts";
-import { isReadOnly } from "./impossible-write.ts";
-import { CHUNK_BYTES, LargeUpload } from "./large-values.ts";
-import { pendingWrite } from "./pending-write.ts";
+import type { ChunkWrites } from "../large/chunk-writes.ts";
+import { gatherState } from "../replicated/coordinate-get.ts";
+import type { Coordination } from "../replicated/coordination.ts";
+import { untilReached } from "../replicated/import-state.ts";
+import { isReadOnly } from "../request/impossible-write.ts";
+import { CHUNK_BYTES, LargeUpload } from "../large/large-values.ts";
+import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts";
-import type { StrongKeys } from "./strong-keys.ts";
+import type { KeyProtocol } from "../request/key-protocol.ts";
+import type { RequestGate } from "../request/request-gate.ts";
 
 /** Buckets whose baseline is known to be settled; beyond this number all are looked at again. */
 const BEGUN_BUCKETS_MAX = 1000;
@@ -52,11 +53,10 @@ const BEGUN_BUCKETS_MAX = 1000;
 /** The parts of the coordinator that a restore works with. */
 export interface RestoreParts {
   readonly shared: Coordination;
-  readonly strong: StrongKeys;
+  readonly protocols: Readonly<{ [Kind in BucketKindName]: KeyProtocol }>;
+  readonly gate: RequestGate;
   readonly chunkWrites: ChunkWrites;
   readonly bucketAdmin: BucketAdmin;
-  /** Admits an operation, and keeps the layout from changing until it has ended. */
-  counted<Result>(work: () => Promise<Result>): Promise<Result>;
 }
 
 export class KeyRestore {
@@ -99,7 +99,7 @@ export class KeyRestore {
     source: LargeSource,
   ): Promise<RestoreOutcome> {
     const saved = new SavedState(record, this.#node.nowMs());
-    refuseUnfit(this.#node.bucket(bucket).properties, saved.record);
+    refuseUnfit(this.#node.bucket(bucket), saved.record);
     const span = this.#clamped(request);
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
@@ -166,7 +166,7 @@ export class KeyRestore {
     const known = this.#begun.get(bucket);
     if (known !== undefined) return known;
     if (this.#begun.size >= BEGUN_BUCKETS_MAX) this.#begun.clear();
-    const beginning = this.#parts
+    const beginning = this.#parts.gate
       .counted(() => this.#setBaseline(bucket))
       .catch((thrown: unknown) => {
         this.#begun.delete(bucket);
@@ -195,7 +195,9 @@ export class KeyRestore {
     const node = this.#node;
     await untilReached(node, saved);
     const held = await this.#read(bucket, key);
-    const { strong, conflicts, links } = node.bucket(bucket).properties;
+    const { kind, properties } = node.bucket(bucket);
+    const { conflicts, links } = properties;
+    const isStrong = kind.name === "strong";
     const { baselineHlc } = node.floors.of(bucket);
     const nowMs = node.nowMs();
     const plan = planRestore(held, saved, {
@@ -203,12 +205,12 @@ export class KeyRestore {
       nowMs,
       // The values of linked clusters are live writes, and no remains of an earlier backup.
       savedFromHlc: links.length > 0 ? 0 : hlcOfWallMs(span?.fromMs ?? 0),
-      conflicts: strong ? "strong" : conflicts,
+      conflicts: isStrong ? "strong" : conflicts,
       isOwnWrite: (actor, counter) => counter > baselineHlc && this.#actors.has(actor),
     });
     const { write = [], mayBeCollected = false } = plan;
     // The question also finds a replica of a strong key whose version cannot keep the saved time.
-    if (mayBeCollected || (strong && write.length > 0)) {
+    if (mayBeCollected || (isStrong && write.length > 0)) {
       const floors = await this.floors.at(this.#placeOf(bucket, key));
       if (
         mayBeCollected &&
@@ -225,11 +227,11 @@ export class KeyRestore {
   /** Without the marks of strong keys, which a backup does not have. */
   async #read(bucket: string, key: Uint8Array): Promise<Record> {
     const { shared } = this.#parts;
-    const stored = await this.#parts.counted(() =>
+    const stored = await this.#parts.gate.counted(() =>
       gatherState(shared, this.#placeOf(bucket, key), "QUORUM", IMPORT_MS_MAX),
     );
     const record = stored === undefined ? [] : decodeRecord(stored.slice());
-    if (!this.#node.bucket(bucket).properties.strong) return record;
+    if (this.#node.bucket(bucket).kind.name !== "strong") return record;
     return record.map((entry) => ({
       ...entry,
       values: entry.values.map((value) => ({ ...value, payload: unmarked(value.payload) })),
@@ -239,36 +241,11 @@ export class KeyRestore {
   /** False where a later write to a strong key has come in between. */
   async #write(bucket: string, key: Uint8Array, record: Record): Promise<boolean> {
     if (record.length === 0) return true;
-    return this.#parts.counted(async () => {
+    const { gate, protocols } = this.#parts;
+    return gate.counted(() => {
       const place = this.#placeOf(bucket, key);
-      if (place.bucket.properties.strong) return this.#writeStrong(place, key, record);
-      await importState(this.#parts.shared, { place, record, isVerified: true });
-      return true;
+      return protocols[place.bucket.kind.name].import(place, key, record);
     });
-  }
-
-  async #writeStrong(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean> {
-    const { view, clock } = this.#node;
-    const consistency = levelConsistency(
-      "STRONG",
-      view.effectiveN(view.copiesOf(place.bucket)),
-      true,
-    );
-    const live = liveValues(record, this.#node.nowMs())[0]?.payload;
-    const request = emptyWrite(live === undefined ? "delete" : "put", consistency, IMPORT_MS_MAX);
-    if (live !== undefined) {
-      const { value, contentType, contentEncoding, meta, expiresAtMs: wallMs } = live;
-      Object.assign(request, { value, contentType, contentEncoding, meta });
-      request.expiry = { kind: "at", wallMs };
-    }
-    const write = pendingWrite(clock, place, key, request, IMPORT_MS_MAX);
-    try {
-      await this.#parts.strong.write({ ...write, savedHlc: maxHlc(record) }, "client");
-      return true;
-    } catch (thrown) {
-      if (thrown instanceof HutchError && thrown.code === "precondition-failed") return false;
-      throw thrown;
-    }
   }
 
   /** The clock of the machine that made the backup may be ahead. */
@@ -286,8 +263,9 @@ export function isOlderNode(thrown: unknown): boolean {
   return thrown instanceof HutchError && thrown.code === "not-implemented";
 }
 
-function refuseUnfit({ cache, links, readOnly }: BucketProperties, saved: Record): void {
-  if (cache !== null)
+function refuseUnfit({ kind, properties }: Bucket, saved: Record): void {
+  const { links, readOnly } = properties;
+  if (!kind.isDurable)
     throw new HutchError("bad-request", "Cannot restore keys into a cache: want another bucket");
   if (links.length === 0) return;
   if (readOnly) throw isReadOnly();

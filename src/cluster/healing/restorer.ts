@@ -12,7 +12,7 @@ import type { LostRange } from "../../storage/store.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import { holdsPartition } from "../anti-entropy/held-trees.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
-import { LEASE } from "../coordinator/fallback-actor.ts";
+import { LEASE } from "../replicated/fallback-actor.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
 import type { OwnTable } from "../keyspace/own-table.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
@@ -69,7 +69,7 @@ export class Restorer {
       { table: PROMISE, restore: () => layouts.votes.abstain() },
       { table: BUCKETS, restore: () => healBucketTable(node, exchange) },
       { table: CEILING, restore: () => replica.writer.rewriteCeiling() },
-      { table: LEASE, restore: () => coordinator.fallbackActor.leaseAnew() },
+      { table: LEASE, restore: () => coordinator.replicated.fallbackActor.leaseAnew() },
       { table: TERMS, restore: () => coordinator.strong.recall.forgotten() },
       { table: MERKLE },
       { table: HINTS, keepsOld: true, restore: () => hints.damaged([...node.view.planned.keys()]) },

@@ -19,8 +19,8 @@ import type { LinkSummary } from "../../quorum/administration.ts";
 import { internalPrefixBytes } from "../../ring/partition.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { LinkedClusters } from "../coordinator/linked-clusters.ts";
-import type { CoordinatedWrite, PendingWrite } from "../coordinator/pending-write.ts";
+import type { LinkedClusters } from "../replicated/linked-clusters.ts";
+import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Mechanism } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
@@ -52,7 +52,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     this.#answers = new LinkAnswers(node, coordinator, collector, owners, this.#table);
     this.topics = { link: (body) => owners.answer(body) };
     collector.others = this;
-    coordinator.linked = this;
+    coordinator.replicated.linked = this;
   }
 
   start(): void {

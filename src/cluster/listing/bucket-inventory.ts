@@ -27,7 +27,7 @@ import { PartitionSet } from "../keyspace/partition-set.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { ask, isExpected } from "../peers/topics.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
-import { isProvenEmpty } from "./bucket-admin.ts";
+import { isProvenEmpty } from "./proven-empty.ts";
 import { PAGES_MAX, scanBuckets } from "./bucket-skip-scan.ts";
 import {
   INVENTORY_PAGE,

@@ -26,7 +26,8 @@ import type { Logger } from "../../ports/logger.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import type { StoreRead, Store } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
-import { holds, preconditionFailed } from "./conditions.ts";
+import { preconditionFailed } from "../../quorum/failed-condition.ts";
+import { holds } from "./conditions.ts";
 import {
   IDEMPOTENCY_WINDOW_MS,
   type RememberedWrite,

@@ -9,6 +9,7 @@
  * (`strong/recall.ts`). What is asked for is kept in memory: what a full disk takes back was more than is on it, and is
  * read again.
  */
+import { assert } from "../../base/assert.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { WriteBatch, type Store } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
@@ -61,6 +62,7 @@ export class Terms {
 
   /** Counts from now on. `durable` is that of the batch. */
   promise(batch: WriteBatch, group: number, promised: Promised): void {
+    assert(promised.term > this.of(group).term, "a promised term only increases");
     batch.put(keyOf(group), KEPT.encode(promised));
     this.known.set(group, promised);
   }

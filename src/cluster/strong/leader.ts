@@ -1,15 +1,17 @@
 /**
- * Decides the writes of strong keys, one after the other: the order that everybody else follows.
+ * The leader of strong keys. It runs Paxos-style promise and accept phases for a linearizable register: a term is a
+ * ballot, and one promise covers all keys of a group.
  *
- *   know     take a term, or go on with the one that a majority has promised; where our copy is of an earlier term, a
+ *   promise  take a term, or go on with the one that a majority has promised; where our copy is of an earlier term, a
  *            majority shows its copies, and the latest of them is what the key holds
  *   decide   condition and clock, in the turn in which that is known
- *   store    in our own log and at the other owners at once; it is done when a majority has it on disk
+ *   accept   in our own log and at the other owners at once; it is done when a majority has it on disk
  *
  * A version that was stored and not done may still be the truth: the leader of the next term finds it, or it is gone
  * for good. Nobody is told of it before a later version that holds it is done: a *confirmation* writes the same value
  * once more. There are no heartbeats: the next request replaces a leader that is not there.
  */
+import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
 import { isDead } from "../../causality/distinct.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
@@ -165,6 +167,11 @@ export class Leader {
     if (!isYes || this.node.terms.of(group).term !== lead.term) return undefined;
     this.leads.set(group, lead);
     this.counters.terms++;
+    this.node.logger.debug("strong_term_begun", {
+      group,
+      term: lead.term,
+      bucket: place.bucket.name,
+    });
     return shown;
   }
 
@@ -214,6 +221,8 @@ export class Leader {
     const single = { actor, counter, payload: marked(payload, counter, markFor(counter)) };
     const record = encodedSingle(single);
     const held = this.copies.read(place);
+    assert(termOf(counter) === lead.term, "a counter stays within its term");
+    assert(counter > held.counter, "a leader's version is later than its own copy");
     const durable = this.copies.store(place, held, record, undefined);
     lead.count++;
     // What the others were sent is not here any more: no counter may come twice.

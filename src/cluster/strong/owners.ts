@@ -7,10 +7,10 @@ import type { LocalNode } from "../node/local-node.ts";
 import { ask } from "../peers/topics.ts";
 import {
   type KeptTerms,
-  type OwnersWord,
+  type ReplicaReply,
   type StrongQuestion,
   KEPT_TERMS,
-  OWNERS_WORD,
+  REPLICA_REPLY,
   STRONG_QUESTION,
 } from "./strong-messages.ts";
 
@@ -20,7 +20,7 @@ import {
  */
 export const ROUND_MS_MAX = 3000;
 
-export type Heard = ReadonlyMap<NodeId, OwnersWord>;
+export type Heard = ReadonlyMap<NodeId, ReplicaReply>;
 
 const NOTHING: Heard = new Map();
 
@@ -49,7 +49,7 @@ export class StrongOwners {
     owners: readonly NodeId[],
     isEnough: (heard: Heard) => boolean,
     deadlineMonoMs: number,
-    own?: Promise<OwnersWord>,
+    own?: Promise<ReplicaReply>,
     missed?: (owner: NodeId) => void,
   ): Promise<Heard> {
     const { clock, config, id } = this.node;
@@ -58,7 +58,7 @@ export class StrongOwners {
     const leftMs = Math.min(ROUND_MS_MAX, deadlineMonoMs - startedMs);
     const timeoutMs = Math.min(config.replicaTimeoutMs, leftMs);
     if (timeoutMs <= 0) return NOTHING;
-    const heard = new Map<NodeId, OwnersWord>();
+    const heard = new Map<NodeId, ReplicaReply>();
     const body = STRONG_QUESTION.encode(question);
     const words = owners.flatMap((owner) => {
       if (owner !== id) return [{ owner, word: this.wordOf(owner, body, timeoutMs) }];
@@ -91,8 +91,8 @@ export class StrongOwners {
     return clock.monoMs() - startedMs > ROUND_MS_MAX ? NOTHING : new Map(heard);
   }
 
-  private async wordOf(owner: NodeId, body: Uint8Array, timeoutMs: number): Promise<OwnersWord> {
-    return OWNERS_WORD.decode(await this.call(owner, body, timeoutMs));
+  private async wordOf(owner: NodeId, body: Uint8Array, timeoutMs: number): Promise<ReplicaReply> {
+    return REPLICA_REPLY.decode(await this.call(owner, body, timeoutMs));
   }
 
   /** Rejects where there is no answer, or a refusal. */

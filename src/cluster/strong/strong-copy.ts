@@ -18,7 +18,7 @@ import { recordIn } from "../node/take-state.ts";
 import { notOwner } from "../replica/replica-rules.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import type { Promised } from "../replica/terms.ts";
-import { type OwnersWord, YES } from "./strong-messages.ts";
+import { type ReplicaReply, YES } from "./strong-messages.ts";
 
 /** What an owner has of a key. */
 export interface Copy {
@@ -87,7 +87,7 @@ export class StrongCopy {
   }
 
   /** @param from the node that wants to lead; this one, where it begins a term */
-  async promise(place: KeyPlace, term: number, from: NodeId): Promise<OwnersWord> {
+  async promise(place: KeyPlace, term: number, from: NodeId): Promise<ReplicaReply> {
     this.expectWord(place);
     const group = this.groupOf(place);
     const before = this.node.terms.of(group);
@@ -124,7 +124,7 @@ export class StrongCopy {
   }
 
   /** Stores a version that a leader has decided. */
-  async accept(place: KeyPlace, record: Uint8Array, from: NodeId): Promise<OwnersWord> {
+  async accept(place: KeyPlace, record: Uint8Array, from: NodeId): Promise<ReplicaReply> {
     this.expectWord(place);
     const version = recordIn(record)[0];
     if (version === undefined || version.actor !== this.actorOf(place))
@@ -169,7 +169,7 @@ export class StrongCopy {
 
   /** What may be told when `durable` has settled. Throws where this node has no say, and where its copy is lost. */
   show(place: KeyPlace): {
-    readonly word: OwnersWord;
+    readonly word: ReplicaReply;
     readonly durable: Promise<void> | undefined;
   } {
     this.expectWord(place);
@@ -179,7 +179,7 @@ export class StrongCopy {
     return { word, durable: stored && this.node.store.whenDurable(stored.sequence) };
   }
 
-  async look(place: KeyPlace, knownDigest: Uint8Array): Promise<OwnersWord> {
+  async look(place: KeyPlace, knownDigest: Uint8Array): Promise<ReplicaReply> {
     const { word, durable } = this.show(place);
     const { record } = word;
     const isSame =
@@ -190,7 +190,7 @@ export class StrongCopy {
     return isSame ? { ...word, isSame, record: undefined } : word;
   }
 
-  private word(place: KeyPlace, { counter, single }: Copy, isYes: boolean): OwnersWord {
+  private word(place: KeyPlace, { counter, single }: Copy, isYes: boolean): ReplicaReply {
     const promised = this.node.terms.of(this.groupOf(place));
     const vouches = counter === 0 || promised.term <= termOf(counter);
     return { isYes, promised, vouches, isSame: false, record: single && encodedSingle(single) };

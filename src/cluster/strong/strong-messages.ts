@@ -68,16 +68,16 @@ const COPY = struct({
   record: optional(bytes),
 });
 /** Of `promise`, `accept`, `look` and `settle`. */
-export type OwnersWord = ValueOf<typeof COPY>;
+export type ReplicaReply = ValueOf<typeof COPY>;
 /** With nothing to show. */
-export const YES: OwnersWord = {
+export const YES: ReplicaReply = {
   isYes: true,
   promised: NO_PROMISE,
   vouches: true,
   isSame: true,
   record: undefined,
 };
-export const OWNERS_WORD: Message<OwnersWord> = message(COPY);
+export const REPLICA_REPLY: Message<ReplicaReply> = message(COPY);
 
 const KEPT = struct({
   /** It may have forgotten some. */

@@ -16,7 +16,7 @@ import { type Leader, holdersOf } from "./leader.ts";
 import { type Promised, NO_PROMISE } from "../replica/terms.ts";
 import { LeaderRoute, type RequestSource } from "./leader-route.ts";
 import type { StrongCopy } from "./strong-copy.ts";
-import { type OwnersWord, OWNERS_WORD, STRONG_QUESTION } from "./strong-messages.ts";
+import { type ReplicaReply, REPLICA_REPLY, STRONG_QUESTION } from "./strong-messages.ts";
 
 interface Shown extends Told {
   readonly single: Dotted | undefined;
@@ -71,7 +71,7 @@ export class StrongReads {
     const isPassedOn = source !== "client";
     const { internalKey } = place;
     const question = STRONG_QUESTION.encode({ kind: "settle", isPassedOn, internalKey });
-    const { record } = OWNERS_WORD.decode(await this.owners.call(node, question, timeoutMs));
+    const { record } = REPLICA_REPLY.decode(await this.owners.call(node, question, timeoutMs));
     return record && this.copies.versionIn(place, record);
   }
 
@@ -124,7 +124,7 @@ export class StrongReads {
     const question = { kind: "look", internalKey, knownDigest } as const;
     const isEnough = (heard: Heard): boolean => heard.size === asked.length;
     const heard = await this.owners.ask(question, asked, isEnough, deadlineMonoMs, own?.told);
-    const whole = new Map<NodeId, OwnersWord>();
+    const whole = new Map<NodeId, ReplicaReply>();
     for (const [owner, word] of heard) whole.set(owner, word.isSame ? { ...word, record } : word);
     return whole;
   }
@@ -132,14 +132,14 @@ export class StrongReads {
   /** `undefined` where this node has no say, or has lost its copy: then others have to be enough. */
   private shownHere(
     place: KeyPlace,
-  ): { readonly word: OwnersWord; readonly told: Promise<OwnersWord> } | undefined {
+  ): { readonly word: ReplicaReply; readonly told: Promise<ReplicaReply> } | undefined {
     return attempt(HutchError, () => {
       const { word, durable } = this.copies.show(place);
       return { word, told: Promise.resolve(durable).then(() => word) };
     });
   }
 
-  private shownIn(place: KeyPlace, from: NodeId, { vouches, record }: OwnersWord): Shown {
+  private shownIn(place: KeyPlace, from: NodeId, { vouches, record }: ReplicaReply): Shown {
     const single = record && this.copies.versionIn(place, record);
     return { from, counter: single?.counter ?? 0, vouches, single };
   }

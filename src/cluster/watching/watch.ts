@@ -151,7 +151,7 @@ export class Watch implements WatchEvents {
       if (this.#failure !== undefined) throw this.#failure;
       if (clock.monoMs() >= markedMs + MARKER_EVERY_MS) {
         // It has become one, and nobody names its keys any more: who asks again is told so.
-        if (this.#bucket.properties.cache !== null) return;
+        if (!this.#bucket.kind.isListable) return;
         markedMs = clock.monoMs();
         this.#meet();
         yield [{ kind: "marker", marker: this.#marker().toString() }];

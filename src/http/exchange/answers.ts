@@ -11,6 +11,7 @@ import {
   problemHeaders,
 } from "../text/problem.ts";
 import { endOperation } from "./request-times.ts";
+import { kindOf } from "../../quorum/bucket-kind.ts";
 
 /** A header block in the making; names in their own case, each once. */
 export type HeaderBlock = Record<string, string>;
@@ -109,6 +110,8 @@ export function problemAnswer(exchange: Exchange, thrown: unknown): Response {
     ...baseHeaders(exchange),
     ...headersOfRead(exchange),
   };
+  if (document.status === 412 && exchange.bucket !== "")
+    headers["X-Condition"] = kindOf(exchange.services.kv.bucket(exchange.bucket)).conditions;
   if (endsConnection(exchange, document.status)) headers["Connection"] = "close";
   return bytesAnswer(
     exchange,

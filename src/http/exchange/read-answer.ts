@@ -28,6 +28,7 @@ import { Absence } from "../text/problem.ts";
 import { jsonLinePieces } from "../text/json-pieces.ts";
 import { multipartOf } from "../text/multipart.ts";
 import { HeldValues, longAnswer, piecesOf, valueBytesOf } from "./streams.ts";
+import { preconditionFailed } from "../../quorum/failed-condition.ts";
 
 export const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
 const MULTIPART_TYPE = "multipart/mixed";
@@ -112,15 +113,11 @@ function checkConditions(
   const isDated = state.siblings.length === 1;
   const failed = failedStep(isDated ? wanted : { ...wanted, ifModifiedSince: undefined }, stored);
   if (failed === "none") return undefined;
-  if (failed === "first") {
-    throw new HutchError(
-      "precondition-failed",
+  if (failed === "first")
+    throw preconditionFailed(
+      state,
       "Cannot read the key under the conditions of the request: it has another version",
-      {
-        data: { etag: state.etag, context: state.context },
-      },
     );
-  }
   delete headers["Content-Type"];
   headers["Last-Modified"] = lastModified(state.siblings[0]!);
   return new Response(null, { status: 304, headers });

@@ -1,9 +1,10 @@
 /** What a write is answered with: who has it, and what the key is now. */
-import type {
-  AckCounts,
-  BucketProperties,
-  WriteRequest,
-  WriteResult,
+import {
+  type AckCounts,
+  type BucketProperties,
+  type WriteRequest,
+  type WriteResult,
+  dependsOnStored,
 } from "../../quorum/operation.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
 import { rfc3339 } from "../../base/dates.ts";
@@ -11,6 +12,7 @@ import type { HeaderBlock } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
 import { addStateHeaders } from "./read-answer.ts";
+import { kindOf } from "../../quorum/bucket-kind.ts";
 
 const WRITE_HEADERS = new HeaderScratch();
 
@@ -41,8 +43,7 @@ export function writeHeaders(
   if (result.context === "") for (const name of ["ETag", "X-Causal-Context"]) delete headers[name];
   if (acks.n < properties.n) headers["X-Effective-N"] = String(acks.n);
   if (result.session !== "") headers["X-Session"] = result.session;
-  if (request.condition.kind !== "none")
-    headers["X-Condition"] = properties.strong || properties.cache ? "exact" : "advisory";
+  if (dependsOnStored(request)) headers["X-Condition"] = kindOf(properties).conditions;
   const only = state.siblings.length === 1 ? state.siblings[0]! : undefined;
   if (only !== undefined && !only.isDeleted && only.expiresAtMs !== 0) {
     headers["X-Expires-At"] = rfc3339(only.expiresAtMs);

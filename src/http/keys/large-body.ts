@@ -17,6 +17,7 @@ import { restartOperation } from "../exchange/request-times.ts";
 import { conditionHolds } from "../request/header-values.ts";
 import { tooLarge } from "../request/body-reader.ts";
 import { raisesValues } from "../request/limits.ts";
+import { preconditionFailed } from "../../quorum/failed-condition.ts";
 
 /** Of a value that is written whole. */
 export const SHORT_BYTES_MAX = 1024 * 1024;
@@ -70,11 +71,7 @@ async function expectCondition(
   const { bucket, services } = exchange;
   const state = await services.kv.read(bucket, key, readRequestOf(exchange, bucket));
   if (conditionHolds(condition, storedVersionOf(state).etag)) return;
-  throw new HutchError(
-    "precondition-failed",
-    "Cannot write: the key is not in the state that the condition asks for",
-    { data: { etag: state.etag, context: state.context } },
-  );
+  throw preconditionFailed(state);
 }
 
 /** As much as shows whether there is more than `SHORT_BYTES_MAX`. */

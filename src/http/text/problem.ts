@@ -102,8 +102,8 @@ export function keyMember(key: Uint8Array | undefined): { key?: string; keyB64?:
 
 /**
  * Headers that a problem carries besides the document. The thrower puts into `data`: `etag` and `context` of what is
- * stored (412, 409, 404), its `length` (416), `fencingToken` of a strong key, `tombstone: true`, `allow` (405),
- * `retryAfterSeconds`.
+ * stored (412, 409, 404), its `length` (416), `expiresAt` (412), `fencingToken` of a strong key,
+ * `tombstone: true`, `allow` (405), `retryAfterSeconds`.
  */
 export function problemHeaders(thrown: unknown, status: number): Record<string, string> {
   const data = isKnown(thrown) ? thrown.data : {};
@@ -123,7 +123,7 @@ export function problemHeaders(thrown: unknown, status: number): Record<string, 
   const fencingToken = data["fencingToken"];
   if (typeof fencingToken === "number" && fencingToken > 0)
     headers["X-Fencing-Token"] = String(fencingToken);
-  if (status === 412) headers["X-Condition"] = fencingToken === undefined ? "advisory" : "exact";
+  if (typeof data["expiresAt"] === "string") headers["X-Expires-At"] = data["expiresAt"];
   return headers;
 }
 

@@ -8,7 +8,7 @@ import { type LargeValue, UPLOAD_ID_BYTES } from "../../causality/large-value.ts
 import { PLAIN_HEAD_BYTES } from "../../causality/record.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
 import { unattended } from "../../ports/logger.ts";
-import type { Upload } from "../large/chunks.ts";
+import type { Upload } from "./chunks.ts";
 import { type ChunkWrites, SHORT_PATIENCE_MS, UNDER_WAY_MAX } from "./chunk-writes.ts";
 
 export const CHUNK_BYTES = 256 * 1024;

@@ -27,16 +27,17 @@ import {
   DEFAULT_EXPIRY,
 } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
-import { preconditionFailed } from "../replica/conditions.ts";
+import { preconditionFailed } from "../../quorum/failed-condition.ts";
 import { bodyDigest, idempotencyKeyOf, otherBody } from "../replica/idempotency.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
 import { payloadOf } from "../replica/write-decision.ts";
-import type { CoordinatedWrite, PendingWrite } from "./pending-write.ts";
-import type { Coordination } from "./coordination.ts";
-import { ExactWrites, madeBy } from "./exact-write.ts";
-import type { Leader, LedKey, Stored } from "../strong/leader.ts";
-import type { StrongReads } from "../strong/strong-reads.ts";
-import { encodedSingle } from "../strong/strong-copy.ts";
+import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
+import type { Sessions } from "../request/sessions.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { ExactWrites, madeBy } from "../request/exact-write.ts";
+import type { Leader, LedKey, Stored } from "./leader.ts";
+import type { StrongReads } from "./strong-reads.ts";
+import { encodedSingle } from "./strong-copy.ts";
 
 /** How often a write is decided anew because what refused it was gone a moment later. */
 const ROUNDS_MAX = 5;
@@ -58,18 +59,20 @@ type Outcome =
   | { readonly kind: "refused" };
 
 export class StrongWrites {
-  private readonly shared: Coordination;
+  private readonly node: LocalNode;
+  private readonly sessions: Sessions;
   private readonly leader: Leader;
   private readonly reads: StrongReads;
   private readonly exact: ExactWrites;
   /** Writes that are done, and so are part of what every later leader goes on from. */
   private readonly firsts = new SecondChanceCache<string, Retry>(FIRSTS_BYTES_MAX);
 
-  constructor(shared: Coordination, leader: Leader, reads: StrongReads) {
-    this.shared = shared;
+  constructor(node: LocalNode, sessions: Sessions, leader: Leader, reads: StrongReads) {
+    this.node = node;
+    this.sessions = sessions;
     this.leader = leader;
     this.reads = reads;
-    this.exact = new ExactWrites(shared.node);
+    this.exact = new ExactWrites(node);
   }
 
   /** This node leads the key, or takes the lead. */
@@ -88,10 +91,7 @@ export class StrongWrites {
           : (await this.leader.settle(write))?.single;
       // Whether it has ended is settled, too: our clock has gone on, and others would still see it.
       const shown = this.stateOf(place, certain, 0);
-      if (!this.exact.allows(write, shown)) {
-        const { fencingToken } = shown;
-        throw preconditionFailed(shown, { fencingToken });
-      }
+      if (!this.exact.allows(write, shown)) throw preconditionFailed(shown);
       // Throws where the change does not fit what is there for certain, either.
       this.exact.changeOf(write, shown);
     }
@@ -165,12 +165,8 @@ export class StrongWrites {
   }
 
   /** The key as a client sees it, by this node's clock unless `nowMs` says otherwise. */
-  private stateOf(
-    place: KeyPlace,
-    held: Dotted | undefined,
-    nowMs = this.shared.node.nowMs(),
-  ): KeyAnswer {
-    return this.shared.node.answers.strong(place, held, nowMs);
+  private stateOf(place: KeyPlace, held: Dotted | undefined, nowMs = this.node.nowMs()): KeyAnswer {
+    return this.node.answers.strong(place, held, nowMs);
   }
 
   private answer(
@@ -186,7 +182,7 @@ export class StrongWrites {
         ? firstAnswer(stored!.single, outcome.first, request)
         : stored?.single;
     const state = this.stateOf(place, shown);
-    const { sessions, node } = this.shared;
+    const { sessions, node } = this;
     return {
       context: state.context,
       state,

@@ -22,18 +22,22 @@ import { type Dots, satisfies, seenOf } from "../../causality/session-token.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import { knowsAll } from "../../causality/siblings.ts";
 import type { NodeId } from "../../gossip/member.ts";
-import type { WriteRequest } from "../../quorum/operation.ts";
+import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
 import { neededOf, quorumOf } from "../../quorum/parse-consistency.ts";
 import { WriteBatch } from "../../storage/store.ts";
-import { overloaded, unavailable } from "./errors.ts";
+import { overloaded, unavailable } from "../request/errors.ts";
 import type { Coordination } from "./coordination.ts";
 import { ReadOperation } from "./coordinate-get.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { idempotencyKeyOf } from "../replica/idempotency.ts";
 import { encodeState } from "../replica/join-states.ts";
-import { WriteForwarding, lateForward } from "./forward-write.ts";
-import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
+import { WriteForwarding, lateForward } from "../request/forward-write.ts";
+import {
+  type CoordinatedWrite,
+  type PendingWrite,
+  mayBeMintedTwice,
+} from "../request/pending-write.ts";
 import { PeerError } from "../peers/peer-messages.ts";
 import { MERGING_VERSION } from "../peers/peer-protocol.ts";
 import { MERGING_FORMAT } from "../replica/merging-format.ts";
@@ -276,7 +280,7 @@ export class WriteCoordination {
    */
   private mustReadFirst(write: PendingWrite): boolean {
     const { request, place } = write;
-    if (request.condition.kind !== "none") return true;
+    if (dependsOnStored(request)) return true;
     if (request.context === "" && isTakingAway(request)) return true;
     if (request.session === "" && request.context === "") return false;
     const { store, tokens } = this.node;
@@ -317,7 +321,7 @@ export class WriteCoordination {
     const { place, request, deadlineMonoMs } = write;
     const { n, isSloppy } = request.consistency;
     const r = quorumOf(n);
-    const pr = isSloppy && request.condition.kind === "none" ? 0 : r;
+    const pr = isSloppy && !dependsOnStored(request) ? 0 : r;
     const consistency = { ...request.consistency, r, pr, level: "" } as const;
     const { timeoutMs, trace, waits } = request;
     const dots = this.seenBefore(write);
@@ -327,8 +331,7 @@ export class WriteCoordination {
     try {
       return (await new ReadOperation(this.shared, place, options).run()).value;
     } catch (thrown) {
-      const needsQuorum =
-        request.condition.kind !== "none" || (!isSloppy && request.consistency.w >= r);
+      const needsQuorum = dependsOnStored(request) || (!isSloppy && request.consistency.w >= r);
       if (needsQuorum || !(thrown instanceof HutchError)) throw thrown;
       return undefined;
     }
@@ -351,7 +354,7 @@ export class WriteCoordination {
       throw thrown;
     }
     // An owner may know what has replaced it, and that is not here yet.
-    if (request.condition.kind !== "none" && !knowsAll(this.held(place), shown))
+    if (dependsOnStored(request) && !knowsAll(this.held(place), shown))
       throw unavailable("write", 0, request.consistency.w);
   }
 
@@ -401,9 +404,9 @@ export class WriteCoordination {
    * twice. An attempt that was acknowledged is known to W of them.
    */
   private expectUnaware(request: WriteRequest, unaware: number, unawareOwners: number): void {
-    const { consistency, condition, kind } = request;
+    const { consistency, kind } = request;
     const quorum = quorumOf(consistency.n);
-    if (condition.kind !== "none" && unawareOwners < quorum)
+    if (dependsOnStored(request) && unawareOwners < quorum)
       throw unavailable("write", unawareOwners, quorum);
     const asked = consistency.isSloppy ? unaware : unawareOwners;
     if (kind === "patch" && asked < consistency.w) throw unavailable("write", asked, consistency.w);
@@ -420,7 +423,7 @@ const NOTHING = new Error("nobody knows it");
 /** A condition holds only where a quorum of owners says so, whatever the level. */
 function withQuorumOfOwners(write: PendingWrite): PendingWrite {
   const { request } = write;
-  if (request.condition.kind === "none") return write;
+  if (!dependsOnStored(request)) return write;
   const { consistency } = request;
   const quorum = quorumOf(consistency.n);
   const w = Math.max(consistency.w, quorum);
@@ -434,11 +437,11 @@ function isTakingAway({ kind, value }: WriteRequest): boolean {
 }
 
 /** May a write be decided without a state that a quorum read has shown, because `thrown` keeps it from being merged? */
-function mayGoOnWithout(thrown: unknown, { condition }: WriteRequest): boolean {
+function mayGoOnWithout(thrown: unknown, request: WriteRequest): boolean {
   // A quorum of the owners does not have it, and nobody vouches for it: it is kept aside.
   if (isSuspectState(thrown)) return true;
   // What will pass, or is not so for the next minter, is no reason to leave behind what a delete was to delete.
-  return thrown instanceof HutchError && condition.kind === "none" && !isRefusal(thrown);
+  return thrown instanceof HutchError && !dependsOnStored(request) && !isRefusal(thrown);
 }
 
 /** A sibling too many may be the first attempt's own. */

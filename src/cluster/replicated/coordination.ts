@@ -3,7 +3,7 @@ import { JointWait } from "../../base/joint-wait.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { Budget } from "../pacing/budget.ts";
 import { ReadRepair } from "./read-repair.ts";
-import { Sessions } from "./sessions.ts";
+import { Sessions } from "../request/sessions.ts";
 
 /** Hedged reads at once; over time a share of all reads (`coordinate-get.ts`). */
 const HEDGES_SAVED_MAX = 10;

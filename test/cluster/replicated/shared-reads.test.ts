@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import type { ReadOptions, ReadOutcome } from "../../../src/cluster/coordinator/coordinate-get.ts";
+import type { ReadOptions, ReadOutcome } from "../../../src/cluster/replicated/coordinate-get.ts";
 import {
   RUNNING_MAX,
   SharedReads,
   WAIT_MS_MAX,
-} from "../../../src/cluster/coordinator/shared-reads.ts";
+} from "../../../src/cluster/replicated/shared-reads.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { bucketPrefix, addressOf } from "../../../src/ring/partition.ts";
 import { ManualClock } from "../../support/manual-clock.ts";

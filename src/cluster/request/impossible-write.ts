@@ -4,6 +4,7 @@
 import { HutchError } from "../../base/errors.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
 import { expectRoomFor } from "../../quorum/whole-value.ts";
+import { kindOf } from "../../quorum/bucket-kind.ts";
 
 const TTL_MS_MAX = 10 * 366 * 86_400_000;
 
@@ -13,16 +14,16 @@ export function refuseImpossibleWrite(
   { value, expiry, consistency, condition }: WriteRequest,
   isDurable: boolean,
 ): void {
-  const { strong, cache, readOnly } = properties;
+  const kind = kindOf(properties);
   // What a command makes is measured where it runs.
   if (condition.kind !== "command") expectRoomFor(value.length, properties);
-  if (readOnly) throw isReadOnly();
-  if (strong && consistency.level !== "STRONG")
+  if (properties.readOnly) throw isReadOnly();
+  if (kind.name === "strong" && consistency.level !== "STRONG")
     throw new HutchError(
       "bad-consistency",
       "Cannot write to a strong bucket at another level: want STRONG, or no X-Consistency",
     );
-  if (cache !== null && consistency.dw > 0)
+  if (!kind.isDurable && consistency.dw > 0)
     throw new HutchError(
       "bad-consistency",
       'Cannot write durably to a cache: it is in memory only, want no "dw"',

@@ -11,13 +11,13 @@ import {
   chunkActor,
   chunkPlace,
   ticketPlace,
-} from "../large/chunks.ts";
+} from "./chunks.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import { encodeState } from "../replica/join-states.ts";
-import type { Coordination } from "./coordination.ts";
-import { spreadState } from "./import-state.ts";
+import type { Coordination } from "../replicated/coordination.ts";
+import { spreadState } from "../replicated/import-state.ts";
 
 /** Of one upload, or one that is deleted. */
 export const UNDER_WAY_MAX = 4;

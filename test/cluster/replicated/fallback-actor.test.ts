@@ -9,7 +9,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { CorruptionError } from "../../../src/base/errors.ts";
 import { incarnationOf } from "../../../src/causality/actor.ts";
-import { FallbackActor } from "../../../src/cluster/coordinator/fallback-actor.ts";
+import { FallbackActor } from "../../../src/cluster/replicated/fallback-actor.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
 

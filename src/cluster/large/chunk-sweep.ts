@@ -14,13 +14,13 @@ import { largeValueIn } from "../../causality/large-value.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
-import { TICKET_VALUE, type Ticket, type Upload, ticketPlace } from "../large/chunks.ts";
-import { type OpenTicket, ticketsIn } from "../large/tickets.ts";
+import { TICKET_VALUE, type Ticket, type Upload, ticketPlace } from "./chunks.ts";
+import { type OpenTicket, ticketsIn } from "./tickets.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { Routine, sweepEveryMs } from "../pacing/routine.ts";
 import type { ChunkWrites } from "./chunk-writes.ts";
-import type { Coordination } from "./coordination.ts";
-import { gatherState } from "./coordinate-get.ts";
+import type { Coordination } from "../replicated/coordination.ts";
+import { gatherState } from "../replicated/coordinate-get.ts";
 
 const READ_MS_MAX = 5000;
 

@@ -11,7 +11,7 @@ import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
 import { readTimeout } from "../pacing/deadlines.ts";
-import { unavailable } from "./errors.ts";
+import { unavailable } from "../request/errors.ts";
 import { ReadOperation, type ReadOptions, type ReadOutcome } from "./coordinate-get.ts";
 import type { Coordination } from "./coordination.ts";
 import { SharedReads } from "./shared-reads.ts";

@@ -22,7 +22,7 @@ import type { WaitObserver } from "../../quorum/operation.ts";
 import { levelConsistency, neededOf, quorumOf } from "../../quorum/parse-consistency.ts";
 import { ReadQuorum } from "../../quorum/read-quorum.ts";
 import { readTimeout } from "../pacing/deadlines.ts";
-import { sessionUnsatisfied, unavailable } from "./errors.ts";
+import { sessionUnsatisfied, unavailable } from "../request/errors.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Coordination } from "./coordination.ts";

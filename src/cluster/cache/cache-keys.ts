@@ -1,6 +1,6 @@
 /**
  * Keys of buckets that are caches: one copy, in the memory of the node that is first in line for it
- * (`cache/first-in-line.ts`), which decides on every write of it. A key that had to go is as one that never was.
+ * (`cache/cache-primary.ts`), which decides on every write of it. A key that had to go is as one that never was.
  *
  *   this node is first    answered at once; a read without a promise
  *   another one is        it is asked, by the same messages as an owner of other keys
@@ -9,23 +9,32 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { type Dotted, decodeSingle } from "../../causality/record.ts";
+import { type Dotted, type Record, decodeSingle } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
-import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
+import { DEFAULT_EXPIRY, type ReadRequest, type ReadResult } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
-import { CacheReports } from "../cache/cache-reports.ts";
-import { Caches } from "../cache/caches.ts";
+import { CacheReports } from "./cache-reports.ts";
+import { Caches } from "./caches.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { errorOfReply } from "../peers/peer-failure.ts";
 import { PeerError } from "../peers/peer-messages.ts";
-import { preconditionFailed } from "../replica/conditions.ts";
+import { preconditionFailed } from "../../quorum/failed-condition.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
-import { ExactWrites } from "./exact-write.ts";
-import { type Heard, explainHeard, hearPeer } from "./explain.ts";
-import { WriteForwarding } from "./forward-write.ts";
-import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
+import { ExactWrites } from "../request/exact-write.ts";
+import { type Heard, explainHeard, hearPeer } from "../request/explain.ts";
+import { WriteForwarding } from "../request/forward-write.ts";
+import {
+  type CoordinatedWrite,
+  type PendingWrite,
+  mayBeMintedTwice,
+  pendingWrite,
+} from "../request/pending-write.ts";
+import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
+import type { KeyProtocol } from "../request/key-protocol.ts";
+import type { Topics } from "../peers/topics.ts";
+import type { Metrics } from "../../base/metrics.ts";
 
 /** Before somebody is asked again. */
 const AGAIN_MS = 25;
@@ -41,7 +50,8 @@ const CACHES_ONLY: Consistency = {
   level: "",
 };
 
-export class CacheKeys {
+export class CacheKeys implements KeyProtocol {
+  readonly topics: Topics = { caches: async (body) => this.reports.answer(body) };
   readonly caches: Caches;
   readonly reports: CacheReports;
   private readonly node: LocalNode;
@@ -56,8 +66,11 @@ export class CacheKeys {
     this.forwarding = new WriteForwarding(node);
   }
 
-  read(place: KeyPlace, request: ReadRequest): ReadResult | Promise<ReadResult> {
-    refuseSession(place, request.session);
+  defineMetrics(metrics: Metrics): void {
+    this.caches.defineMetrics(metrics);
+  }
+
+  read(place: KeyPlace, _key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
     return this.isFirst(place)
       ? this.answer(place, this.caches.read(place)?.single)
       : this.readElsewhere(place, request);
@@ -94,11 +107,10 @@ export class CacheKeys {
 
   async write(write: PendingWrite): Promise<CoordinatedWrite> {
     const { request, place, deadlineMonoMs } = write;
-    refuseSession(place, request.session);
     const forwarded = { ...write, request: { ...request, consistency: CACHES_ONLY } };
     let doubt: HutchError | undefined;
     const ask = async (first: NodeId, leftMs: number): Promise<CoordinatedWrite> => {
-      if (first === this.node.id) return this.writeHere(write);
+      if (first === this.node.id) return this.writeForwarded(write);
       try {
         return await this.forwarding.forward(forwarded, first, leftMs, false);
       } catch (thrown) {
@@ -115,6 +127,15 @@ export class CacheKeys {
       // Once somebody may have taken it, no refusal of somebody else makes the outcome certain.
       throw doubt ?? thrown;
     }
+  }
+
+  /** The newest live value is a new write. Without an expiry of its own it gets that of the bucket. */
+  async import(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean> {
+    const saved = importedWrite(record, CACHES_ONLY, this.node.nowMs());
+    const isEndless = saved.expiry.kind === "at" && saved.expiry.wallMs === 0;
+    const request = isEndless ? { ...saved, expiry: DEFAULT_EXPIRY } : saved;
+    await this.write(pendingWrite(this.node.clock, place, key, request, IMPORT_MS_MAX));
+    return true;
   }
 
   private inDoubt(node: NodeId): HutchError {
@@ -178,8 +199,8 @@ export class CacheKeys {
     throw new HutchError("unavailable", "Cannot answer for the cache: another node has the key");
   }
 
-  /** Decided and done in one turn. */
-  writeHere(write: PendingWrite): CoordinatedWrite {
+  /** Decided and done in one turn, also for a write that this node has taken itself. */
+  writeForwarded(write: PendingWrite): CoordinatedWrite {
     const { place } = write;
     this.expectFirst(place);
     const { node, exact, caches } = this;
@@ -217,15 +238,6 @@ export class CacheKeys {
       nowMs: this.node.nowMs(),
     };
   }
-}
-
-function refuseSession({ bucket }: KeyPlace, session: string): void {
-  if (session === "") return;
-  throw new HutchError(
-    "bad-session",
-    `Cannot use a session with bucket "${bucket.name}": it is a cache, which shows everybody the last write; ` +
-      "want no X-Session",
-  );
 }
 
 function noAnswer(asked: string): HutchError {

@@ -10,8 +10,6 @@ import {
   type BucketProperties,
   type CacheProperties,
   DEFAULT_BUCKET_PROPERTIES,
-  FIRST_PAGE,
-  type ListRequest,
 } from "../../quorum/operation.ts";
 import { type BucketStamp, FIRST_STAMP } from "../buckets/bucket-entry.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
@@ -28,8 +26,9 @@ import {
   LINK_VERSION,
   STRONG_VERSION,
 } from "../peers/peer-protocol.ts";
-import type { Listing } from "./listing.ts";
+import type { Listing } from "../listing/listing.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
+import { isProvenEmpty } from "../listing/proven-empty.ts";
 
 /** A term of strong keys is a second long, and counters lag behind the clock by a part of gc-delay. */
 const STRONG_GC_DELAY_MS_MIN = 10_000;
@@ -259,17 +258,4 @@ function withN(
   { explicit }: Bucket,
 ): Partial<BucketProperties> {
   return explicit.n === undefined ? rest : { ...rest, n: explicit.n };
-}
-
-const FIRST_KEY: ListRequest = { ...FIRST_PAGE, limit: 1 };
-
-/**
- * Does the bucket hold no live key? Pages that end early for want of one are followed to the end; a gap counts as a
- * key.
- */
-export async function isProvenEmpty(listing: Listing, bucket: Bucket): Promise<boolean> {
-  let page = await listing.page(bucket, FIRST_KEY);
-  while (page.keys.length === 0 && page.cursor !== "")
-    page = await listing.page(bucket, { ...FIRST_KEY, cursor: page.cursor });
-  return page.keys.length === 0 && !page.isPartial;
 }

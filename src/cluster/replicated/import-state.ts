@@ -1,11 +1,10 @@
 /** A state from an export on its way to the owners of its key: merged, never minted, acknowledged by a quorum. */
 import { HutchError } from "../../base/errors.ts";
 import type { Record } from "../../causality/record.ts";
-import { liveValues } from "../../causality/restore-plan.ts";
 import type { NodeId } from "../../gossip/member.ts";
-import { type Expiry, type WriteRequest, emptyWrite } from "../../quorum/operation.ts";
+import { type WriteRequest, emptyWrite } from "../../quorum/operation.ts";
 import { levelConsistency } from "../../quorum/parse-consistency.ts";
-import { unavailable } from "./errors.ts";
+import { unavailable } from "../request/errors.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Coordination } from "./coordination.ts";
 import { encodeState } from "../replica/join-states.ts";
@@ -15,8 +14,8 @@ import { admitted } from "../node/take-state.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { LINK_VERSION } from "../peers/peer-protocol.ts";
 import { Replication } from "./replication.ts";
+import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 
-export const IMPORT_MS_MAX = 10_000;
 /** Of values. To read, to encode and to store a state that is longer are three long things: others come in between. */
 const LONG_STATE_BYTES = 1024 * 1024;
 
@@ -132,33 +131,7 @@ function valueBytesOf(record: Record): number {
   return bytes;
 }
 
-/** What a state comes to where a key has one value at a time. */
-export interface ImportedWrite {
-  readonly request: WriteRequest;
-  /** Of its value. */
-  readonly hlc: number;
-  readonly conflictDropped: number;
-}
-
-/**
- * A strong bucket has an order of its own, and takes an exported state as a write of what a client would see: the
- * newest value. `undefined` where that is none.
- */
-export function writeOf(record: Record, n: number, nowMs: number): ImportedWrite | undefined {
-  const live = liveValues(record, nowMs);
-  if (live.length === 0) return undefined;
-  const { value, contentType, contentEncoding, meta, expiresAtMs, hlc } = live[0]!.payload;
-  const expiry: Expiry =
-    expiresAtMs === 0 ? { kind: "default" } : { kind: "at", wallMs: expiresAtMs };
-  const consistency = levelConsistency("STRONG", n, true);
-  return {
-    request: { ...requestFor(n), value, contentType, contentEncoding, meta, expiry, consistency },
-    hlc,
-    conflictDropped: live.length - 1,
-  };
-}
-
 /** Of a state that is merged it says how many must answer; nothing of it is minted. */
-function requestFor(n: number, isStrict = false): WriteRequest {
+function requestFor(n: number, isStrict: boolean): WriteRequest {
   return emptyWrite("put", levelConsistency("QUORUM", n, isStrict), IMPORT_MS_MAX);
 }

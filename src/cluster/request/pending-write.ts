@@ -1,6 +1,6 @@
 /** A client's write on its way through the nodes, and what comes back. */
 import type { Clock } from "../../ports/clock.ts";
-import type { WriteRequest, WriteResult } from "../../quorum/operation.ts";
+import { type WriteRequest, type WriteResult, dependsOnStored } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { CoordinatedReply } from "../peers/peer-messages.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
@@ -47,6 +47,6 @@ export function coordinatedReply(write: CoordinatedWrite): CoordinatedReply {
 }
 
 /** Two dots of one write hold equal values; a condition may fail on its own first attempt, and a count counts twice. */
-export function mayBeMintedTwice({ kind, condition }: WriteRequest): boolean {
-  return condition.kind === "none" && kind !== "patch";
+export function mayBeMintedTwice(request: WriteRequest): boolean {
+  return !dependsOnStored(request) && request.kind !== "patch";
 }

@@ -1,6 +1,6 @@
 /** The clusters that a bucket is linked to, as the requests of clients meet them (`links/links.ts`). */
 import type { Bucket } from "../buckets/bucket-properties.ts";
-import type { CoordinatedWrite, PendingWrite } from "./pending-write.ts";
+import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 
 export interface LinkedClusters {
   /** Throws `unavailable` where one of them is known to be away; nothing has been written then. */

@@ -14,13 +14,13 @@ import { HutchError } from "../../base/errors.ts";
 import type { Actor } from "../../causality/actor.ts";
 import type { Record } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
-import type { WriteRequest } from "../../quorum/operation.ts";
+import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
 import type { ReplicaRole } from "../../quorum/read-quorum.ts";
 import { WriteQuorums } from "../../quorum/write-quorum.ts";
 import type { WriteBatch } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { isChunkKey } from "../buckets/chunk-bucket.ts";
-import { unavailable, writeIndeterminate } from "./errors.ts";
+import { unavailable, writeIndeterminate } from "../request/errors.ts";
 import type { Coordination, StoredHere } from "./coordination.ts";
 import {
   type MergeMessage,
@@ -172,7 +172,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   start(side: SideEntry | undefined, isReplay = false): void {
     this.side = side;
     this.startedMonoMs = this.node.clock.monoMs();
-    this.isConditional = this.request.condition.kind !== "none" && !isReplay;
+    this.isConditional = dependsOnStored(this.request) && !isReplay;
     for (const share of this.shares) this.send(share);
   }
 

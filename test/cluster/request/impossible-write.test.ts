@@ -1,7 +1,7 @@
 /** What can never work is refused with its own code; what is at a limit is not. */
 import { expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
-import { refuseImpossibleWrite } from "../../../src/cluster/coordinator/impossible-write.ts";
+import { refuseImpossibleWrite } from "../../../src/cluster/request/impossible-write.ts";
 import { DEFAULT_BUCKET_PROPERTIES, type WriteRequest } from "../../../src/quorum/operation.ts";
 
 const PROPERTIES = { ...DEFAULT_BUCKET_PROPERTIES, valueBytesMax: 4 };

@@ -24,7 +24,7 @@ const NEWS_INTERVALS = 2;
 /** Somebody waits for it. */
 const WAIT_MS_MAX = 4000;
 
-export class FirstInLine {
+export class CachePrimary {
   private readonly node: LocalNode;
   /** Hybrid clock of the last break that each member was the reason of, this node included. */
   private readonly breaks = new Map<NodeId, number>();

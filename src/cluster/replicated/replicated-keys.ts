@@ -1,0 +1,85 @@
+/**
+ * Keys of ordinary buckets: Dynamo-style quorum reads (`client-reads.ts`) and writes (`coordinate-put.ts`). A linked
+ * bucket also sends its writes to the other clusters, and asks them at `EACH_QUORUM`.
+ */
+import { defineCounters } from "../../base/counters.ts";
+import type { Metrics } from "../../base/metrics.ts";
+import type { Record } from "../../causality/record.ts";
+import type { ExplainAnswer } from "../../quorum/administration.ts";
+import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
+import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { explainKey } from "../request/explain.ts";
+import type { KeyProtocol } from "../request/key-protocol.ts";
+import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
+import { ClientReads } from "./client-reads.ts";
+import { WriteCoordination } from "./coordinate-put.ts";
+import type { Coordination } from "./coordination.ts";
+import { FallbackActor } from "./fallback-actor.ts";
+import { importState } from "./import-state.ts";
+import type { LinkedClusters } from "./linked-clusters.ts";
+
+export class ReplicatedKeys implements KeyProtocol {
+  readonly reads: ClientReads;
+  readonly fallbackActor: FallbackActor;
+  /** Left out where nothing can be linked. */
+  linked: LinkedClusters | undefined = undefined;
+  readonly #shared: Coordination;
+  readonly #writes: WriteCoordination;
+
+  constructor(shared: Coordination) {
+    this.#shared = shared;
+    this.reads = new ClientReads(shared);
+    this.fallbackActor = new FallbackActor(shared.node);
+    this.#writes = new WriteCoordination(shared, this.fallbackActor);
+  }
+
+  defineMetrics(metrics: Metrics): void {
+    defineCounters(metrics, "read_repair", "Read repair", () => this.#shared.repairs.counters);
+  }
+
+  read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
+    if (request.consistency.level === "EACH_QUORUM" && place.bucket.properties.links.length > 0)
+      return this.#readEverywhere(place, key, request);
+    return this.reads.read(place, request);
+  }
+
+  /** What linked clusters know is on a quorum here before anybody sees it. */
+  async #readEverywhere(
+    place: KeyPlace,
+    key: Uint8Array,
+    request: ReadRequest,
+  ): Promise<ReadResult> {
+    await this.linked?.bring(place.bucket, key, request.timeoutMs);
+    const answer = await this.reads.read(place, request);
+    answer.freshness = -1;
+    return answer;
+  }
+
+  write(write: PendingWrite): Promise<CoordinatedWrite> {
+    const isLinked = write.place.bucket.properties.links.length > 0;
+    return isLinked ? this.#writeLinked(write) : this.#writes.write(write);
+  }
+
+  async #writeLinked(write: PendingWrite): Promise<CoordinatedWrite> {
+    if (write.request.consistency.level === "EACH_QUORUM")
+      this.linked?.expectAll(write.place.bucket);
+    const written = await this.#writes.write(write);
+    // A write that only fallback nodes have leaves the cluster once an owner has it.
+    if (written.acks.primary > 0) await this.linked?.tell(write, written);
+    return written;
+  }
+
+  writeForwarded(write: PendingWrite): Promise<CoordinatedWrite> {
+    return this.#writes.coordinate(write);
+  }
+
+  /** The record is merged, so a later write stays beside it or above it. The caller has verified it. */
+  async import(place: KeyPlace, _key: Uint8Array, record: Record): Promise<boolean> {
+    await importState(this.#shared, { place, record, isVerified: true });
+    return true;
+  }
+
+  explain(place: KeyPlace): Promise<ExplainAnswer> {
+    return explainKey(this.#shared.node, place);
+  }
+}

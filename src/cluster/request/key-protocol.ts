@@ -1,0 +1,19 @@
+/** How the keys of one kind of bucket (`quorum/bucket-kind.ts`) are read and written. */
+import type { Record } from "../../causality/record.ts";
+import type { ExplainAnswer } from "../../quorum/administration.ts";
+import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
+import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import type { Mechanism } from "../node/mechanism.ts";
+import type { CoordinatedWrite, PendingWrite } from "./pending-write.ts";
+
+/** The caller has admitted the request (`request-gate.ts`), and counts a write until it has ended. */
+export interface KeyProtocol extends Mechanism {
+  /** Returns no promise where this node can answer at once. */
+  read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+  write(write: PendingWrite): Promise<CoordinatedWrite>;
+  /** A write that another node has forwarded to this one. */
+  writeForwarded(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite>;
+  /** Stores a record from a backup or an export. Returns false where a later write has come first. */
+  import(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean>;
+  explain(place: KeyPlace): Promise<ExplainAnswer>;
+}

@@ -1,0 +1,72 @@
+/** Admits requests, and counts those in flight: a shutdown and a layout change wait for them. */
+import { HutchError } from "../../base/errors.ts";
+import type { WriteRequest } from "../../quorum/operation.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import type { Epoch } from "../node/operation-epochs.ts";
+import { refuseImpossibleWrite } from "./impossible-write.ts";
+import { type PendingWrite, pendingWrite } from "./pending-write.ts";
+
+/** A node that has just been paused may have missed what the others did meanwhile. */
+export interface PauseCheck {
+  check(): void;
+}
+
+export class RequestGate {
+  isClosed = false;
+  readonly #node: LocalNode;
+  readonly #guard: PauseCheck | undefined;
+
+  /** @param guard is left out by a lone node */
+  constructor(node: LocalNode, guard?: PauseCheck) {
+    this.#node = node;
+    this.#guard = guard;
+  }
+
+  /** Comes before everything that a client asks. */
+  admit(): void {
+    this.#guard?.check();
+    if (this.isClosed)
+      throw new HutchError("shutting-down", "Cannot take the request: the node is shutting down");
+    // A layout change does not wait for the requests of a node that is no member.
+    if (!this.#node.view.isMember)
+      throw new HutchError("unavailable", "Cannot take the request: the node is not a member yet");
+  }
+
+  /** Admits a write, which is in flight until `leave` is called with the result. */
+  enter(): Epoch {
+    this.admit();
+    const { foreground, writes } = this.#node;
+    foreground.operations++;
+    foreground.inFlight++;
+    return writes.enter();
+  }
+
+  leave(epoch: Epoch): void {
+    const { foreground, writes } = this.#node;
+    foreground.inFlight--;
+    writes.leave(epoch);
+  }
+
+  /** Runs `work` between `enter` and `leave`. */
+  async counted<Result>(work: () => Promise<Result>): Promise<Result> {
+    const epoch = this.enter();
+    try {
+      return await work();
+    } finally {
+      this.leave(epoch);
+    }
+  }
+
+  /** Throws for a write that can never succeed. */
+  pending(
+    bucketName: string,
+    key: Uint8Array,
+    request: WriteRequest,
+    mintWithinMs: number,
+  ): PendingWrite {
+    const node = this.#node;
+    const bucket = node.bucket(bucketName);
+    refuseImpossibleWrite(bucket.properties, request, node.config.isDurable);
+    return pendingWrite(node.clock, node.placeOf(bucket, key), key, request, mintWithinMs);
+  }
+}

@@ -1,0 +1,24 @@
+/** The error of a condition that does not hold. It describes the key, so that the client need not read it again. */
+import { rfc3339 } from "../base/dates.ts";
+import { HutchError } from "../base/errors.ts";
+import type { KeyState } from "./operation.ts";
+
+const WRITE_REFUSED = "Cannot write: the key is not in the state that the condition asks for";
+
+export function preconditionFailed(current: KeyState, message = WRITE_REFUSED): HutchError {
+  const { etag, context, fencingToken } = current;
+  const expiresAtMs = expiryOf(current);
+  const data = {
+    etag,
+    context,
+    ...(fencingToken !== undefined && { fencingToken }),
+    ...(expiresAtMs !== 0 && { expiresAt: rfc3339(expiresAtMs) }),
+  };
+  return new HutchError("precondition-failed", message, { data });
+}
+
+/** When the last live value expires; 0 where one never does, or none is live. */
+function expiryOf({ siblings }: KeyState): number {
+  const expiries = siblings.filter((each) => !each.isDeleted).map((each) => each.expiresAtMs);
+  return expiries.includes(0) ? 0 : Math.max(0, ...expiries);
+}
