@@ -78,7 +78,16 @@ export function freeHeading(line: string, separator: string, skipped: readonly s
   const found = tried.reduce((best, one) =>
     namesIn(line, one).length > namesIn(line, best).length ? one : best,
   );
-  return headingOf(line, found, skipped, (name) => (name.trim() === "" ? undefined : "own"));
+  const heading = headingOf(line, found, skipped, (name) =>
+    name.trim() === "" ? undefined : "own",
+  );
+  const own = new Set<string>();
+  for (const [at, name] of heading.names.entries()) {
+    if (heading.columns[at] !== "own") continue;
+    if (own.has(name.trim())) throw refusal(`two columns are named ${JSON.stringify(name.trim())}`);
+    own.add(name.trim());
+  }
+  return heading;
 }
 
 /** @param holds what the column of this name does */

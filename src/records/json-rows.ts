@@ -7,7 +7,7 @@
  * reader. One without an end is refused where the next begins: at a `{` that stands in its line where its own did, and
  * cannot belong to it.
  */
-import type { RestCode } from "../base/errors.ts";
+import { type RestCode, attempt } from "../base/errors.ts";
 import { type Row, type RowReader, refusedRow } from "./row.ts";
 
 /** Brackets that are open at once in one record. */
@@ -40,7 +40,18 @@ const PAGE_LENGTH_MAX = 1024;
 const PAGE_REST = '{"keys":[]';
 /** What a listing says of itself: its last line, and what stands around the keys of a page. */
 const ABOUT_LISTING = /^\{\s*"(?:cursor|keys)"\s*:/;
-const HAS_GAPS = /"partial"\s*:\s*true/;
+/** All that it says there, etcd's too. An object with another member is a record. */
+const LISTING_MEMBERS: readonly string[] = [
+  "keys",
+  "prefixes",
+  "cursor",
+  "complete",
+  "partial",
+  "more",
+  "count",
+];
+/** The prefixes of a page may be a thousand long keys. */
+const ABOUT_LENGTH_MAX = 2 * 1024 * 1024;
 
 /** A list whose elements are records. */
 interface OuterList {
@@ -59,6 +70,8 @@ class Candidate {
   /** No JSON has this in it. */
   isBroken = false;
   isInString = false;
+  /** It is what follows the records of a page. */
+  isPageRest = false;
   /** More than a bracket stands on its first line; `undefined` on that line. */
   isCompact: boolean | undefined = undefined;
   /** The brackets that it lacks, the next one last. */
@@ -127,6 +140,8 @@ export class JsonRows implements RowReader {
   #endedWithReturn = false;
   /** The record before was on one line. */
   #isLinewise = true;
+  /** Where the latest page says that more keys follow; 0 where it does not. */
+  #moreLine = 0;
 
   constructor(lengthMax: number) {
     this.#lengthMax = lengthMax;
@@ -150,6 +165,12 @@ export class JsonRows implements RowReader {
     if (isCut) this.#lists.length = 0;
     for (const { line } of this.#lists)
       this.#refuse(line, "bad-json", "the list has no end; is the file whole?");
+    if (this.#moreLine > 0)
+      this.#refuse(
+        this.#moreLine,
+        "bad-request",
+        "the last page says that more keys follow, and they are missing; list again without a limit",
+      );
     return this.#rows.splice(0);
   }
 
@@ -173,6 +194,7 @@ export class JsonRows implements RowReader {
         this.#candidate = new Candidate(this.#line, at - this.#lineStart);
         this.#candidate.take(OBJECT);
         this.#candidate.text = PAGE_REST;
+        this.#candidate.isPageRest = true;
         return at + 1;
       } else if (!SPACES.includes(character)) {
         this.#candidate = new Candidate(this.#line, at - this.#lineStart);
@@ -259,8 +281,19 @@ export class JsonRows implements RowReader {
       this.#refuse(line, "value-too-large", `it is longer than ${this.#lengthMax} characters`);
     else if (depth > 0) this.#refuse(line, "bad-json", `${shown(json)} has no end`);
     else if (isBroken) this.#refuse(line, "bad-json", `${shown(json)} is no JSON object`);
-    else if (!ABOUT_LISTING.test(json)) this.#rows.push({ line, json, refusal: undefined });
-    else if (HAS_GAPS.test(json))
+    else this.#takeObject(candidate, json);
+  }
+
+  #takeObject({ line, isPageRest }: Candidate, json: string): void {
+    const about = aboutListing(json);
+    if (about === undefined) {
+      if (!isPageRest) this.#rows.push({ line, json, refusal: undefined });
+      else
+        this.#refuse(line, "unknown-field", `${shown(json)} is not how a page of a listing ends`);
+      return;
+    }
+    this.#moreLine = about["more"] === true || about["complete"] === false ? line : 0;
+    if (about["partial"] === true)
       this.#refuse(
         line,
         "bad-request",
@@ -271,6 +304,14 @@ export class JsonRows implements RowReader {
   #refuse(line: number, code: RestCode, why: string): void {
     this.#rows.push(refusedRow(line, code, why));
   }
+}
+
+/** What a listing says of itself; `undefined` for any other object. */
+function aboutListing(json: string): Readonly<Record<string, unknown>> | undefined {
+  if (json.length > ABOUT_LENGTH_MAX || !ABOUT_LISTING.test(json)) return undefined;
+  const about = attempt(SyntaxError, () => JSON.parse(json) as Record<string, unknown>);
+  const isKnown = Object.keys(about ?? {}).every((name) => LISTING_MEMBERS.includes(name));
+  return isKnown ? about : undefined;
 }
 
 /** The beginning of what is refused, as a string of JSON: nothing in it is obeyed by a terminal. */

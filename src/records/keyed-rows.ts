@@ -3,64 +3,62 @@
  *
  *   by "_id.$oid"   {"_id":{"$oid":"507f"},"age":42}          ->   {"key":"507f","value":{"_id":...,"age":42}}
  *   by "id"         {"Item":{"id":{"S":"7"},"n":{"N":"1"}}}   ->   {"key":"7","value":{"id":"7","n":1}}, of DynamoDB
+ *   by "user,day"   {"user":"ann","day":3}                    ->   {"key":"ann/3","value":{"user":"ann","day":3}}
+ *
+ * A row whose key an earlier row had is refused, because it would overwrite that row.
  */
-import { attempt } from "../base/errors.ts";
+import { HutchError, attempt } from "../base/errors.ts";
+import { dynamoDbItem } from "./dynamodb-item.ts";
+import { literalAt, numberText } from "./number-text.ts";
 import { type Row, refusedRow } from "./row.ts";
+import type { SeenKeys } from "./seen-keys.ts";
 
-export function keyedRow(row: Row, field: string): Row {
+const SHOWN_MAX = 64;
+
+/** @param fields one, or several with commas between them */
+export function keyedRow(row: Row, fields: string, seenKeys: SeenKeys): Row {
   if (row.refusal !== undefined) return row;
-  let found: unknown = attempt(Error, () => JSON.parse(row.json));
+  const given: unknown = attempt(Error, () => JSON.parse(row.json));
   // The reader of its members says what is wrong.
-  if (found === undefined) return row;
-  let { json } = row;
-  const typed = memberOf(found, "Item");
-  const isAlone = typeof typed === "object" && Object.keys(found as object).length === 1;
-  const item = isAlone ? attempt(TypeError, () => itemOf(typed)) : undefined;
-  if (item !== undefined) {
-    found = item;
-    json = JSON.stringify(item);
+  if (given === undefined) return row;
+  const item = dynamoDbItem(given);
+  const json = item ?? row.json;
+  const parsed: unknown = item === undefined ? given : JSON.parse(item);
+  const parts: string[] = [];
+  for (const field of namesIn(fields, ",", parsed)) {
+    const path = namesIn(field, ".", parsed);
+    const found = path.reduce(memberOf, parsed);
+    const part = typeof found === "number" ? numberAt(json, path) : found;
+    if (typeof part !== "string") return withoutKey(row, field, found);
+    parts.push(part);
   }
-  // A name may have dots in it.
-  const direct = memberOf(found, field);
-  for (const name of direct === undefined ? field.split(".") : []) found = memberOf(found, name);
-  const key = direct ?? found;
-  if (typeof key === "string" || typeof key === "number")
-    return { ...row, json: `{"key":${JSON.stringify(String(key))},"value":${json}}` };
-  const why = key === undefined ? "it has none" : `it holds ${JSON.stringify(key).slice(0, 64)}`;
-  return refusedRow(row.line, "bad-request", `no key in ${JSON.stringify(field)}: ${why}`);
+  const key = parts.join("/");
+  if (seenKeys.add(key)) return { ...row, json: `{"key":${JSON.stringify(key)},"value":${json}}` };
+  return refusedRow(
+    row.line,
+    "bad-request",
+    `an earlier row has the key ${JSON.stringify(key.slice(0, SHOWN_MAX))} too; name all fields ` +
+      `that tell the rows apart, as in --key ${fields},FIELD (in a request ?key=)`,
+  );
 }
 
-/** @throws TypeError where its members are no values of DynamoDB */
-function itemOf(typed: unknown): object {
-  const members = Object.entries(typed as object);
-  return Object.fromEntries(members.map(([name, member]) => [name, plain(member)]));
-}
-
-/** A value of DynamoDB has its type as the name of its one member. */
-function plain(typed: unknown): unknown {
-  const [[type, value] = [], another] = Object.entries(typed as object) as [string, unknown][];
-  switch (another === undefined ? type : undefined) {
-    case "S":
-    case "B":
-    case "BOOL":
-    case "SS":
-    case "NS":
-    case "BS":
-      return value;
-    case "N":
-      return Number(value);
-    case "NULL":
-      return null;
-    case "L":
-      return (value as unknown[]).map(plain);
-    case "M":
-      return itemOf(value);
-    default:
-      throw new TypeError("it is no value of DynamoDB");
-  }
+/** The name of a member may itself have the separator in it. */
+function namesIn(text: string, separator: string, row: unknown): readonly string[] {
+  return memberOf(row, text) === undefined ? text.split(separator) : [text];
 }
 
 function memberOf(value: unknown, name: string): unknown {
   if (typeof value !== "object" || value === null || !Object.hasOwn(value, name)) return undefined;
   return (value as Readonly<Record<string, unknown>>)[name];
+}
+
+function numberAt(json: string, path: readonly string[]): string | undefined {
+  const literal = attempt(HutchError, () => literalAt(json, path));
+  return literal === undefined ? undefined : numberText(literal);
+}
+
+function withoutKey({ line }: Row, field: string, found: unknown): Row {
+  const why =
+    found === undefined ? "it has none" : `it holds ${JSON.stringify(found).slice(0, SHOWN_MAX)}`;
+  return refusedRow(line, "bad-request", `no key in ${JSON.stringify(field)}: ${why}`);
 }

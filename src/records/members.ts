@@ -37,6 +37,8 @@ export type Members = {
 
 /** What a listing says besides; nobody needs it to write the key again. */
 const OF_LISTINGS: readonly string[] = ["etag", "size", "siblings", "context"];
+/** An exported record has its own. */
+const OF_VALUES: readonly string[] = ["contentType", "contentEncoding", "meta", "ttl", "expiresAt"];
 /** More than the metadata of a key can take, however it is escaped. */
 const META_LENGTH_MAX = 64 * 1024;
 /** Characters of a bad member in its message. */
@@ -59,6 +61,9 @@ export function* memberSteps(json: string): Steps<Members> {
       "bad-request",
       "want a value, a patch or the record of an export, and one of them",
     );
+  const lost = "record" in members ? OF_VALUES.find((name) => name in members) : undefined;
+  if (lost !== undefined)
+    throw refusal("bad-request", `"${lost}" cannot change the record of an export; remove it`);
   if (isListed && !hasValue) throw refusal("bad-request", whyNoValue(texts.get("siblings")));
   return members;
 }

@@ -1,50 +1,135 @@
 /**
- * Records that other stores export, in hutch's own words. Each is told by members that no record of ours has:
+ * Records that other stores export, translated into hutch's members.
  *
  *   etcd          {"key":"L2E=","create_revision":2,...,"value":"MQ=="}              both in base64
- *   consul        {"key":"a","flags":0,"value":"MQ=="}                               flags are left out
+ *   Consul        {"key":"a","flags":0,"value":"MQ=="}                               flags become metadata
  *   Workers KV    {"key":"a","value":"MQ==","base64":true,"expiration_ttl":60,"metadata":{}}
+ *
+ * A record is another store's if it has a member that only this store writes. It is refused unless all its other
+ * members are this store's too, so that no member is dropped.
  */
 import { rfc3339 } from "../base/dates.ts";
-import { HutchError } from "../base/errors.ts";
+import { HutchError, attempt } from "../base/errors.ts";
 
 type Texts = Map<string, string>;
 
-/** @param texts members as they stand in the JSON @returns the same where the record is ours */
-export function inOwnWords(texts: Texts): Texts {
-  if (texts.has("create_revision")) return chosen(texts, { key: "keyB64", value: "valueB64" });
-  if (texts.has("flags")) return chosen(texts, { key: "key", value: "valueB64" });
-  const isWorkersKv = ["base64", "expiration", "expiration_ttl", "metadata"].some((name) =>
-    texts.has(name),
-  );
-  return isWorkersKv ? ofWorkersKv(texts) : texts;
+interface Store {
+  readonly name: string;
+  /** Members that mark a record as this store's. */
+  readonly marks: readonly string[];
+  /** What it may have besides these, `key` and `value`. */
+  readonly others: readonly string[];
+  readonly translate: (texts: Texts) => Texts;
 }
 
-/** An empty value is left out by etcd. */
-function chosen(texts: Texts, names: Readonly<Record<string, string>>): Texts {
-  const known = Object.entries(names).map(
-    ([theirs, ours]) => [ours, texts.get(theirs) ?? '""'] as const,
+const STORES: readonly Store[] = [
+  {
+    name: "etcd",
+    marks: ["create_revision"],
+    others: ["mod_revision", "version", "lease"],
+    translate: ofEtcd,
+  },
+  { name: "Consul", marks: ["flags"], others: ["namespace", "partition"], translate: ofConsul },
+  {
+    name: "Workers KV",
+    marks: ["base64", "expiration", "expiration_ttl", "metadata"],
+    others: [],
+    translate: ofWorkersKv,
+  },
+];
+const MARKS: ReadonlyMap<string, Store> = new Map(
+  STORES.flatMap((store) => store.marks.map((mark) => [mark, store] as const)),
+);
+const SHOWN_MAX = 64;
+
+/**
+ * @param texts members as they stand in the JSON
+ * @returns the same where the record is hutch's own
+ * @throws HutchError `unknown-field`, `bad-request`, `bad-ttl`
+ */
+export function inOwnWords(texts: Texts): Texts {
+  for (const [name, text] of texts)
+    if (text !== "null" && MARKS.has(name)) return translated(texts, name, MARKS.get(name)!);
+  return texts;
+}
+
+function translated(texts: Texts, mark: string, store: Store): Texts {
+  const given = new Map([...texts].filter(([name, text]) => text !== "null" || name === "value"));
+  const known = ["key", "value", ...store.marks, ...store.others];
+  const foreign = [...given.keys()].find((name) => !known.includes(name));
+  if (foreign === undefined) return store.translate(given);
+  throw new HutchError(
+    "unknown-field",
+    `Cannot read the record: "${mark}" belongs to a record of ${store.name}, and ` +
+      `${JSON.stringify(foreign.slice(0, SHOWN_MAX))} does not; remove one of them`,
   );
-  return new Map(known);
+}
+
+/** etcd leaves out an empty value. */
+function ofEtcd(texts: Texts): Texts {
+  const key = texts.get("key") ?? '""';
+  if (!["0", '"0"', undefined].includes(texts.get("lease"))) {
+    const bytes = attempt(Error, () => Uint8Array.fromBase64(JSON.parse(key) as string));
+    const name = new TextDecoder().decode(bytes?.subarray(0, SHOWN_MAX));
+    throw refusal(
+      `${JSON.stringify(name)} has a lease of etcd, and the file does not say when that ends; ` +
+        'remove "lease" to import the key without an expiry',
+    );
+  }
+  return new Map([
+    ["keyB64", key],
+    ["valueB64", texts.get("value") ?? '""'],
+  ]);
+}
+
+function ofConsul(texts: Texts): Texts {
+  const value = valueOf(texts);
+  // Consul pads its base64. Without that check, a short word such as "on" would pass for base64.
+  if (value.replaceAll("\\/", "/").length % 4 !== '""'.length)
+    throw refusal(
+      `"flags" belongs to a record of Consul, whose "value" is padded base64, and ` +
+        `${value.slice(0, SHOWN_MAX)} is not; remove "flags" to import the text`,
+    );
+  const members: Texts = new Map([
+    ["key", texts.get("key") ?? "null"],
+    ["valueB64", value],
+  ]);
+  const meta = ["flags", "namespace", "partition"].flatMap((name) => {
+    const text = texts.get(name) ?? "0";
+    if (text === "0" || text === '""') return [];
+    return `"${name}":${text.startsWith('"') ? text : JSON.stringify(text)}`;
+  });
+  return meta.length === 0 ? members : members.set("meta", `{${meta.join(",")}}`);
 }
 
 function ofWorkersKv(texts: Texts): Texts {
-  const { base64, expiration, expiration_ttl: ttl, metadata } = Object.fromEntries(texts);
+  const { base64 = "false", expiration, expiration_ttl: ttl, metadata } = Object.fromEntries(texts);
+  if (base64 !== "true" && base64 !== "false")
+    throw refusal(`"base64" is ${base64.slice(0, SHOWN_MAX)}: want true or false`);
   const members: Texts = new Map([["key", texts.get("key") ?? "null"]]);
-  members.set(base64 === "true" ? "valueB64" : "value", texts.get("value") ?? '""');
-  if (ttl !== undefined && ttl !== "null") members.set("ttl", ttl);
-  else if (expiration !== undefined && expiration !== "null")
+  members.set(base64 === "true" ? "valueB64" : "value", valueOf(texts));
+  if (ttl !== undefined) members.set("ttl", ttl);
+  else if (expiration !== undefined)
     members.set("expiresAt", JSON.stringify(instantOf(expiration)));
   // Any JSON there: one text here, under the name by which `hutch/workers` reads it.
-  if (metadata !== undefined && metadata !== "null")
-    members.set("meta", JSON.stringify({ kv: metadata }));
+  if (metadata !== undefined) members.set("meta", JSON.stringify({ kv: metadata }));
   return members;
+}
+
+function valueOf(texts: Texts): string {
+  const value = texts.get("value") ?? "null";
+  if (value === "null") throw refusal('it has no "value": want "" for an empty one');
+  return value;
 }
 
 function instantOf(seconds: string): string {
   if (/^\d{1,11}(\.\d+)?$/.test(seconds)) return rfc3339(Number(seconds) * 1000);
   throw new HutchError(
     "bad-ttl",
-    `Cannot read the record: "expiration" is ${seconds.slice(0, 64)}`,
+    `Cannot read the record: "expiration" is ${seconds.slice(0, SHOWN_MAX)}`,
   );
+}
+
+function refusal(why: string): HutchError {
+  return new HutchError("bad-request", `Cannot read the record: ${why}`);
 }

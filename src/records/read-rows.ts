@@ -5,6 +5,7 @@ import { beginsTable } from "./heading.ts";
 import { JsonRows } from "./json-rows.ts";
 import { keyedRow } from "./keyed-rows.ts";
 import { ROW_LENGTH_MAX, type Row, type RowReader } from "./row.ts";
+import { SeenKeys } from "./seen-keys.ts";
 import { TableRows } from "./table-rows.ts";
 import { type Chunks, type Headed, openBytes, readText } from "./text.ts";
 
@@ -15,10 +16,17 @@ export interface RowOptions {
   readonly encoding?: string;
   /** Columns of a table to leave out. */
   readonly skipColumns?: readonly string[];
-  /** Where a row has its key, such as `id` or `_id.$oid`; "" where it has one of its own. */
+  /** Where a row has its key, such as `id` or `_id.$oid` or `user,day`; "" where it has one of its own. */
   readonly keyField?: string;
+  /** Remembers the keys that `keyField` finds; `requestKeys()` unless given. */
+  readonly seenKeys?: SeenKeys;
   /** Characters of one record; above: it is refused. */
   readonly lengthMax?: number;
+}
+
+/** 8 MiB, which hold 786,432 keys: a node may run many imports at once. */
+export function requestKeys(): SeenKeys {
+  return new SeenKeys(8 * 1024 * 1024);
 }
 
 /**
@@ -32,9 +40,9 @@ export async function* readRows(
 ): AsyncGenerator<readonly Row[]> {
   const bytes = await openBytes(chunks);
   if (isDump(bytes.head)) return yield* dumpRows(bytes.chunks());
-  const { keyField = "" } = options;
+  const { keyField = "", seenKeys = requestKeys() } = options;
   for await (const rows of textRows(bytes, options))
-    yield keyField === "" ? rows : rows.map((row) => keyedRow(row, keyField));
+    yield keyField === "" ? rows : rows.map((row) => keyedRow(row, keyField, seenKeys));
 }
 
 async function* textRows(bytes: Headed, options: RowOptions): AsyncGenerator<readonly Row[]> {

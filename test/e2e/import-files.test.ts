@@ -99,6 +99,7 @@ test("files of a folder that cannot be taken are refused alone, by their names",
   writeFileSync(join(folder, "z.txt"), "2");
   // The ü of an older system, which no name that is text leads to.
   writeFileSync(Buffer.concat([Buffer.from(join(folder, "m")), Buffer.from([0xfc])]), "3");
+  writeFileSync(join(folder, "sub", ".hidden"), "4");
   for (const [name, to] of [
     ["linked.txt", "a.txt"],
     ["lost.txt", "nowhere"],
@@ -109,6 +110,7 @@ test("files of a folder that cannot be taken are refused alone, by their names",
   const { exitCode, stderr } = await run("import", "folder", folder);
   expect([exitCode, stderr]).toEqual([78, expect.stringContaining("imported 3, failed 4")]);
   expect(stderr).toMatch(/^lost\.txt: bad-request: .*no such file or directory$/m);
+  expect(stderr).toMatch(/^left out 2 .*: back, sub\/\.hidden$/m);
   expect(stderr).toMatch(/^loop: bad-request: .*symbolic link/m);
   expect(stderr).toMatch(/^m\ufffd: bad-request: .*no such file or directory$/m);
   expect(stderr).toMatch(/^sub\/large\.bin: value-too-large: Cannot store 1048577 bytes/m);
@@ -134,4 +136,41 @@ test("a pipe, and a file beside which nothing can be written, are imported to th
     expect([exitCode, said]).toEqual([0, expect.stringContaining("imported 2500, failed 0")]);
     expect(said.match(/an interruption would begin anew/g)).toHaveLength(1);
   }
+});
+
+test("a repeated key is refused however far apart the rows are, by the command and by HTTP", async () => {
+  const rows = Array.from({ length: 1200 }, (_, at) => `{"id":${2n ** 60n + BigInt(at % 1199)}}`);
+  const file = join(directory, "repeated.ndjson");
+  writeFileSync(file, rows.join("\n"));
+  const { exitCode, stderr } = await run("import", "repeated", file, "--key", "id");
+  expect([exitCode, stderr]).toEqual([78, expect.stringContaining("imported 1199, failed 1")]);
+  expect(stderr).toMatch(/^line 1200: .*an earlier row has the key "1152921504606846976"/m);
+  const answer = await fetch(`${node.url}/v1/import/repeated?key=id`, {
+    method: "POST",
+    body: rows.join("\n"),
+  });
+  expect(await answer.json()).toMatchObject({
+    imported: 1199,
+    failed: 1,
+    errors: [{ line: 1200 }],
+  });
+});
+
+test("a dump that is cut short keeps its first keys", async () => {
+  const dump = await Bun.file(join(import.meta.dir, "../redis/dump.rdb")).bytes();
+  const file = join(directory, "cut.rdb");
+  writeFileSync(file, dump.subarray(0, -9));
+  const { exitCode, stderr } = await run("import", "cut", file);
+  expect([exitCode, stderr]).toEqual([78, expect.stringContaining("imported 14, failed 1")]);
+  expect(stderr).toContain("its end is missing");
+});
+
+test("numbers in a Redis command over HTTP keep their digits", async () => {
+  const post = async (body: string): Promise<unknown> =>
+    (await fetch(`${node.url}/redis/digits/pipeline`, { method: "POST", body })).json();
+  const words = ["12345678901234567890", "1.10", '{"id":[9007199254740993]}'];
+  expect(await post(`[["RPUSH","n",${words.join()}],["LRANGE","n",0,2.0]]`)).toEqual([
+    { result: 3 },
+    { result: words },
+  ]);
 });

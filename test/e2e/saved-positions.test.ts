@@ -86,6 +86,14 @@ describe("an import that was cut short", () => {
     expect(said).not.toContain(all);
   });
 
+  test("still fails for a record that was refused before the interruption", async () => {
+    const bad = join(directory, "bad.ndjson");
+    writeFileSync(bad, `no record\n${lines("1")}`);
+    await cutShort(`${bad}.hutch-progress`, ["import", "bad", bad]);
+    const { exitCode, stderr } = await run(here, "import", "bad", bad);
+    expect([exitCode, stderr]).toEqual([78, expect.stringMatching(/going on at[^]*, failed 1\n/)]);
+  });
+
   test("begins anew in another cluster, in another bucket, and where it is read in another way", async () => {
     expect(await next(elsewhere, "first", file)).toContain(all);
     expect(await next(here, "second", file)).toContain(all);

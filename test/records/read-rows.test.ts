@@ -6,6 +6,7 @@ import { HutchError } from "../../src/base/errors.ts";
 import { entryTexts } from "../../src/records/member-texts.ts";
 import { onOneLine, readMembers } from "../../src/records/members.ts";
 import { type RowOptions, readRows } from "../../src/records/read-rows.ts";
+import { SeenKeys } from "../../src/records/seen-keys.ts";
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const utf16 = (text: string): Uint8Array => Buffer.from(`\ufeff${text}`, "utf16le");
@@ -344,6 +345,100 @@ describe("rows with their key among their fields", () => {
       "1! bad-request",
       "2! bad-request",
     ]);
+  });
+});
+
+describe("no row, digit or member is lost in silence", () => {
+  const keysOf = async (text: string, keyField: string): Promise<string[]> =>
+    (await read([bytesOf(text)], { keyField })).map((said) => said.split("=")[0]!);
+  const refusalOf = async (text: string): Promise<string> => (await read([bytesOf(text)])).join();
+
+  test.each([
+    ["9007199254740993", "9007199254740993"],
+    ["12345678901234567.89", "12345678901234567.89"],
+    ["1.00000000000000000001", "1.00000000000000000001"],
+    ["1e400", "1e400"],
+    ["7.0", "7"],
+  ])("the number %s is the key %s, and stays in the value", async (number, key) => {
+    for (const [row, keyField, value] of [
+      [`{"a":{"id":1},"id":${number},"b":[2]}`, "id"],
+      [`{"a":[0,{"id":${number}}],"id":2}`, "a.1.id"],
+      [`{"Item":{"id":{"N":"${number}"}}}`, "id", `{"id":${number}}`],
+    ] as const)
+      expect(await read([bytesOf(row)], { keyField })).toEqual([
+        `1 ${key}=${value ?? row} {"contentType":"application/json"}`,
+      ]);
+  });
+
+  test("numbers of DynamoDB become numbers of JSON, and other text is refused", async () => {
+    const item = (number: string): string => `{"Item":{"id":{"N":"${number}"}}}\n`;
+    const rows = ["+.5", "-007", "3.", "many", ""].map(item).join("");
+    expect((await keysOf(rows, "id")).join()).toBe("1 0.5,2 -7,3 3,4! bad-request,5! bad-request");
+  });
+
+  test("a repeated key is refused, and several fields tell the rows apart", async () => {
+    for (const text of [
+      '\n{"pk":"a","sk":1}\n{"pk":"a","sk":2}\n{"pk":"b","sk":1}',
+      "pk,sk\na,1\na,2\nb,1",
+    ]) {
+      expect(await keysOf(text, "pk")).toEqual(["2 a", "3! bad-request", "4 b"]);
+      expect(await keysOf(text, "pk,sk")).toEqual(["2 a/1", "3 a/2", "4 b/1"]);
+    }
+    expect(await keysOf('{"a,b":"x"}\n{"a":"y"}', "a,b")).toEqual(["1 x", "2! bad-request"]);
+  });
+
+  test("the memory for keys grows to its maximum, and counts the keys beyond it", () => {
+    const seen = new SeenKeys(32 * 1024);
+    const newOnes = (): number =>
+      Array.from({ length: 4000 }, (_, at) => seen.add(`k${at}`)).filter(Boolean).length;
+    expect([newOnes(), seen.uncheckedCount, newOnes()]).toEqual([4000, 928, 928]);
+  });
+
+  test("two columns of one name are refused", async () => {
+    expect(await keysOf("id,a,a\n1,2,3", "id")).toEqual(['two columns are named "a"']);
+  });
+
+  test("a row that begins like the end of a listing is a row", async () => {
+    const text = '{"cursor":"x","id":"a"}\n{"keys":2,"id":"b"}\n{"keys":[],"id":"c"}';
+    expect(await keysOf(text, "id")).toEqual(["1 a", "2 b", "3! unknown-field"]);
+  });
+
+  test("the last page of a listing must not announce more", async () => {
+    const page = (rest: string): string => `{"header":{},"kvs":[{"key":"a","value":"1"}]${rest}}\n`;
+    const [first, last] = [page(',"more":true,"count":2'), page(',"count":1')];
+    await expectRead(first, ["1 a=1", "1! bad-request"]);
+    await expectRead('{"keys":[],"cursor":"x","complete":false}', ["1! bad-request"]);
+    await expectRead(first + last, ["1 a=1", "2 a=1"]);
+  });
+
+  test.each([
+    ['{"key":"L2xvY2s=","create_revision":2,"lease":7587862072907194379}', '"/lock" has a lease'],
+    ['{"key":"f","value":"on","flags":0}', "padded base64"],
+    ['{"key":"a","flags":0}', 'no "value"'],
+    ['{"key":"a","metadata":{}}', 'no "value"'],
+    ['{"key":"a","value":"MQ==","base64":"true"}', "want true or false"],
+    ['{"key":"a","record":{},"ttl":60}', '"ttl" cannot change'],
+  ])("%s is refused", async (row, why) => {
+    expect(await refusalOf(row)).toContain(why);
+  });
+
+  test("a record with members of two stores is refused", async () => {
+    const marks = ['"create_revision":2', '"flags":0', '"metadata":{}'];
+    const own = ['"ttl":60', '"valueB64":"MQ=="', '"patch":{}', '"meta":{}', '"other":1'];
+    for (const mark of marks)
+      for (const other of [...own, ...marks.filter((one) => one !== mark)])
+        expect(await refusalOf(`{"key":"YQ==","value":"MQ==",${mark},${other}}`)).toContain(
+          "remove one of them",
+        );
+  });
+
+  test("flags of Consul become metadata, and a member that is null marks no store", () => {
+    expect(readMembers('{"key":"a","flags":18446744073709551615,"value":"MQ=="}')).toEqual({
+      key: "a",
+      valueB64: "MQ==",
+      meta: { flags: "18446744073709551615" },
+    });
+    expect(readMembers('{"key":"a","value":"1","ttl":60,"metadata":null}').ttl).toBe(60);
   });
 });
 

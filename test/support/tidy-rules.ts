@@ -30,7 +30,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   storage: { folders: ["base", "kernels", "ports"] },
   redis: { folders: ["base", "ports", "quorum"], packages: ["hash-wasm", "luaparse"] },
   cluster: { folders: [...CORE, "redis", "storage/store.ts"] },
-  records: { folders: ["base", "redis"], packages: ["csv-parse/sync"] },
+  records: { folders: ["base", "redis"], packages: ["csv-parse/sync", "hash-wasm"] },
   http: {
     folders: ["base", "ports", "causality", "quorum", "records", "redis"],
     packages: ["hono", "hono/*", "zod", "@hono/zod-validator"],

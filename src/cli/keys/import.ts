@@ -6,7 +6,7 @@
  * whose answer was lost is sent again; importing a record twice leaves the same as importing it once. That place holds
  * for this very cluster, bucket and file, read in this way; for any other the import begins anew.
  */
-import { type Stats, readFileSync, statSync } from "node:fs";
+import { type Stats, readFileSync, readdirSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
 import { utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
@@ -14,6 +14,7 @@ import type { Client, ImportAnswer } from "../../client/client.ts";
 import { onOneLine } from "../../records/members.ts";
 import { type RowOptions, readRows } from "../../records/read-rows.ts";
 import { type Row, refusedRow } from "../../records/row.ts";
+import { SeenKeys } from "../../records/seen-keys.ts";
 import { checkText } from "../../records/text.ts";
 import { checkBucket, connect } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
@@ -32,6 +33,8 @@ const CHUNK_LENGTH_MAX = 4 * 1024 * 1024;
 const COLLECT_EVERY_LENGTH = 2 * 1024 * 1024;
 /** Bad records shown one by one; the rest is counted. */
 const ERRORS_SHOWN_MAX = 20;
+/** For the keys that `--key` finds: 12,582,912 of them. The command says how many came beyond that. */
+const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 /** Tables, packed or not; anything else is told by its first line. */
 const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
 
@@ -39,6 +42,8 @@ const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
 interface Place {
   readonly record?: number;
   readonly line: number;
+  /** Records before it that were refused. */
+  readonly failed?: number;
 }
 
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
@@ -51,6 +56,8 @@ export async function importFile(bucket: string, file: string, options: Options)
   const place = placeOf(bookmark, options);
   if (place.line > 1) note(`going on at line ${place.line}`);
   const report = new Report(source);
+  const failedBefore = place.failed ?? 0;
+  if (failedBefore > 0) note(`before the interruption: failed ${failedBefore}`);
   const size = source.stats?.size ?? NaN;
   const progress = new Progress();
   try {
@@ -59,7 +66,13 @@ export async function importFile(bucket: string, file: string, options: Options)
     Bun.gc(true);
     for await (const chunk of chunksOf(source.rows(reading), place)) {
       const { line } = chunk.rows[0]!;
-      if (!isFirst) bookmark.save({ record: chunk.record, line } satisfies Place);
+      const failed = failedBefore + report.failed;
+      if (!isFirst)
+        bookmark.save({
+          record: chunk.record,
+          line,
+          ...(failed > 0 && { failed }),
+        } satisfies Place);
       isFirst = false;
       const sent = chunk.rows.filter(({ refusal }) => refusal === undefined);
       report.add(chunk.rows, sent, await send(client, bucket, sent, options));
@@ -70,10 +83,15 @@ export async function importFile(bucket: string, file: string, options: Options)
       length = 0;
     }
   } finally {
-    progress.stop(`imported ${report.imported}, failed ${report.failed}`);
+    progress.stop(`imported ${report.imported}, failed ${failedBefore + report.failed}`);
   }
   bookmark.remove();
-  if (report.failed > 0) process.exitCode = EXIT.refused;
+  const { uncheckedCount } = reading.seenKeys;
+  if (uncheckedCount > 0)
+    note(
+      `too many keys to remember: the last ${uncheckedCount} rows may have overwritten each other`,
+    );
+  if (failedBefore + report.failed > 0) process.exitCode = EXIT.refused;
 }
 
 function rowOptionsOf(file: string, options: Options): Required<Omit<RowOptions, "lengthMax">> {
@@ -84,6 +102,7 @@ function rowOptionsOf(file: string, options: Options): Required<Omit<RowOptions,
     encoding: String(encoding ?? ""),
     skipColumns: String(skipColumns ?? "").split(","),
     keyField: String(key ?? ""),
+    seenKeys: new SeenKeys(SEEN_KEYS_BYTES_MAX),
   };
 }
 
@@ -132,21 +151,27 @@ class Chunk {
   }
 }
 
+/** Where the file cannot be read on, the records before that place still go out, and then the error. */
 async function* chunksOf(
   batches: AsyncIterable<readonly Row[]>,
   place: Place,
 ): AsyncGenerator<Chunk> {
   let record = 0;
   let chunk: Chunk | undefined;
-  for await (const rows of batches) {
-    for (const row of rows) {
-      const isBefore = place.record === undefined ? row.line < place.line : record < place.record;
-      if (!isBefore) (chunk ??= new Chunk(record)).add(row);
-      record++;
-      if (chunk?.isFull !== true) continue;
-      yield chunk;
-      chunk = undefined;
+  try {
+    for await (const rows of batches) {
+      for (const row of rows) {
+        const isBefore = place.record === undefined ? row.line < place.line : record < place.record;
+        if (!isBefore) (chunk ??= new Chunk(record)).add(row);
+        record++;
+        if (chunk?.isFull !== true) continue;
+        yield chunk;
+        chunk = undefined;
+      }
     }
+  } catch (error) {
+    if (chunk !== undefined) yield chunk;
+    throw error;
   }
   if (chunk !== undefined) yield chunk;
 }
@@ -224,11 +249,15 @@ class ImportSource {
 
   /**
    * The files below a folder as records, linked ones too; those that begin with a dot are left out, and so are linked
-   * folders, which may lead back.
+   * folders, which may lead back. A note names them.
    */
   async *#folderRows(): AsyncGenerator<readonly Row[]> {
-    const found = new Bun.Glob("**/*").scanSync({ cwd: this.path, onlyFiles: false });
-    this.#paths = [...found].filter((path) => isFileOrLost(join(this.path, path))).sort();
+    const { files, leftOut } = filesBelow(this.path);
+    this.#paths = files;
+    if (leftOut.length > 0) {
+      const shown = visible(leftOut.slice(0, ERRORS_SHOWN_MAX).join(", "));
+      note(`left out ${leftOut.length} (hidden, linked folders or special files): ${shown}`);
+    }
     for (const [at, path] of this.#paths.entries()) yield [rowOf(this.path, path, at + 1)];
   }
 
@@ -239,6 +268,25 @@ class ImportSource {
       yield chunk;
     }
   }
+}
+
+/** Paths from `folder`, in order. */
+function filesBelow(folder: string): { files: string[]; leftOut: string[] } {
+  const files: string[] = [];
+  const leftOut: string[] = [];
+  const folders = [""];
+  for (const parent of folders) {
+    const entries = withReason("usage", `Cannot read "${visible(join(folder, parent))}"`, () =>
+      readdirSync(join(folder, parent), { withFileTypes: true }),
+    );
+    for (const entry of entries) {
+      const path = join(parent, entry.name);
+      if (entry.name.startsWith(".")) leftOut.push(path);
+      else if (entry.isDirectory()) folders.push(path);
+      else (isFileOrLost(join(folder, path)) ? files : leftOut).push(path);
+    }
+  }
+  return { files: files.sort(), leftOut: leftOut.sort() };
 }
 
 /** A link that leads nowhere, or back to itself, is refused with its name, as what cannot be read. */

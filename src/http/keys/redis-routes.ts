@@ -156,7 +156,7 @@ async function bodyOf(exchange: Exchange): Promise<unknown> {
   const { bodies, turns, kv, limits } = exchange.services;
   const valueBytesMax = wholeBytesMax(kv.bucket(exchange.bucket));
   const bytes = await bodies.read(exchange, Math.max(valueBytesMax, limits.batchBytesMax));
-  return turns.run(parseJsonSteps(textOfJson(bytes)));
+  return turns.run(parseJsonSteps(textOfJson(bytes), { keepsDigits: true }));
 }
 
 function wordsOf(command: unknown): string[] {

@@ -25,7 +25,7 @@ import {
   emptyWrite,
 } from "../../quorum/operation.ts";
 import { type Members, memberSteps } from "../../records/members.ts";
-import { type RowOptions, readRows } from "../../records/read-rows.ts";
+import { type RowOptions, readRows, requestKeys } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
 import { mediaTypeOf, requireType } from "../text/accept.ts";
 import { type HeaderBlock, jsonAnswer } from "../exchange/answers.ts";
@@ -76,7 +76,7 @@ export const IMPORT_QUERY = z.object({
   key: z
     .string()
     .optional()
-    .describe("where rows have their key, such as id; the row is the value"),
+    .describe("where rows have their key, such as id or user,day; the row is the value"),
   "skip-columns": z.string().optional().describe("columns of a table to leave out, with commas"),
 });
 
@@ -141,7 +141,9 @@ export async function importBucket(exchange: Exchange): Promise<Response> {
   const { imported, failed, dropped } = task;
   const errors = task.errors.toSorted((a, b) => a.line - b.line);
   const headers: HeaderBlock = dropped > 0 ? { "X-Conflict-Dropped": String(dropped) } : {};
-  return jsonAnswer(exchange, { imported, failed, errors }, 200, headers);
+  const unchecked = task.seenKeys.uncheckedCount;
+  const report = { imported, failed, errors, ...(unchecked > 0 && { unchecked }) };
+  return jsonAnswer(exchange, report, 200, headers);
 }
 
 /** One record, decoded: its key, and what writes it. */
@@ -159,6 +161,7 @@ class Import {
   dropped = 0;
   /** The first `importErrorsMax`. */
   readonly errors: ImportError[] = [];
+  readonly seenKeys = requestKeys();
   readonly #exchange: Exchange;
   readonly #bucket: string;
   readonly #mode: (typeof MODES)[number] | undefined;
@@ -179,9 +182,10 @@ class Import {
     const exchange = this.#exchange;
     const { bodies, room, limits, turns } = exchange.services;
     const lanes = new KeyLanes(limits.concurrentWritesMax);
+    const options = { ...rowOptionsOf(exchange), seenKeys: this.seenKeys };
     const slice = turns.begin();
     try {
-      for await (const rows of readRows(bodies.chunks(exchange), rowOptionsOf(exchange))) {
+      for await (const rows of readRows(bodies.chunks(exchange), options)) {
         if (slice.isOver) await slice.next();
         for (const row of rows) {
           if (slice.isOver) await slice.next();

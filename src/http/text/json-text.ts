@@ -17,6 +17,7 @@ import {
   longString,
   shortString,
 } from "../../records/json-walk.ts";
+import { numberText } from "../../records/number-text.ts";
 
 export const JSON_DEPTH_MAX = 32;
 /** As long as a name of metadata may be, with every character escaped. */
@@ -25,6 +26,9 @@ const FORBIDDEN_NAMES: readonly string[] = ["__proto__", "constructor", "prototy
 /** Of a text without its long strings: what is made of it takes many times as much. */
 const REST_BYTES_MAX = 4 * 1024 * 1024;
 const SHORT_STRING_BYTES_MAX = 256;
+
+/** The types of this runtime do not know it. */
+const { rawJSON } = JSON as unknown as { rawJSON(literal: string): object };
 
 /** What is left out is not bounded; beyond: `value-too-large`. */
 export interface JsonBounds {
@@ -36,6 +40,8 @@ export interface JsonBounds {
   readonly depthMax?: number;
   /** Of the text without its long strings; 4 MiB unless given. */
   readonly restBytesMax?: number;
+  /** Numbers come as `JSON.rawJSON` of their `numberText`, for a caller that only writes them out again. */
+  readonly keepsDigits?: boolean;
 }
 
 /** @throws HutchError `bad-json`, `value-too-large` */
@@ -70,6 +76,7 @@ class Builder implements JsonListener {
   readonly #listLengthMax: number;
   readonly #depthMax: number;
   readonly #restBytesMax: number;
+  readonly #keepsDigits: boolean;
   readonly #root: Place = { holder: {}, name: 0 };
   /** In what is open, the innermost last. */
   readonly #places: Place[] = [this.#root];
@@ -84,7 +91,9 @@ class Builder implements JsonListener {
     listLengthMax = Infinity,
     depthMax = JSON_DEPTH_MAX,
     restBytesMax = REST_BYTES_MAX,
+    keepsDigits = false,
   }: JsonBounds = {}) {
+    this.#keepsDigits = keepsDigits;
     this.#depthMax = depthMax;
     this.#restBytesMax = restBytesMax;
     this.#valuesMax = valuesMax;
@@ -124,7 +133,9 @@ class Builder implements JsonListener {
     if (!isString || literal.length <= SHORT_STRING_BYTES_MAX) this.#take(literal.length);
     const value: unknown = isString ? shortString(literal) : JSON.parse(literal);
     if (value === undefined) this.#longStrings.push({ ...this.#places.at(-1)!, literal });
-    this.#put(value);
+    this.#put(
+      this.#keepsDigits && typeof value === "number" ? rawJSON(numberText(literal)) : value,
+    );
   }
 
   comma(): void {
