@@ -9,18 +9,29 @@ import { encodeValue } from "../redis/typed-value.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { Chunks } from "./text.ts";
 
+/** Rows go out when there are so many, or when they have so many characters. */
 const ROWS_TOGETHER = 256;
+const LENGTH_TOGETHER = 1024 * 1024;
+/** The end of the year 9999, the last that RFC 3339 can write. */
+const EXPIRY_MS_MAX = 253_402_300_799_999;
 
-/** @throws HutchError `bad-request` where the dump cannot be read on */
-export async function* dumpRows(chunks: Chunks): AsyncGenerator<readonly Row[]> {
+/**
+ * @param lengthMax characters of one record; a larger key is skipped while it is read, and refused alone
+ * @throws HutchError `bad-request` where the dump cannot be read on
+ */
+export async function* dumpRows(chunks: Chunks, lengthMax: number): AsyncGenerator<readonly Row[]> {
   let rows: Row[] = [];
+  let length = 0;
   let line = 0;
   try {
-    for await (const dumped of dumpedKeys(chunks)) {
-      rows.push(rowOf(dumped, ++line));
-      if (rows.length < ROWS_TOGETHER) continue;
+    for await (const dumped of dumpedKeys(chunks, lengthMax)) {
+      const row = rowOf(dumped, ++line, lengthMax);
+      rows.push(row);
+      length += row.json.length;
+      if (rows.length < ROWS_TOGETHER && length < LENGTH_TOGETHER) continue;
       yield rows;
       rows = [];
+      length = 0;
     }
   } catch (cause) {
     if (!(cause instanceof DecodeError)) throw cause;
@@ -30,10 +41,18 @@ export async function* dumpRows(chunks: Chunks): AsyncGenerator<readonly Row[]> 
   yield rows;
 }
 
-function rowOf({ key, value, database, expiresAtMs }: DumpedKey, line: number): Row {
+function rowOf(
+  { key, value, database, expiresAtMs }: DumpedKey,
+  line: number,
+  lengthMax: number,
+): Row {
   const name = JSON.stringify(textOf(key).slice(0, 64));
-  if (value === undefined)
-    return refusedRow(line, "bad-request", `${name} is a stream, which has no place here`);
+  const tooLarge = (): Row =>
+    refusedRow(line, "value-too-large", `${name} is longer than ${lengthMax} characters`);
+  if (value === undefined) return tooLarge();
+  if (value.kind === "unsupported") return refusedRow(line, "bad-request", `${name} ${value.why}`);
+  if (expiresAtMs > EXPIRY_MS_MAX)
+    return refusedRow(line, "bad-ttl", `${name} expires after the year 9999`);
   if (database !== 0)
     return refusedRow(line, "bad-request", `${name} is in database ${database}, want 0`);
   const { bytes, contentType } = encodeValue(value);
@@ -43,7 +62,8 @@ function rowOf({ key, value, database, expiresAtMs }: DumpedKey, line: number): 
     ...(contentType !== "" && { contentType }),
     ...(expiresAtMs !== 0 && { expiresAt: rfc3339(expiresAtMs) }),
   };
-  return { line, json: JSON.stringify(record), refusal: undefined };
+  const json = JSON.stringify(record);
+  return json.length > lengthMax ? tooLarge() : { line, json, refusal: undefined };
 }
 
 function textOf(text: string): string {

@@ -39,7 +39,8 @@ export async function* readRows(
   options: RowOptions = {},
 ): AsyncGenerator<readonly Row[]> {
   const bytes = await openBytes(chunks);
-  if (isDump(bytes.head)) return yield* dumpRows(bytes.chunks());
+  if (isDump(bytes.head))
+    return yield* dumpRows(bytes.chunks(), options.lengthMax ?? ROW_LENGTH_MAX);
   const { keyField = "", seenKeys = requestKeys() } = options;
   for await (const rows of textRows(bytes, options))
     yield keyField === "" ? rows : rows.map((row) => keyedRow(row, keyField, seenKeys));

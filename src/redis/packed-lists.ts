@@ -26,6 +26,8 @@ export function listpackItems(bytes: Uint8Array): string[] {
     // The length stands behind the item too, for those who walk backwards: 7 bits a byte.
     let length = end - at;
     for (at = end + 1; length > 127; length >>= 7) at++;
+    // Redis may take one byte more for a length of all ones, such as 16,383; the first byte is 0 then.
+    if (bytes[end] === 0) at++;
     if (at >= bytes.length) throw damaged("listpack");
   }
   return items;

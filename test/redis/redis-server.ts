@@ -15,14 +15,13 @@ export class RedisServer {
     this.folder = folder;
   }
 
-  /** `undefined` where none is installed. */
-  static async start() {
-    const program = Bun.which("redis-server");
+  /** `undefined` where none is installed. @param more options, which win over those here */
+  static async start(program = Bun.which("redis-server"), more = []) {
     if (program === null) return undefined;
     const folder = fs.mkdtempSync(join(tmpdir(), "hutch-redis-"));
     const path = join(folder, "socket");
     const options = ["--port", "0", "--unixsocket", path, "--save", "", "--dir", folder];
-    const child = Bun.spawn([program, ...options], { stdout: "ignore", stderr: "ignore" });
+    const child = Bun.spawn([program, ...options, ...more], { stdout: "ignore", stderr: "ignore" });
     const server = new RedisServer(child, folder);
     const endMs = performance.now() + DEADLINE_MS;
     while (!fs.existsSync(path) && performance.now() < endMs) await Bun.sleep(10);
