@@ -29,9 +29,11 @@ export const TERM_STEPS = 2 ** 21;
 const COPIES_END = 32;
 const MARK_NAME = ":";
 const FORMAT = 1;
-const KEY_DIGEST_BYTES = 8;
-/** Of the last writes of a key that had an `Idempotency-Key`. */
-export const RETRIES_MAX = 8;
+export const KEY_DIGEST_BYTES = 8;
+/** A record keeps at least so many of its last writes that had an `Idempotency-Key`. */
+export const RETRIES_MIN = 8;
+/** It keeps older ones until they are archived. At this number a further such write waits for that. */
+export const RETRIES_MAX = 48;
 /** A number that nobody else gets fits in: so much of each answer is always remembered. */
 const SHORT_ANSWER_BYTES_MAX = 64;
 /** Of all longer answers together, the newest first: each write of the key stores them once more. */
@@ -78,7 +80,7 @@ export function digestOfKey(idempotencyKey: string): string {
 /** What a key remembers after one more of them, the oldest first. */
 export function withRetry(retries: readonly Retry[], newest: Retry): readonly Retry[] {
   let leftBytes = LONG_ANSWERS_BYTES_MAX;
-  const kept = [...retries, newest].slice(-RETRIES_MAX).toReversed();
+  const kept = [...retries, newest].toReversed();
   const fitting = kept.map((retry) => {
     const bytes = utf8(retry.answer).length;
     if (bytes <= SHORT_ANSWER_BYTES_MAX) return retry;

@@ -8,9 +8,9 @@ const answersAfter = (...answers: readonly string[]): string[] => {
   return retries.map(({ answer }) => answer);
 };
 
-test("withRetry() keeps the last eight, with all their short answers", () => {
+test("withRetry() keeps all short answers", () => {
   const numbers = Array.from({ length: 12 }, (_, number) => `${number}`);
-  expect(answersAfter(...numbers)).toEqual(numbers.slice(-8));
+  expect(answersAfter(...numbers)).toEqual(numbers);
 });
 
 test("withRetry() keeps the newest long answers that fit into 1 KiB, and every short one", () => {

@@ -12,6 +12,7 @@ import { arbitraryReply, arbitraryRequest } from "../support/arbitrary-peer-mess
 import { bytes, nodeId, u32, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, encoded } from "./decoder.ts";
 import { storeOf } from "./own-entries-decoders.ts";
+import { ARCHIVED_RETRY } from "../../src/cluster/strong/retry-archive.ts";
 
 const COUNTER = 77;
 const ACTOR = parseActor("00".repeat(12));
@@ -23,6 +24,12 @@ const copy = fc.option(bytes, { nil: undefined });
 const write = arbitraryRequest
   .filter((request) => request.kind === "coordinate")
   .map(({ request }) => request);
+const retry = fc.record({
+  key: fc.uint8Array({ minLength: 8, maxLength: 8 }).map((digest) => digest.toHex()),
+  body: u32,
+  edition: whole,
+  answer: fc.constantFrom("", "42", "é"),
+});
 const question: fc.Arbitrary<message.StrongQuestion> = fc.oneof(
   fc.record({ kind: fc.constant("promise" as const), term: whole, internalKey: bytes }),
   fc.record({ kind: fc.constant("accept" as const), internalKey: bytes, record: bytes }),
@@ -40,6 +47,11 @@ const question: fc.Arbitrary<message.StrongQuestion> = fc.oneof(
     internalKey: bytes,
   }),
   fc.record({ kind: fc.constant("terms" as const), given }),
+  fc.record({
+    kind: fc.constant("archive" as const),
+    internalKey: bytes,
+    retries: fc.array(retry, { maxLength: 3 }),
+  }),
 );
 const word: fc.Arbitrary<message.ReplicaReply> = fc.record({
   isYes: fc.boolean(),
@@ -49,12 +61,6 @@ const word: fc.Arbitrary<message.ReplicaReply> = fc.record({
   record: copy,
 });
 
-const retry = fc.record({
-  key: fc.uint8Array({ minLength: 8, maxLength: 8 }).map((digest) => digest.toHex()),
-  body: u32,
-  edition: whole,
-  answer: fc.constantFrom("", "42", "é"),
-});
 const mark: fc.Arbitrary<Mark> = fc.record({
   edition: fc.integer({ min: 1, max: COUNTER }),
   retries: fc.array(retry, { minLength: 1, maxLength: 8 }),
@@ -96,6 +102,15 @@ export const STRONG_DECODERS: readonly Decoder[] = [
     message.COORDINATED,
     arbitraryReply.filter((reply) => reply.kind === "coordinated"),
   ),
+  decoder({
+    name: "archived retry",
+    covers: ["cluster/strong/retry-archive.ts ARCHIVED_RETRY"],
+    valid: fc
+      .record({ expiresAtMs: whole, isOnMajority: fc.boolean(), retry })
+      .map(ARCHIVED_RETRY.encode),
+    ...ARCHIVED_RETRY,
+    refusals: ["decode"],
+  }),
   decoder({
     name: "mark of a strong key",
     covers: ["causality/timeline.ts"],

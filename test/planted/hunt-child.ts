@@ -31,6 +31,7 @@ import { runTold } from "../support/told-run.ts";
 import { runUneven } from "../support/uneven-run.ts";
 import type { OwnRun } from "./bugs.ts";
 import type { HuntedRun } from "./hunt.ts";
+import { runStrongRetries } from "../support/strong-retries-run.ts";
 
 const { values } = parseArgs({
   options: {
@@ -89,6 +90,7 @@ const OWN_RUNS = {
   caches: (seed) => runCacheScenarios(seed) || runCaches(seed),
   strong: (seed) => runStrong(seed),
   "strong scenarios": runStrongScenarios,
+  "strong retries": runStrongRetries,
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   copies: runCopies,
@@ -98,7 +100,9 @@ const OWN_RUNS = {
 async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told" | "story">> {
   const { run } = values;
   if (run === "") return runPlan(drawPlan(seed), { words });
-  const message = await OWN_RUNS[run as OwnRun](seed); // `hunt.ts` names one
+  const own = OWN_RUNS[run as OwnRun]; // `hunt.ts` names one
+  // A broken assertion is a finding of its seed.
+  const message = await Promise.try(own, seed).catch((thrown) => `it threw: ${messageOf(thrown)}`);
   const violations = message === "" ? [] : [{ invariant: run, message, key: "" }];
   return { violations, told: [], story: "" };
 }

@@ -3,6 +3,7 @@ import type { PlantedBug } from "./bugs.ts";
 
 const COPY = "cluster/strong/strong-copy.ts";
 const TERMS = "cluster/replica/terms.ts";
+const ARCHIVE = "cluster/strong/retry-archive.ts";
 const LEADER = "cluster/strong/leader.ts";
 
 export const STRONG: readonly PlantedBug[] = [
@@ -120,6 +121,30 @@ export const STRONG: readonly PlantedBug[] = [
         file: "cluster/strong/leader-route.ts",
         find: `return this.request === undefined || this.request.idempotencyKey !== "";`,
         replace: `return this.candidates.length >= 0;`,
+      },
+    ],
+  },
+  {
+    name: "archive-not-asked",
+    what: "A new leader looks for the first attempt of a retry in its own archive only.",
+    foundBy: "strong retries",
+    edits: [
+      {
+        file: ARCHIVE,
+        find: "    return markOf(held).retries.length >= RETRIES_MIN;",
+        replace: "    return markOf(held).retries.length < 0;",
+      },
+    ],
+  },
+  {
+    name: "retry-leaves-unarchived",
+    what: "A retry leaves the record of its key before a majority has archived it.",
+    foundBy: "strong retries",
+    edits: [
+      {
+        file: ARCHIVE,
+        find: "while (retries.length - first > RETRIES_MIN && this.#isOnMajority(place, retries[first]!))",
+        replace: "while (retries.length - first > RETRIES_MIN)",
       },
     ],
   },

@@ -4,6 +4,7 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { STRONG_SCENARIOS, strongScenario } from "../support/strong-scenarios.ts";
 import { runStrong } from "../support/strong-run.ts";
+import { runStrongRetries } from "../support/strong-retries-run.ts";
 
 interface Sent {
   readonly method?: string;
@@ -326,6 +327,14 @@ describe("what random runs seldom meet", () => {
 describe("every strong key has one order", () => {
   // 5: two clients got the same number, which was a field beside others.
   // 43: a value was refused as ended by a clock that had gone on since it was looked at.
+  test.each([2, ...freshSeeds(2)])(
+    "a retried increment counts once, long after: seed %d",
+    (seed) => {
+      expect(runStrongRetries(seed)).toBe("");
+    },
+    60_000,
+  );
+
   // 72791: the power went at a call that a fault had named, when all was to be well again.
   // 75001: a write was refused by one node and done by another, which had been asked before and was slow.
   test.each([5, 43, 72791, 75001, ...freshSeeds(5)])(

@@ -19,6 +19,7 @@ import { type Payload, tombstone } from "../../causality/payload.ts";
 import { type Dotted, copyPayload } from "../../causality/record.ts";
 import {
   type Mark,
+  RETRIES_MIN,
   TERM_STEPS,
   marked,
   markOf,
@@ -41,10 +42,12 @@ export interface LedKey {
 }
 
 /** A term that is this node's. */
-interface Lead {
+export interface Lead {
   readonly term: number;
   /** Versions that it has given out. */
   count: number;
+  /** The time of the latest version from an earlier term whose record may have archived retries; 0 for none. */
+  inheritedHlc: number;
 }
 
 /** What a majority has shown that has promised the term. */
@@ -115,8 +118,11 @@ export class Leader {
         lead === undefined ? await this.takeTerm(group, key) : await this.askOwners(key, lead);
       // Others may have gone on with the key, or with the term, since it was shown, and nobody may wait any more.
       const isInTime = clock.monoMs() < deadlineMonoMs;
-      if (shown !== undefined && isInTime && this.leadOf(group) === shown.lead)
-        return decide(shown.lead, later(shown.latest, this.copies.read(place).single));
+      if (shown !== undefined && isInTime && this.leadOf(group) === shown.lead) {
+        const latest = later(shown.latest, this.copies.read(place).single);
+        if (latest !== undefined) inherit(shown.lead, latest);
+        return decide(shown.lead, latest);
+      }
       await clock.sleep(PAUSE_MS + (random.u32() % PAUSE_SPREAD_MS));
     }
     throw noMajority();
@@ -160,7 +166,11 @@ export class Leader {
       termOf(this.copies.read(place).single?.counter ?? 0),
       this.heard.get(group) ?? 0,
     );
-    const lead: Lead = { term: Math.max(known + 1, this.termAgo(lagMs)), count: 0 };
+    const lead: Lead = {
+      term: Math.max(known + 1, this.termAgo(lagMs)),
+      count: 0,
+      inheritedHlc: 0,
+    };
     const shown = await this.askOwners(key, lead);
     if (shown === undefined || this.node.terms.of(group).term >= lead.term) return undefined;
     const { isYes } = await this.copies.promise(place, lead.term, this.node.id);
@@ -274,11 +284,16 @@ export function holdersOf(sets: OwnerSets): readonly NodeId[] {
   return sets.length === 1 ? sets[0]! : [...new Set(sets.flat())];
 }
 
+function inherit(lead: Lead, version: Dotted): void {
+  if (termOf(version.counter) < lead.term && markOf(version).retries.length >= RETRIES_MIN)
+    lead.inheritedHlc = Math.max(lead.inheritedHlc, version.payload.hlc);
+}
+
 function later(a: Dotted | undefined, b: Dotted | undefined): Dotted | undefined {
   return (a?.counter ?? 0) >= (b?.counter ?? 0) ? a : b;
 }
 
-function noMajority(silence?: string): HutchError {
+export function noMajority(silence?: string): HutchError {
   const why = silence ?? "a majority of its owners does not answer";
   return new HutchError("unavailable", `Cannot decide on the strong key: ${why}`);
 }

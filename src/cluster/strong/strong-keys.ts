@@ -47,6 +47,7 @@ import type { Topics } from "../peers/topics.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import { explainKey } from "../request/explain.ts";
 import type { RequestGate } from "../request/request-gate.ts";
+import { RetryArchive } from "./retry-archive.ts";
 
 /** Nobody waits longer to be told why. */
 const EXPLAIN_MS = 1000;
@@ -61,6 +62,7 @@ export class StrongKeys implements KeyProtocol {
   private readonly copies: StrongCopy;
   private readonly owners: StrongOwners;
   private readonly reads: StrongReads;
+  private readonly archive: RetryArchive;
   private readonly writes: StrongWrites;
   private readonly sessions: Sessions;
   private readonly gate: RequestGate;
@@ -77,7 +79,8 @@ export class StrongKeys implements KeyProtocol {
     this.recall = new Recall(node, this.owners);
     this.leader = new Leader(this.copies, this.owners);
     this.reads = new StrongReads(this.copies, this.owners, this.leader);
-    this.writes = new StrongWrites(node, sessions, this.leader, this.reads);
+    this.archive = new RetryArchive(node, this.owners);
+    this.writes = new StrongWrites(node, sessions, this.leader, this.reads, this.archive);
   }
 
   start(): void {
@@ -233,6 +236,8 @@ export class StrongKeys implements KeyProtocol {
     }
     // No `await` comes between what an owner has promised and what it stores.
     await this.prepared();
+    if (question.kind === "archive")
+      return this.archive.store(place, question.retries, false).then(() => YES);
     return question.kind === "promise"
       ? this.copies.promise(place, question.term, from)
       : this.copies.accept(place, question.record, from);

@@ -7,8 +7,16 @@
  *   write     decide this client's write: you lead the key, or know who does
  *   restore   the same for a value from a backup, which keeps its time
  *   settle    make sure of what the key holds, and tell me
+ *   archive   keep these retries, which are about to leave the record of the key
  *   terms     what have you promised? Take over what I have
  */
+import { hex } from "../../base/bytes.ts";
+import {
+  KEY_DIGEST_BYTES,
+  LONG_ANSWERS_BYTES_MAX,
+  RETRIES_MAX,
+  type Retry,
+} from "../../causality/timeline.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import type { CoordinatedReply } from "../peers/peer-messages.ts";
 import {
@@ -20,8 +28,10 @@ import {
   list,
   message,
   optional,
+  raw,
   struct,
   text,
+  u32,
   variants,
   varint,
 } from "../../base/message-table.ts";
@@ -39,6 +49,18 @@ const write: Field<WriteRequest> = {
   read: decodeWriteRequest,
 };
 
+const digest = raw(KEY_DIGEST_BYTES);
+export const RETRY: Field<Retry> = struct({
+  key: {
+    bytesMin: KEY_DIGEST_BYTES,
+    write: (writer, key: string) => digest.write(writer, Uint8Array.fromHex(key)),
+    read: (reader) => hex(digest.read(reader)),
+  },
+  body: u32,
+  edition: varint,
+  answer: text(LONG_ANSWERS_BYTES_MAX),
+});
+
 const FORWARDED = { isPassedOn: flag, bucket: text(BUCKET_BYTES_MAX), key: bytes, request: write };
 
 const QUESTION = variants(
@@ -51,6 +73,7 @@ const QUESTION = variants(
     settle: [5, struct({ isPassedOn: flag, internalKey: bytes })],
     terms: [6, struct({ given: list(GIVEN_PROMISE, TERMS_MAX) })],
     restore: [7, struct({ ...FORWARDED, savedHlc: varint })],
+    archive: [8, struct({ internalKey: bytes, retries: list(RETRY, RETRIES_MAX) })],
   },
   "question about a strong key",
 );
@@ -67,7 +90,7 @@ const COPY = struct({
   /** Left out where there is no copy, or an equal one. */
   record: optional(bytes),
 });
-/** Of `promise`, `accept`, `look` and `settle`. */
+/** Of `promise`, `accept`, `look`, `settle` and `archive`. */
 export type ReplicaReply = ValueOf<typeof COPY>;
 /** With nothing to show. */
 export const YES: ReplicaReply = {

@@ -2,13 +2,12 @@
  * What a client's write makes of a strong key, at the node that leads it.
  *
  * Conditions are exact: the leader decides on what the key holds, and refuses only on what a majority shows, because
- * its own copy may have a version that nobody will ever be told of. A repetition of a write is known by the key's
- * record itself, so whichever node leads by then gives the first answer. The record has room for the last few; the
- * leader knows more of its own.
+ * its own copy may have a version that nobody will ever be told of. A retry is recognised by the key's record,
+ * or by its archive (`retry-archive.ts`), so whichever node leads by then gives the first answer.
  */
 import { readU32 } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES, hex, utf8, utf8Text } from "../../base/bytes.ts";
-import { attempt, HutchError } from "../../base/errors.ts";
+import { attempt, HutchError, messageOf } from "../../base/errors.ts";
 import { SecondChanceCache } from "../../base/second-chance.ts";
 import { type Dotted, recordOf } from "../../causality/record.ts";
 import { contextOf } from "../../causality/siblings.ts";
@@ -16,6 +15,8 @@ import {
   type Mark,
   LONG_ANSWERS_BYTES_MAX,
   NOTHING_LEFT,
+  RETRIES_MAX,
+  RETRIES_MIN,
   type Retry,
   digestOfKey,
   markOf,
@@ -35,9 +36,10 @@ import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts
 import type { Sessions } from "../request/sessions.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { ExactWrites, madeBy } from "../request/exact-write.ts";
-import type { Leader, LedKey, Stored } from "./leader.ts";
+import type { Lead, Leader, LedKey, Stored } from "./leader.ts";
 import type { StrongReads } from "./strong-reads.ts";
 import { encodedSingle } from "./strong-copy.ts";
+import type { RetryArchive } from "./retry-archive.ts";
 
 /** How often a write is decided anew because what refused it was gone a moment later. */
 const ROUNDS_MAX = 5;
@@ -58,16 +60,37 @@ type Outcome =
   | { readonly kind: "unchanged"; readonly stored: Stored | undefined; readonly result: Uint8Array }
   | { readonly kind: "refused" };
 
+/** What has to happen before a write with an `Idempotency-Key` can be decided. */
+type Obstacle =
+  /** A majority has to be asked for its first attempt, once in each term. */
+  | { readonly kind: "unknown"; readonly lead: Lead }
+  /** The record has no room for another retry. */
+  | { readonly kind: "full" };
+
+/** What a majority had archived of a write when `lead` had begun. */
+interface Recalled {
+  readonly lead: Lead;
+  readonly first: Retry | undefined;
+}
+
 export class StrongWrites {
   private readonly node: LocalNode;
   private readonly sessions: Sessions;
   private readonly leader: Leader;
   private readonly reads: StrongReads;
+  private readonly archive: RetryArchive;
   private readonly exact: ExactWrites;
-  /** Writes that are done, and so are part of what every later leader goes on from. */
+  /** Writes that are done, with the long answers for which a record has no room. */
   private readonly firsts = new SecondChanceCache<string, Retry>(FIRSTS_BYTES_MAX);
 
-  constructor(node: LocalNode, sessions: Sessions, leader: Leader, reads: StrongReads) {
+  constructor(
+    node: LocalNode,
+    sessions: Sessions,
+    leader: Leader,
+    reads: StrongReads,
+    archive: RetryArchive,
+  ) {
+    this.archive = archive;
     this.node = node;
     this.sessions = sessions;
     this.leader = leader;
@@ -82,6 +105,7 @@ export class StrongWrites {
       const outcome = await this.madeSure(write, await this.decide(write));
       if (outcome.kind !== "refused") {
         this.learn(write, outcome);
+        this.archiveIfDue(write, outcome.stored);
         return this.answer(write, outcome);
       }
       // A majority may show less than this node has stored in vain: the second look is decided on that, too.
@@ -114,14 +138,37 @@ export class StrongWrites {
     return isOurs ? { ...outcome, stored: settled } : outcome;
   }
 
-  private decide(write: StrongWrite): Promise<Outcome> {
-    const { leader } = this;
-    return leader.lead(write, (lead, held): Outcome | Promise<Outcome> => {
-      const first = held && this.firstOf(write, held);
-      if (first !== undefined)
-        return leader
-          .confirm(write, lead, held!)
-          .then((stored) => ({ kind: "repeated", stored, first }));
+  /** `Leader.lead` ends the loop at the deadline of the write. */
+  private async decide(write: StrongWrite): Promise<Outcome> {
+    const { archive, leader } = this;
+    for (let recalled: Recalled | undefined; ;) {
+      const outcome = await this.tryToDecide(write, recalled);
+      if (outcome.kind === "full")
+        await archive.archive(write, async () => (await leader.settle(write))?.single);
+      else if (outcome.kind === "unknown") {
+        const first = await archive.elsewhere(write, digestOfKey(write.request.idempotencyKey));
+        recalled = { lead: outcome.lead, first };
+      } else return outcome;
+    }
+  }
+
+  private tryToDecide(
+    write: StrongWrite,
+    recalled: Recalled | undefined,
+  ): Promise<Outcome | Obstacle> {
+    const { archive, leader } = this;
+    return leader.lead(write, (lead, held): Outcome | Obstacle | Promise<Outcome> => {
+      const retries = held === undefined ? [] : archive.kept(write.place, held);
+      if (held !== undefined && write.request.idempotencyKey !== "") {
+        const first = this.firstOf(write, held, recalled?.first);
+        if (first !== undefined)
+          return leader
+            .confirm(write, lead, held)
+            .then((stored) => ({ kind: "repeated", stored, first }));
+        if (recalled?.lead !== lead && archive.mayLack(write, lead, held))
+          return { kind: "unknown", lead };
+        if (retries.length >= RETRIES_MAX) return { kind: "full" };
+      }
       const current = this.stateOf(write.place, held);
       if (!this.exact.allows(write, current)) return { kind: "refused" };
       // None where what is there is of another type, or has no room for it.
@@ -134,7 +181,7 @@ export class StrongWrites {
         change === undefined
           ? leader.confirm(write, lead, held!)
           : leader.store(write, lead, this.exact.payloadOf(write, change, held), (counter) =>
-              markFor(counter, write.request, change, held),
+              markFor(counter, write.request, change, retries),
             );
       return storing.then((stored) => ({
         kind: change === undefined ? "unchanged" : "stored",
@@ -152,11 +199,29 @@ export class StrongWrites {
     this.firsts.set(key, first, FIRST_BYTES + first.answer.length);
   }
 
-  private firstOf({ request, place }: PendingWrite, held: Dotted): Retry | undefined {
+  /** In the background. Where it fails, the record keeps its retries and a later write tries again. */
+  private archiveIfDue(write: StrongWrite, stored: Stored | undefined): void {
+    if (stored?.isDone !== true || !this.archive.isDue(stored.single)) return;
+    const { logger } = this.node;
+    this.archive
+      .archive(write, async () => stored.single)
+      .catch((thrown: unknown) =>
+        logger.debug("retries_not_archived", { reason: messageOf(thrown) }),
+      );
+  }
+
+  private firstOf(
+    { request, place }: PendingWrite,
+    held: Dotted,
+    recalled: Retry | undefined,
+  ): Retry | undefined {
     const { idempotencyKey } = request;
-    if (idempotencyKey === "") return undefined;
     const key = digestOfKey(idempotencyKey);
-    const kept = markOf(held).retries.find((retry) => retry.key === key);
+    const { retries } = markOf(held);
+    const kept =
+      retries.find((retry) => retry.key === key) ??
+      recalled ??
+      (retries.length < RETRIES_MIN ? undefined : this.archive.here(place, key));
     const known = this.firsts.get(hex(idempotencyKeyOf(place.internalKey, idempotencyKey)));
     // We may know an answer for which the key has no room any more.
     const first = kept === undefined || kept.edition === known?.edition ? known : kept;
@@ -214,9 +279,8 @@ function markFor(
   counter: number,
   request: WriteRequest,
   change: WriteRequest,
-  held: Dotted | undefined,
+  retries: readonly Retry[],
 ): Mark {
-  const retries = held === undefined ? [] : markOf(held).retries;
   if (request.idempotencyKey === "") return { edition: counter, retries };
   const key = digestOfKey(request.idempotencyKey);
   const answer = request.kind === "patch" ? answerOf(change) : "";
