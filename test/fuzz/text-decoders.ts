@@ -319,9 +319,9 @@ const files: readonly Decoder[] = [
       "records/heading.ts readHeading",
       "records/member-texts.ts memberTexts",
       "records/members.ts readMembers",
-      "records/keyed-rows.ts",
       "records/other-stores.ts",
       "records/read-rows.ts readRows",
+      "records/json-rows.ts",
       "records/text.ts readText",
     ],
     valid: oneOf(
@@ -341,12 +341,23 @@ const files: readonly Decoder[] = [
     },
     refusals: ["bad-request"],
   }),
+  decoder({
+    name: "rows with their key among their fields",
+    covers: ["records/keyed-rows.ts", "records/number-text.ts"],
+    valid: oneOf(
+      '{"id":9007199254740993,"at":[{"day":1.5}]}\n{"id":"a","at":[{"day":"b"}]}\n',
+      '{"Item":{"id":{"N":"+.5"},"at":{"L":[{"M":{"day":{"S":"b"},"on":{"BOOL":true}}}]}}}',
+      "id,at.0.day\na,1\na,1\n",
+    ),
+    decode: (input) => (input[0] === 0x1f ? REFUSED : membersIn(input, 64, "id,at.0.day")),
+    refusals: ["bad-request"],
+  }),
 ];
 
 /** What each record says, or the code of its refusal. */
-function membersIn(input: Uint8Array, pieceBytes: number): unknown[] {
+function membersIn(input: Uint8Array, pieceBytes: number, keyField = ""): unknown[] {
   return settled(
-    Array.fromAsync(readRows(piecesOf(input, pieceBytes)), (rows) =>
+    Array.fromAsync(readRows(piecesOf(input, pieceBytes), { keyField }), (rows) =>
       rows.map(({ line, json, refusal }) => [line, refusal?.code ?? membersOf(json)]),
     ),
   ).flat();
