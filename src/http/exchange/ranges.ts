@@ -26,19 +26,17 @@ const ONE_RANGE = /^bytes=[ \t,]*(?:(\d+)-(\d*)|-(\d+))[ \t,]*$/i;
  * @param range the header `Range`; `null` where there is none, as for the next
  * @param ifRange the header `If-Range`
  * @param etag of what is stored, as the answer has it, in quotes
- * @param lastModified of the same, as the answer has it
  * @param length of the whole, as it is stored
  */
 export function rangeOf(
   range: string | null,
   ifRange: string | null,
   etag: string,
-  lastModified: string,
   length: number,
 ): "whole" | "unsatisfiable" | ByteRange {
   if (range === null) return "whole";
-  // Both by exact match, so a weak tag fits nothing. Only a client without the tag may send a date (section 13.1.5).
-  if (ifRange !== null && ifRange !== etag && ifRange !== lastModified) return "whole";
+  // Only a strong validator counts (section 13.1.5). A date is none: two versions may be written in one second.
+  if (ifRange !== null && ifRange !== etag) return "whole";
   const [, first, last, count] = ONE_RANGE.exec(range) ?? [];
   if (count !== undefined) return lastBytes(Number(count), length);
   if (first === undefined) return "whole";
@@ -68,7 +66,7 @@ export function takeRange(
   if (head.isPlainRead || request.method !== "GET") return undefined;
   const range = request.headers.get("range");
   const ifRange = request.headers.get("if-range");
-  const taken = rangeOf(range, ifRange, headers["ETag"]!, headers["Last-Modified"]!, length);
+  const taken = rangeOf(range, ifRange, headers["ETag"]!, length);
   if (taken === "whole") return undefined;
   if (taken === "unsatisfiable")
     throw new HutchError(

@@ -8,7 +8,7 @@ const ETAG = '"v1"';
 const DATE = "Sat, 21 Nov 2026 13:44:29 GMT";
 
 const asked = (range, length = 10, ifRange = null) => {
-  const taken = rangeOf(range, ifRange, ETAG, DATE, length);
+  const taken = rangeOf(range, ifRange, ETAG, length);
   return typeof taken === "string" ? taken : `${taken.start}..${taken.end}`;
 };
 
@@ -63,19 +63,7 @@ describe("rangeOf()", () => {
 
   test("If-Range wants exactly this version, or the whole", () => {
     expect(asked("bytes=2-5", 10, ETAG)).toBe("2..6");
-    expect(asked("bytes=2-5", 10, DATE)).toBe("2..6");
-    for (const other of [
-      '"v2"',
-      'W/"v1"',
-      "v1",
-      "",
-      "*",
-      `${ETAG}, "v2"`,
-      "Sat, 21 Nov 2026 13:44:28 GMT",
-      // Later than what is stored, but not its date: no "unmodified since".
-      "Sat, 21 Nov 2026 13:44:30 GMT",
-      "yesterday",
-    ])
+    for (const other of ['"v2"', 'W/"v1"', "v1", "", "*", `${ETAG}, "v2"`, DATE, "yesterday"])
       expect(`${other}: ${asked("bytes=2-5", 10, other)}`).toBe(`${other}: whole`);
     // The part is not looked at where it is not wanted.
     expect(asked("bytes=10-", 10, '"v2"')).toBe("whole");
@@ -87,7 +75,7 @@ describe("rangeOf()", () => {
     fc.assert(
       fc.property(fc.nat(20), place, fc.option(place), (length, first, last) => {
         const whole = value.slice(0, length);
-        const taken = rangeOf(`bytes=${first}-${last ?? ""}`, null, ETAG, DATE, length);
+        const taken = rangeOf(`bytes=${first}-${last ?? ""}`, null, ETAG, length);
         const wanted = whole.filter((_, index) => index >= first && index <= (last ?? length));
         if (last !== null && last < first) expect(taken).toBe("whole");
         else if (wanted.length === 0) expect(taken).toBe("unsatisfiable");
@@ -149,6 +137,8 @@ describe("GET with Range", () => {
     const rest = { Range: "bytes=8-", "If-Range": headers.get("etag") };
     expect((await f.send("GET /v1/kv/media/film", null, rest)).status).toBe(206);
     await f.send("PUT /v1/kv/media/film", "abcdefghij");
+    const byDate = { ...rest, "If-Range": headers.get("last-modified") };
+    expect((await f.send("GET /v1/kv/media/film", null, byDate)).status).toBe(200);
     const other = await f.send("GET /v1/kv/media/film", null, rest);
     expect([other.status, await other.text()]).toEqual([200, "abcdefghij"]);
   });
