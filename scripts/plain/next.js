@@ -198,7 +198,15 @@ class SharedStore {
   }
   async write(kind, name, entry, seconds) {
     const ttl = Math.ceil(Math.min(Math.max(seconds, 1), LIFE_SECONDS));
-    await this.#made.entries.put(await this.keyOf(kind, name), pack(entry), { context: "", ttl });
+    const { entries } = this.#made;
+    const key = await this.keyOf(kind, name);
+    try {
+      await entries.put(key, pack(entry), { context: "", ttl });
+    } catch (thrown) {
+      if (thrown instanceof HutchError && thrown.retry === "no")
+        await entries.delete(key, { context: "" });
+      throw thrown;
+    }
   }
   async keyOf(kind, name) {
     const key = `${kind}/${name}`;

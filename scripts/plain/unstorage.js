@@ -27,7 +27,8 @@ function hutchDriver(options) {
   const bucket = plainBucket(client, name);
   const pathOf = (key) => key.replaceAll(":", separator);
   const put = async (key, value, item = {}) => {
-    await bucket.put(pathOf(key), value, { context: "", ttl: item.ttl ?? options.ttl });
+    const ttl = item.ttl ?? options.ttl;
+    await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl });
   };
   return {
     name: "hutch",

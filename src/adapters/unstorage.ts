@@ -15,7 +15,7 @@ export interface DriverOptions extends Partial<HutchClientOptions> {
   readonly client?: HutchClient | undefined;
   /** Default: `cache`. */
   readonly bucket?: string | undefined;
-  /** Seconds that a value lives if its own write does not say. */
+  /** Seconds that a value lives if its own write does not say; 0 as in `ItemOptions`. */
   readonly ttl?: number | undefined;
   /** Between the parts of a stored key. Default: `/`, as with the http driver. */
   readonly separator?: "/" | ":" | undefined;
@@ -37,7 +37,7 @@ export interface HutchDriver {
 }
 
 export interface ItemOptions {
-  /** Seconds. */
+  /** Seconds; 0 for no expiry, unless the bucket has a `ttl`. */
   readonly ttl?: number | undefined;
 }
 
@@ -50,7 +50,8 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
   const bucket = plainBucket(client, name);
   const pathOf = (key: string): string => key.replaceAll(":", separator);
   const put = async (key: string, value: Uint8Array, item: ItemOptions = {}): Promise<void> => {
-    await bucket.put(pathOf(key), value, { context: "", ttl: item.ttl ?? options.ttl });
+    const ttl = item.ttl ?? options.ttl;
+    await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl });
   };
   return {
     name: "hutch",

@@ -98,6 +98,21 @@ describe("cacheHandler", () => {
     expect([a!.said, b!.said]).toEqual([[], []]);
   });
 
+  test("an entry that has grown too large takes the old one away, and the log says why", async () => {
+    const server = new Server("grown");
+    const large = "x".repeat(1024 * 1024);
+    for (const [small, grown, set, get] of [
+      [PAGE, { ...PAGE, html: large }, LIFE, APP],
+      [FETCHED, { ...FETCHED, data: { body: large } }, { fetchCache: true }, { kind: "FETCH" }],
+    ]) {
+      await server.request().set("/list", small, set);
+      expect(await server.request().get("/list", get)).not.toBeNull();
+      await server.request().set("/list", grown, set);
+      expect(await server.request().get("/list", get)).toBeNull();
+    }
+    expect(server.said[0]).toMatch(/^hutch\/next: Cannot .* bytes/);
+  });
+
   test("a page is of its build and deployment, what was fetched of all", async () => {
     const server = new Server("builds");
     await server.request().set("/", PAGE, LIFE);

@@ -53,6 +53,15 @@ test("a value lives as long as its write says, else as the driver", async () => 
   expect([await leftOf("a"), await leftOf("b")]).toEqual([60, 600]);
 });
 
+test("a ttl of 0 is no expiry, in a write and in the driver", async () => {
+  await storageOf({ bucket: "zero", ttl: 60 }).setItem("a", "1", { ttl: 0 });
+  await storageOf({ bucket: "zero", ttl: 0 }).setItemRaw("b", new Uint8Array([1]));
+  for (const key of ["a", "b"]) {
+    const answer = await node.send(`${NODE_URL}/unstorage/zero/${key}`, { method: "GET" });
+    expect([answer.status, answer.headers.get("x-ttl")]).toEqual([200, null]);
+  }
+});
+
 test("the http driver finds the same keys", async () => {
   await storageOf({ bucket: "shared" }).setItem("a:b", "1");
   const answer = await node.send(`${NODE_URL}/unstorage/shared/a/:`, { method: "GET" });

@@ -107,7 +107,11 @@ export class SharedStore {
     return stored === undefined ? undefined : unpack(stored);
   }
 
-  /** @param seconds that it may be used; the store forgets it then */
+  /**
+   * Where the entry is refused, the old one is deleted: it would be served for as long as the new ones are refused.
+   *
+   * @param seconds that it may be used; the store forgets it then
+   */
   async write<Head>(
     kind: string,
     name: string,
@@ -115,7 +119,15 @@ export class SharedStore {
     seconds: number,
   ): Promise<void> {
     const ttl = Math.ceil(Math.min(Math.max(seconds, 1), LIFE_SECONDS));
-    await this.#made.entries.put(await this.keyOf(kind, name), pack(entry), { context: "", ttl });
+    const { entries } = this.#made;
+    const key = await this.keyOf(kind, name);
+    try {
+      await entries.put(key, pack(entry), { context: "", ttl });
+    } catch (thrown) {
+      if (thrown instanceof HutchError && thrown.retry === "no")
+        await entries.delete(key, { context: "" });
+      throw thrown;
+    }
   }
 
   /** Names that are too long for a key are hashed. */

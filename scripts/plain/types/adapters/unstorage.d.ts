@@ -11,7 +11,7 @@ export interface DriverOptions extends Partial<HutchClientOptions> {
 	readonly client?: HutchClient | undefined;
 	/** Default: `cache`. */
 	readonly bucket?: string | undefined;
-	/** Seconds that a value lives if its own write does not say. */
+	/** Seconds that a value lives if its own write does not say; 0 as in `ItemOptions`. */
 	readonly ttl?: number | undefined;
 	/** Between the parts of a stored key. Default: `/`, as with the http driver. */
 	readonly separator?: "/" | ":" | undefined;
@@ -31,7 +31,7 @@ export interface HutchDriver {
 	clear(base?: string): Promise<void>;
 }
 export interface ItemOptions {
-	/** Seconds. */
+	/** Seconds; 0 for no expiry, unless the bucket has a `ttl`. */
 	readonly ttl?: number | undefined;
 }
 export declare function hutchDriver(options: DriverOptions): HutchDriver;

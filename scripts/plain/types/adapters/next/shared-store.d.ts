@@ -24,7 +24,11 @@ export declare class SharedStore {
 	/** The answer of `work`, or `otherwise` where the store has none. */
 	ask<Answer>(work: () => Promise<Answer>, otherwise: Answer): Promise<Answer>;
 	read<Head>(kind: string, name: string): Promise<Unpacked<Head> | undefined>;
-	/** @param seconds that it may be used; the store forgets it then */
+	/**
+	* Where the entry is refused, the old one is deleted: it would be served for as long as the new ones are refused.
+	*
+	* @param seconds that it may be used; the store forgets it then
+	*/
 	write<Head>(kind: string, name: string, entry: Unpacked<Head>, seconds: number): Promise<void>;
 	/** Names that are too long for a key are hashed. */
 	keyOf(kind: string, name: string): Promise<string>;
