@@ -1259,15 +1259,24 @@ class Bucket {
     const { codec } = this.#options;
     if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
       throw new SiblingsError(key, siblings, context);
-    const isWritten = options.writeBack !== false;
+    const writeBack = async (write) => {
+      try {
+        if (options.writeBack !== false)
+          return await write();
+      } catch (thrown) {
+        if (!(thrown instanceof HutchError && thrown.code === "read-only"))
+          throw thrown;
+      }
+      return { context, etag };
+    };
     const input = await resolve(siblings, key);
     if (input === undefined) {
-      const deleted = isWritten ? await this.delete(key, { ...options, context }) : { context };
+      const deleted = await writeBack(() => this.delete(key, { ...options, context }));
       return absentEntry(key, deleted.context);
     }
     const write = keeping(keptOf(siblings), { ...options, context });
     const encoded = await encodedBy(codec, input);
-    const written = isWritten ? await this.#write("PUT", key, write, await encodeContent(encoded, write.contentEncoding)) : { context, etag };
+    const written = await writeBack(async () => this.#write("PUT", key, write, await encodeContent(encoded, write.contentEncoding)));
     return {
       kind: "value",
       key,

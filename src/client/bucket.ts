@@ -11,6 +11,7 @@
  */
 
 import { utf8 } from "../base/bytes.ts";
+import { HutchError } from "../base/errors.ts";
 import { batchBody, batchResults } from "./batch.ts";
 import type { Calls } from "./calls.ts";
 import { type Codec, bytes, encodedBy, text } from "./codecs.ts";
@@ -367,17 +368,25 @@ export class Bucket<Value, Input = Value> {
     // To `resolve` it would look like one that is deleted.
     if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
       throw new SiblingsError(key, siblings, context);
-    const isWritten = options.writeBack !== false;
+    const writeBack = async (write: () => Promise<Written>) => {
+      try {
+        if (options.writeBack !== false) return await write();
+      } catch (thrown) {
+        // A follower serves reads; its siblings are resolved where the bucket takes writes.
+        if (!(thrown instanceof HutchError && thrown.code === "read-only")) throw thrown;
+      }
+      return { context, etag };
+    };
     const input = await resolve(siblings, key);
     if (input === undefined) {
-      const deleted = isWritten ? await this.delete(key, { ...options, context }) : { context };
+      const deleted = await writeBack(() => this.delete(key, { ...options, context }));
       return absentEntry(key, deleted.context);
     }
     const write = keeping(keptOf(siblings), { ...options, context });
     const encoded = await encodedBy(codec, input);
-    const written = isWritten
-      ? await this.#write("PUT", key, write, await encodeContent(encoded, write.contentEncoding))
-      : { context, etag };
+    const written = await writeBack(async () =>
+      this.#write("PUT", key, write, await encodeContent(encoded, write.contentEncoding)),
+    );
     return {
       kind: "value",
       key,

@@ -8,7 +8,6 @@
  * Reads and writes are of a quorum of owners, whatever the bucket's own level is: a side without one refuses, and no
  * count is ever made twice by two sides.
  */
-import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import {
@@ -21,7 +20,6 @@ import {
   NO_CONDITION,
   type ReadRequest,
   type ReadResult,
-  type Sibling,
   type WriteRequest,
   type WriteResult,
   emptyWrite,
@@ -30,18 +28,12 @@ import { levelConsistency } from "../quorum/parse-consistency.ts";
 import { bytesOfText } from "./byte-text.ts";
 import { type Parsed, keysOf, knownCommand, run } from "./command-table.ts";
 import { readExpiryOption } from "./expiry.ts";
-import {
-  type Call,
-  type Outcome,
-  type StoredEntry,
-  decodeOutcome,
-  encodeCall,
-} from "./minted-call.ts";
+import { type Call, type Outcome, decodeOutcome, encodeCall } from "./minted-call.ts";
 import { CommandError, Failure, OK, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
-import { decodeValue } from "./typed-value.ts";
+import { type StoredEntry, entryOf, newestOf } from "./stored-entry.ts";
 import type { Words } from "./words.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
@@ -55,6 +47,8 @@ export interface CommandStore {
   read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
   write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
   list(bucket: string, request: ListRequest): Promise<ListPage>;
+  /** Drops all keys of a cache, on every node. */
+  flushCache(bucket: string): Promise<void>;
 }
 
 /** The client that asks, and what it may touch. */
@@ -78,6 +72,8 @@ export interface CommandWorld {
 const OTHER_WORDS_BYTES_MAX = 128 * 1024;
 /** Of every key that there can be. */
 const KEY_BYTES_MAX = 1024;
+/** The name of the command, or a script that calls it. */
+const COPY = /\bcopy\b/i;
 const BY_COMMAND = { kind: "command" } as const;
 
 export class BucketCommands {
@@ -132,6 +128,7 @@ export class BucketCommands {
    */
   async mint(words: readonly string[], keys: readonly string[]): Promise<Reply> {
     this.#refuseLong(words);
+    const mayCopy = keys.length > 1 && words.some((word) => COPY.test(word));
     const tried = new Set<string>();
     let target = keys[0] ?? "";
     while (!tried.has(target)) {
@@ -139,7 +136,7 @@ export class BucketCommands {
       // The answer may tell what is there, which is more than a plain SET does.
       this.caller.requirePrefix(bytesOfText(target), false);
       const otherKeys = keys.filter((key) => key !== target);
-      const read = await this.#readAll(otherKeys, storedEntry);
+      const read = await this.#readAll(otherKeys, mayCopy ? wholeEntry : bareEntry);
       const others = Array.from(read, ([key, entry]) => ({ key, entry }));
       const outcome = await this.#call({ key: target, commands: [words], others });
       if ("replies" in outcome) {
@@ -202,7 +199,7 @@ export class BucketCommands {
   /** @param take as in `#read` */
   async #readAll<Taken>(
     keys: readonly string[],
-    take: (newest: Sibling) => Taken,
+    take: (result: ReadResult) => Taken | undefined,
   ): Promise<Map<string, Taken | undefined>> {
     const wanted = [...new Set(keys)];
     // Each in a promise: where one is refused at once, the others may still fail, and somebody has to hear of it.
@@ -213,13 +210,12 @@ export class BucketCommands {
   /** @param take makes what is kept of the newest value, whose bytes are valid during the call */
   #read<Taken>(
     name: string,
-    take: (newest: Sibling) => Taken,
+    take: (result: ReadResult) => Taken | undefined,
   ): Taken | undefined | Promise<Taken | undefined> {
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
     const result = this.world.store.read(this.bucket, key, this.#options());
-    if (result instanceof Promise) return result.then((later) => takeNewest(later, take));
-    return takeNewest(result, take);
+    return result instanceof Promise ? result.then(take) : take(result);
   }
 
   #write(
@@ -257,22 +253,21 @@ export class BucketCommands {
   }
 }
 
-function takeNewest<Taken>(
-  { siblings }: ReadResult,
-  take: (newest: Sibling) => Taken,
-): Taken | undefined {
-  const newest = siblings.find(({ isDeleted }) => !isDeleted);
-  if (newest === undefined) return undefined;
-  expectWhole(newest);
-  return take(newest);
+function shownEntry({ siblings }: ReadResult): Entry | undefined {
+  return entryOf(newestOf(siblings));
 }
 
-function storedEntry({ value, contentType, expiresAtMs }: Sibling): StoredEntry {
-  return { bytes: value.length === 0 ? EMPTY_BYTES : value.slice(), contentType, expiresAtMs };
+/** For a call that only reads the value. Nodes of every version take it. */
+function bareEntry(result: ReadResult): StoredEntry | undefined {
+  const entry = wholeEntry(result);
+  return entry && { ...entry, traits: undefined };
 }
 
-function shownEntry({ value, contentType, expiresAtMs }: Sibling): Entry {
-  return { value: decodeValue({ bytes: value, contentType }), expiresAtMs };
+function wholeEntry({ siblings }: ReadResult): StoredEntry | undefined {
+  const entry = newestOf(siblings);
+  if (entry === undefined) return undefined;
+  expectWhole(entry);
+  return { ...entry, bytes: entry.bytes.slice() };
 }
 
 /** Of a SET that depends on nothing: an ordinary write. `undefined` for other commands. */

@@ -40,7 +40,7 @@ function expire(name: string, unit: ExpiryUnit): Command {
     const entry = room.entry(key);
     if (entry === undefined || !isWanted(words.upper(2), entry.expiresAtMs, atMs)) return 0;
     if (atMs <= room.nowMs) room.remove(key);
-    else room.put(key, entry.value, atMs);
+    else room.store(key, { ...entry, expiresAtMs: atMs });
     return 1;
   });
 }
@@ -83,7 +83,7 @@ export const EXPIRY_COMMANDS: readonly Command[] = [
   writes("PERSIST", 1, 1, (room, words) => {
     const entry = room.entry(words.text(0));
     if (entry === undefined || entry.expiresAtMs === 0) return 0;
-    room.persist(words.text(0), entry);
+    room.store(words.text(0), { ...entry, expiresAtMs: 0 });
     return 1;
   }),
 ];

@@ -13,6 +13,11 @@ function removeAll(room: Room, words: Words): number {
   return words.from(0).filter((key) => room.remove(key)).length;
 }
 
+const NOT_COPIED = {
+  crdt: "it holds a CRDT, which the new key would lose; want GET and SET for its JSON",
+  siblings: "it has siblings, which the new key would lose; want them resolved first",
+};
+
 /** `COPY source target [REPLACE]` */
 function copy(room: Room, words: Words): number {
   if (words.length === 3 && words.upper(2) !== "REPLACE") throw new CommandError(SYNTAX_ERROR);
@@ -20,7 +25,10 @@ function copy(room: Room, words: Words): number {
   if (source === target) throw new CommandError("ERR source and destination objects are the same");
   const entry = room.entry(source);
   if (entry === undefined || (words.length === 2 && room.entry(target) !== undefined)) return 0;
-  room.put(target, entry.value, entry.expiresAtMs);
+  const { form = "plain" } = entry.traits ?? {};
+  if (form !== "plain")
+    throw new CommandError(`WRONGTYPE Cannot copy or rename the key: ${NOT_COPIED[form]}`);
+  room.store(target, entry);
   return 1;
 }
 

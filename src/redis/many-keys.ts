@@ -3,7 +3,9 @@
  * itself, not all together. A client that looks meanwhile may see some done and others not yet, and so it stays where
  * the node dies in between.
  */
+import { kindOf as bucketKindOf } from "../quorum/bucket-kind.ts";
 import { FIRST_PAGE, type ListedKey } from "../quorum/operation.ts";
+import { wholePage } from "../quorum/whole-page.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import { MANY } from "./command.ts";
@@ -105,7 +107,7 @@ async function pageOf(
   bucket.caller.requirePrefix(prefix, false);
   const start = after.length === 0 ? after : new Uint8Array([...after, 0]);
   const request = { ...FIRST_PAGE, prefix, start, limit: count, withValues: type !== "" };
-  const { keys, cursor } = await bucket.world.store.list(bucket.bucket, request);
+  const { keys, cursor } = await wholePage(bucket.world.store, bucket.bucket, request);
   const matches = matcherOf(pattern);
   const wanted = keys.filter((listed) => type === "" || typeOf(listed) === type);
   const names = wanted.map(({ key }) => byteText(key)).filter(matches);
@@ -160,7 +162,10 @@ async function scan(bucket: BucketCommands, words: Words): Promise<Reply> {
 
 async function flush(bucket: BucketCommands): Promise<Reply> {
   bucket.caller.requirePrefix(NO_BYTES, true);
-  for await (const keys of pagesOf(bucket, "*")) await deleteEach(bucket, keys);
+  const { store } = bucket.world;
+  if (bucketKindOf(store.bucket(bucket.bucket)).name === "cache")
+    await store.flushCache(bucket.bucket);
+  else for await (const keys of pagesOf(bucket, "*")) await deleteEach(bucket, keys);
   return OK;
 }
 

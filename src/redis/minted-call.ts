@@ -1,9 +1,11 @@
 /**
  * Commands on their way to the node that mints their key, and what they make there of the key's value.
  *
- *   call      the key to write text | commands | other keys, as they were read before
+ *   call      the key to write text | commands | other keys, as they were read before | traits
  *   commands  count varint, each: count varint, texts
  *   others    count varint, each: key text, value u8 (0 for none): content type text, expiry varint, bytes
+ *   traits    of each other key with a value: u8 (0 for none), encoding text, metadata, form u8. Left out where none
+ *             has any. An older node refuses a call with traits, and so cannot copy a value without them.
  *   outcome   u8 0, count u32, replies (`reply.ts`)   or   u8 1, the key that one of them wants to write instead
  *
  * There may be fewer replies than commands: the others were too much for one turn, and have not run.
@@ -13,6 +15,7 @@ import { ByteWriter } from "../base/byte-writer.ts";
 import { TEXT_BYTES_MAX } from "../base/message-fields.ts";
 import {
   bytes,
+  choice,
   type Field,
   list,
   message,
@@ -23,9 +26,9 @@ import {
 } from "../base/message-table.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import { type Reply, decodeReply, encodeReply } from "./reply.ts";
-import { type Entry, Room, type RoomSetting, WritesElsewhere } from "./room.ts";
+import { FORMS, Room, type RoomSetting, type Traits, WritesElsewhere } from "./room.ts";
 import { repliesOfTurn } from "./run-words.ts";
-import { type StoredValue, decodeValue, encodeValue } from "./typed-value.ts";
+import { type StoredEntry, entryOf, storedOf } from "./stored-entry.ts";
 
 export interface Call {
   readonly key: string;
@@ -36,11 +39,6 @@ export interface Call {
 export interface OtherKey {
   readonly key: string;
   readonly entry: StoredEntry | undefined;
-}
-
-export interface StoredEntry extends StoredValue {
-  /** Unix milliseconds; 0 for never. */
-  readonly expiresAtMs: number;
 }
 
 /** What becomes of the key: it stays as it is, is deleted, or has a new value. */
@@ -63,26 +61,52 @@ const word: Field<string> = {
   write: (writer, text) => writer.bytes(bytesOfText(text)),
   read: (reader) => byteText(reader.view()),
 };
-const entry = struct<StoredEntry>({
-  contentType: text(TEXT_BYTES_MAX),
+const shortText = text(TEXT_BYTES_MAX);
+const entry = struct<Omit<StoredEntry, "traits" | "large">>({
+  contentType: shortText,
   expiresAtMs: varint,
   bytes,
 });
 
 /** As many as there is room for: the message is as long as a value may be. */
 const MANY = Infinity;
-const CALL = message(
-  struct<Call>({
-    key: word,
-    commands: list(list(word, MANY), MANY),
-    others: list(struct<OtherKey>({ key: word, entry: optional(entry) }), MANY),
+const pair: Field<readonly [string, string]> = {
+  bytesMin: 2,
+  write: (writer, texts) => texts.forEach((one) => shortText.write(writer, one)),
+  read: (reader) => [shortText.read(reader), shortText.read(reader)],
+};
+const traits = optional(
+  struct<Traits>({
+    contentEncoding: shortText,
+    meta: list(pair, MANY),
+    form: choice(FORMS, "form"),
   }),
 );
-export const { encode: encodeCall, decode: decodeCall } = CALL;
+const bareCall = struct<Call>({
+  key: word,
+  commands: list(list(word, MANY), MANY),
+  others: list(struct<OtherKey>({ key: word, entry: optional(entry) }), MANY),
+});
+const hasTraits = ({ entry }: OtherKey): boolean => entry?.traits !== undefined;
 
-export function entryOf(stored: StoredEntry | undefined): Entry | undefined {
-  return stored && { value: decodeValue(stored), expiresAtMs: stored.expiresAtMs };
-}
+export const { encode: encodeCall, decode: decodeCall } = message<Call>({
+  bytesMin: bareCall.bytesMin,
+  write(writer, call) {
+    bareCall.write(writer, call);
+    if (!call.others.some(hasTraits)) return;
+    for (const other of call.others) if (other.entry) traits.write(writer, other.entry.traits);
+  },
+  read(reader) {
+    const call = bareCall.read(reader);
+    if (reader.remaining === 0) return call;
+    const others = call.others.map(({ key, entry }) => ({
+      key,
+      entry: entry && { ...entry, traits: traits.read(reader) },
+    }));
+    if (!others.some(hasTraits)) throw new DecodeError("Cannot read call: its traits are empty");
+    return { ...call, others };
+  },
+});
 
 /** Runs the call on the value that its key has at this moment. */
 export function runCall(
@@ -126,8 +150,7 @@ function writeReplies(
 function changeOf(room: Room, key: string): Change {
   if (!room.isChanged) return "none";
   const entry = room.entry(key);
-  if (entry === undefined) return "deleted";
-  return { ...encodeValue(entry.value), expiresAtMs: entry.expiresAtMs };
+  return entry === undefined ? "deleted" : storedOf(entry);
 }
 
 /** @throws DecodeError */

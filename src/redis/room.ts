@@ -5,13 +5,29 @@
  * a call that wants to write another one ends with `WritesElsewhere` and is taken there.
  */
 import { Prng } from "../base/prng.ts";
+import type { Metadata } from "../quorum/operation.ts";
 import { CommandError } from "./reply.ts";
 import type { Kind, Value, ValueOf } from "./typed-value.ts";
+
+/** Frozen: positions travel. Only a plain value can be copied without loss. */
+export const FORMS = ["plain", "crdt", "siblings"] as const;
+
+/** What a value has besides its bytes, its content type and its expiry. */
+export interface Traits {
+  readonly contentEncoding: string;
+  readonly meta: Metadata;
+  readonly form: (typeof FORMS)[number];
+}
 
 export interface Entry {
   readonly value: Value;
   /** Unix milliseconds; 0 for never. */
   readonly expiresAtMs: number;
+  /** Of a value that was stored before. A command that replaces the value leaves both out. */
+  readonly contentType?: string | undefined;
+  readonly traits?: Traits | undefined;
+  /** The value is in chunks, and reading its text throws `value-too-large`. */
+  readonly isLarge?: boolean;
 }
 
 /** What commands find besides the keys: they read no clock of their own. */
@@ -77,7 +93,10 @@ export class Room {
 
   /** How much work it may be to look through what the keys hold. */
   sizeOf(keys: readonly string[]): number {
-    return keys.reduce((sum, key) => sum + sizeOf(this.#entries.get(key)?.value), 0);
+    return keys.reduce((sum, key) => {
+      const entry = this.#entries.get(key);
+      return entry?.isLarge === true ? sum : sum + sizeOf(entry?.value);
+    }, 0);
   }
 
   entry(key: string): Entry | undefined {
@@ -96,23 +115,29 @@ export class Room {
     return value as ValueOf<K> | undefined;
   }
 
-  /** @param expiresAtMs that of the key stays where it is left out; 0 where the value is given none */
+  /**
+   * @param expiresAtMs of a value that replaces the old one; 0 where it is given none. Left out where the old value is
+   * changed in place, which keeps its expiry, content type and metadata.
+   */
   put(key: string, value: Value, expiresAtMs?: number): void {
-    const { nowMs, ttlMs } = this.#setting;
-    const kept = expiresAtMs ?? this.#entries.get(key)?.expiresAtMs;
-    const isGivenNone = kept === undefined || expiresAtMs === 0;
-    const endsMs = isGivenNone && ttlMs !== 0 ? nowMs + ttlMs : (kept ?? 0);
-    this.#expectWritable(key);
-    const isOver = endsMs !== 0 && endsMs <= nowMs;
-    const entry = { value, expiresAtMs: endsMs };
-    this.#entries.set(key, isOver || isEmpty(value) ? undefined : entry);
-    this.#isChanged = true;
+    const before = expiresAtMs === undefined ? this.#entries.get(key) : undefined;
+    if (before === undefined) {
+      const { nowMs, ttlMs } = this.#setting;
+      return this.store(key, { value, expiresAtMs: expiresAtMs || (ttlMs && nowMs + ttlMs) });
+    }
+    const encoding = before.traits?.contentEncoding ?? "";
+    if (encoding !== "")
+      throw new CommandError(
+        `WRONGTYPE Cannot change a part of the value: it is stored with Content-Encoding ${encoding}, want SET`,
+      );
+    this.store(key, { ...before, value });
   }
 
-  /** The value of the key never ends by itself. */
-  persist(key: string, { value }: Entry): void {
+  /** Stores the entry as it is: the bucket's default TTL does not apply. */
+  store(key: string, entry: Entry): void {
     this.#expectWritable(key);
-    this.#entries.set(key, { value, expiresAtMs: 0 });
+    const isOver = entry.expiresAtMs !== 0 && entry.expiresAtMs <= this.nowMs;
+    this.#entries.set(key, isOver || isEmpty(entry.value) ? undefined : entry);
     this.#isChanged = true;
   }
 

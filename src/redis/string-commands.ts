@@ -41,7 +41,9 @@ function set(room: Room, words: Words): Reply {
   const before = room.entry(key);
   const old = isGetting ? (textOf(room, key) ?? null) : null;
   if (only !== "" && (only === "XX") === (before === undefined)) return old;
-  putText(room, key, words.text(1), expiresAtMs);
+  const value = { kind: "string", text: words.text(1) } as const;
+  if (expiresAtMs !== undefined || before === undefined) room.put(key, value, expiresAtMs ?? 0);
+  else room.store(key, { value, expiresAtMs: before.expiresAtMs });
   return isGetting ? old : OK;
 }
 
@@ -57,8 +59,9 @@ function getWithExpiry(room: Room, words: Words): Reply {
   const key = words.text(0);
   const text = textOf(room, key);
   if (text === undefined || words.length === 1) return text ?? null;
-  if (words.upper(1) === "PERSIST") room.persist(key, room.entry(key)!);
-  else putText(room, key, text, readExpiryOption(words, 1, "getex", room.nowMs));
+  const isForever = words.upper(1) === "PERSIST";
+  const expiresAtMs = isForever ? 0 : readExpiryOption(words, 1, "getex", room.nowMs);
+  room.store(key, { ...room.entry(key)!, expiresAtMs });
   return text;
 }
 

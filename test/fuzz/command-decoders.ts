@@ -5,6 +5,7 @@ import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
 import { decodeCall, decodeOutcome, encodeCall } from "../../src/redis/minted-call.ts";
 import { Pairs, type Reply, Rows, Score, Status, encodeReply } from "../../src/redis/reply.ts";
+import { FORMS } from "../../src/redis/room.ts";
 import { decodeValue, encodeValue } from "../../src/redis/typed-value.ts";
 import { CommandReader, ProtocolError, writeResp } from "../../src/redis/resp.ts";
 import { bytes, whole } from "./arbitrary-cluster.ts";
@@ -12,7 +13,17 @@ import { type Decoder, decoder } from "./decoder.ts";
 
 const text = bytes.map(byteText);
 const contentType = fc.constantFrom("", "application/json");
-const entry = fc.record({ contentType, expiresAtMs: whole, bytes });
+const traits = fc.record({
+  contentEncoding: fc.constantFrom("", "gzip"),
+  meta: fc.array(fc.tuple(fc.string(), fc.string()), { maxLength: 2 }),
+  form: fc.constantFrom(...FORMS),
+});
+const entry = fc.record({
+  contentType,
+  expiresAtMs: whole,
+  bytes,
+  traits: fc.option(traits, { nil: undefined, freq: 2 }),
+});
 
 const leaf: fc.Arbitrary<Reply> = fc.oneof(
   fc.constant(null),

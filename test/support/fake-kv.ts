@@ -461,6 +461,10 @@ export class FakeKv implements KvApi {
     return [...this.#buckets.keys()].sort();
   }
 
+  flushCache(): Promise<void> {
+    return Promise.reject(new HutchError("not-implemented", "The fake has no caches"));
+  }
+
   async cacheReport() {
     return { caches: [], silent: [] };
   }

@@ -5,7 +5,8 @@
  * a node has stood in for another one, when that is back: it may have served all the time, cut off, or given up by some
  * for longer than it knows, and others have written its keys meanwhile.
  */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES, concatBytes, utf8, utf8Text } from "../../base/bytes.ts";
+import { HutchError } from "../../base/errors.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
 import type { Member, NodeId } from "../../gossip/member.ts";
 import type { CacheReport, CacheSummary } from "../../quorum/administration.ts";
@@ -17,6 +18,8 @@ import type { Caches } from "./caches.ts";
 
 /** The body of what it is told; an empty one asks how the receiver's caches do. */
 const BEGIN_ANEW = new Uint8Array([1]);
+/** Followed by the name of a bucket. An older node takes it for `BEGIN_ANEW`, which evicts its other caches too. */
+const FLUSH = new Uint8Array([2]);
 const TELLS_MAX = 10;
 const PAUSE_MS = 500;
 
@@ -32,19 +35,17 @@ export class CacheReports {
 
   /** Another node asks for this one's part, or has stood in for it. */
   answer(body: Uint8Array): Uint8Array {
-    if (body.length > 0) this.caches.line.begin();
+    if (body[0] === FLUSH[0]) this.caches.flush(utf8Text(body.subarray(1)) ?? "");
+    else if (body.length > 0) this.caches.line.begin();
     return CACHE_COUNTS.encode(this.caches.counts());
   }
 
   async all(): Promise<CacheReport> {
-    const { view, buckets, peers, config } = this.node;
+    const { view, buckets } = this.node;
     const { others } = view;
     const known = buckets.all().filter(({ isDeleted, explicit }) => !isDeleted && explicit.cache);
     if (known.length === 0) return { caches: [], silent: [] };
-    const question = { topic: "caches", body: EMPTY_BYTES } as const;
-    const heard = await survey(others, (node) =>
-      hear(peers, node, question, CACHE_COUNTS, config.replicaTimeoutMs, "client"),
-    );
+    const heard = await this.askAll(others, EMPTY_BYTES);
     const counts = [this.caches.counts(), ...heard.values()].flat();
     const caches = known.map(({ name, explicit }): CacheSummary => {
       const { bytesMax, policy } = explicit.cache!; // `known` has no others
@@ -53,6 +54,43 @@ export class CacheReports {
     });
     const silent = others.filter((node) => !heard.has(node)).map((node) => view.nameOf(node));
     return { caches, silent };
+  }
+
+  /** Empties a cache. Every member has to answer: one that is cut off would go on serving its keys. */
+  async flush(bucket: string): Promise<void> {
+    const down = await this.firstSilent(EMPTY_BYTES);
+    if (down !== undefined)
+      throw new HutchError(
+        "unavailable",
+        `Cannot flush the cache "${bucket}": node "${down}" does not answer, want it up or removed`,
+      );
+    this.caches.flush(bucket);
+    const silent = await this.firstSilent(concatBytes(FLUSH, utf8(bucket)));
+    if (silent !== undefined)
+      throw new HutchError(
+        "write-indeterminate",
+        `Cannot tell whether the cache "${bucket}" is empty: node "${silent}" did not answer, want a retry`,
+      );
+  }
+
+  /** Sends `body` to all other nodes; returns the name of one that has not answered. */
+  private async firstSilent(body: Uint8Array): Promise<string | undefined> {
+    const { view } = this.node;
+    const { others } = view;
+    const heard = await this.askAll(others, body);
+    const silent = others.find((node) => !heard.has(node));
+    return silent && view.nameOf(silent);
+  }
+
+  private askAll(
+    nodes: readonly NodeId[],
+    body: Uint8Array,
+  ): Promise<ReadonlyMap<NodeId, readonly CacheCounts[]>> {
+    const { peers, config } = this.node;
+    const question = { topic: "caches", body } as const;
+    return survey(nodes, (node) =>
+      hear(peers, node, question, CACHE_COUNTS, config.replicaTimeoutMs, "client"),
+    );
   }
 
   private follow(changes: readonly MemberChange[]): void {

@@ -109,13 +109,20 @@ export class Caches {
     return cache;
   }
 
+  /** Drops this node's share of the bucket. */
+  flush(name: string): void {
+    const cache = this.byBucket.get(name);
+    if (cache === undefined) return;
+    this.byBucket.delete(name);
+    for (const count of COUNTED) this.past[count] += cache.memory.counters[count];
+  }
+
   private letGo(): void {
-    for (const [name, { memory, properties }] of this.byBucket) {
+    for (const [name, { properties }] of this.byBucket) {
       const entry = this.node.buckets.all().find((known) => known.name === name);
       if (isSame(entry?.isDeleted === false ? entry.explicit.cache : undefined, properties))
         continue;
-      this.byBucket.delete(name);
-      for (const count of COUNTED) this.past[count] += memory.counters[count];
+      this.flush(name);
     }
   }
 

@@ -309,6 +309,11 @@ export class Coordinator implements Mechanism {
     return this.protocols[place.bucket.kind.name].explain(place);
   }
 
+  flushCache(bucketName: string): Promise<void> {
+    this.gate.admit();
+    return this.caches.reports.flush(bucketName);
+  }
+
   /** How the caches of all nodes do. */
   cacheReport(): Promise<CacheReport> {
     this.gate.admit();

@@ -7,7 +7,9 @@
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
+import { kindOf } from "../../quorum/bucket-kind.ts";
 import { FIRST_PAGE, type Sibling } from "../../quorum/operation.ts";
+import { wholePage } from "../../quorum/whole-page.ts";
 import { bytesAnswer, emptyAnswer, jsonAnswer, baseHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { readRequestOf, writeRequestOf } from "../exchange/headers.ts";
@@ -98,7 +100,10 @@ async function deleteItem(exchange: Exchange): Promise<Response> {
   if (base === undefined) return removeKey(exchange, key);
   const { kv } = exchange.services;
   const request = writeRequestOf(exchange, bucket, "delete");
-  for (const name of await keysBelow(exchange, base)) await kv.write(bucket, utf8(name), request);
+  exchange.grant?.requirePrefix(bucket, utf8(base));
+  if (base === "" && kindOf(kv.bucket(bucket)).name === "cache") await kv.flushCache(bucket);
+  else
+    for (const name of await keysBelow(exchange, base)) await kv.write(bucket, utf8(name), request);
   return emptyAnswer(exchange, 204);
 }
 
@@ -115,7 +120,7 @@ async function keysBelow(exchange: Exchange, base: string): Promise<string[]> {
   const names: string[] = [];
   let cursor = "";
   do {
-    const page = await services.kv.list(bucket, { ...FIRST_PAGE, prefix, cursor });
+    const page = await wholePage(services.kv, bucket, { ...FIRST_PAGE, prefix, cursor });
     // A key that is no text cannot have come from here.
     names.push(...page.keys.flatMap(({ key }) => utf8Text(key) ?? []));
     cursor = page.cursor;
