@@ -1,0 +1,63 @@
+/** The tables of docs/kinds-of-bucket.md, made of those of the matrix. `bun test/contract/kinds/page.ts` writes them. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT, pageText } from "../../support/pages.ts";
+import { BUCKET_NAMES } from "./buckets.ts";
+import { CELLS } from "./cells.ts";
+import { DIFFERENCES, type Difference } from "./differences.ts";
+import { INTERFACE_NAMES } from "./interfaces.ts";
+import { VALUES, VALUE_NAMES, type ValueKind } from "./values.ts";
+
+export const PAGE = "docs/kinds-of-bucket.md";
+
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
+}
+
+function interfaceTable(): string {
+  const operations = [...new Set(CELLS.map(({ operation }) => operation))];
+  const rows = operations.map((name) => [
+    name,
+    ...INTERFACE_NAMES.map((column) =>
+      CELLS.some(({ operation, via }) => operation === name && via === column) ? "yes" : "",
+    ),
+  ]);
+  return table(["operation", ...INTERFACE_NAMES], rows);
+}
+
+function valueTable(): string {
+  const rows = VALUE_NAMES.map((name) => [
+    name,
+    ...BUCKET_NAMES.map((kind) =>
+      (VALUES[name] as ValueKind).buckets.includes(kind) ? "yes" : "",
+    ),
+  ]);
+  return table(["value", ...BUCKET_NAMES], rows);
+}
+
+function differenceRow({ buckets, values, interfaces, operations, outcome, reason }: Difference) {
+  const lists = [buckets, values, interfaces, operations].map((list) => list?.join(", ") ?? "any");
+  const isCode = !outcome.includes(" ");
+  return [...lists, isCode ? `\`${outcome}\`` : outcome, reason];
+}
+
+const TABLES: Readonly<Record<string, () => string>> = {
+  "## Values": valueTable,
+  "## Interfaces": interfaceTable,
+  "## Differences": () =>
+    table(
+      ["bucket", "value", "interface", "operation", "result", "why"],
+      DIFFERENCES.map(differenceRow),
+    ),
+};
+
+/** The page with the first table below each of these headings made anew. */
+export function withTables(page: string): string {
+  return Object.entries(TABLES).reduce((text, [heading, make]) => {
+    const start = text.indexOf("\n|", text.indexOf(`\n${heading}\n`)) + 1;
+    const length = /^(\|.*\n)+/.exec(text.slice(start))![0].length;
+    return `${text.slice(0, start)}${make()}\n${text.slice(start + length)}`;
+  }, page);
+}
+
+if (import.meta.main) writeFileSync(join(ROOT, PAGE), withTables(pageText(PAGE)));
