@@ -324,7 +324,7 @@ const HEADERS: Readonly<Record<string, string>> = {
   "idempotency-key":
     "a repetition within 10 minutes is the same write, on whichever node it arrives. That of a PATCH is answered with the value as it is by then, in strong buckets with [the first answer](strong.md#what-is-promised)",
   "if-match":
-    "ETags or `*`; else 412. Between writers at the same time it is advice, and the answer says so (`X-Condition: advisory`)",
+    "ETags or `*`; else 412, with the `etag`, `context` and `expiresAt` of the stored value. In an ordinary bucket two concurrent writers may both pass (`X-Condition: advisory`); in a strong bucket or a cache only one does (`exact`)",
   "if-none-match": "the same the other way round",
   "if-unmodified-since":
     "a date as in `last-modified`, whole seconds; else 412. Without `if-match`, and where the key is there",

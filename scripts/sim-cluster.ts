@@ -9,7 +9,14 @@ import { parseDurationMs } from "../src/base/spellings.ts";
 import type { OwnRun } from "../test/planted/bugs.ts";
 import { hunt } from "../test/planted/hunt.ts";
 
-const KIND_RUNS: readonly OwnRun[] = ["strong", "strong retries", "caches", "large", "linked"];
+const KIND_RUNS: readonly OwnRun[] = [
+  "strong",
+  "strong commands",
+  "strong retries",
+  "caches",
+  "large",
+  "linked",
+];
 const SEEDS_END = 2 ** 31;
 
 const say = (line: string): boolean => process.stdout.write(`${line}\n`);

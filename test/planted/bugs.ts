@@ -35,6 +35,7 @@ export type OwnRun =
   | "caches"
   | "strong"
   | "strong scenarios"
+  | "strong commands"
   | "strong retries"
   | "large"
   | "linked"

@@ -26,7 +26,7 @@ import { MergingRun } from "../support/merging-run.ts";
 import { MirrorRun } from "../support/mirror-run.ts";
 import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
-import { runStrong } from "../support/strong-run.ts";
+import { runStrong, runStrongCommands } from "../support/strong-run.ts";
 import { runTold } from "../support/told-run.ts";
 import { runUneven } from "../support/uneven-run.ts";
 import type { OwnRun } from "./bugs.ts";
@@ -90,6 +90,7 @@ const OWN_RUNS = {
   caches: (seed) => runCacheScenarios(seed) || runCaches(seed),
   strong: (seed) => runStrong(seed),
   "strong scenarios": runStrongScenarios,
+  "strong commands": runStrongCommands,
   "strong retries": runStrongRetries,
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),

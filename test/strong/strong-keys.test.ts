@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { STRONG_SCENARIOS, strongScenario } from "../support/strong-scenarios.ts";
-import { runStrong } from "../support/strong-run.ts";
+import { runStrong, runStrongCommands } from "../support/strong-run.ts";
 import { runStrongRetries } from "../support/strong-retries-run.ts";
 
 interface Sent {
@@ -331,6 +331,14 @@ describe("every strong key has one order", () => {
     "a retried increment counts once, long after: seed %d",
     (seed) => {
       expect(runStrongRetries(seed)).toBe("");
+    },
+    60_000,
+  );
+
+  test.each(freshSeeds(2))(
+    "Redis commands are linearizable beside REST: seed %d",
+    (seed) => {
+      expect(runStrongCommands(seed)).toBe("");
     },
     60_000,
   );

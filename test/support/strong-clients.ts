@@ -17,6 +17,7 @@ const KEYS = ["a", "b", "c", "d"];
 const CALLS_MAX = 30;
 /** A client gives up that much after its node should have. */
 const GIVE_UP_MS = 2000;
+const COMMAND_MS = 2000;
 const LAST_ATTEMPTS = 5;
 const NUMBERS = "numbers";
 const NUMBERS_SHARE = 0.1;
@@ -51,6 +52,8 @@ export class StrongClients {
   readonly #places: readonly string[];
   readonly #pauseMsMax: number;
   readonly #hasFields: boolean;
+  /** The share of the calls that are Redis commands. */
+  commandShare = 0;
   /** What somebody was told to be the value under an ETag. */
   readonly #values = new Map<string, string | undefined>();
   readonly #numbers: number[] = [];
@@ -113,6 +116,10 @@ export class StrongClients {
     for (let number = 0; ; number++) {
       await this.#world.sleep(prng.between(1, this.#pauseMsMax));
       if (this.#world.nowMs >= untilMs) return;
+      if (this.commandShare > 0 && prng.chance(this.commandShare)) {
+        await this.#command(prng, `${name}.${number}`);
+        continue;
+      }
       if (prng.chance(NUMBERS_SHARE)) {
         await this.#next(prng, `${name}.${number}`);
         continue;
@@ -136,7 +143,7 @@ export class StrongClients {
     if (method !== "GET" && prng.chance(REPEATABLE_SHARE)) headers["Idempotency-Key"] = arg;
     const sent = { method, headers, ...(method === "PUT" && { body: arg }) };
     const startMs = this.#world.nowMs;
-    const { heard, wasLost } = await this.#send(prng, key, sent, timeoutMs);
+    const { heard, wasLost } = await this.#send(prng, pathOf(key), sent, timeoutMs);
     const status = statusOf(heard);
     // A repetition may be refused because of what its first attempt has done.
     const isKnown = KNOWN.has(status) && !(wasLost && status === 412);
@@ -163,6 +170,35 @@ export class StrongClients {
     return heard;
   }
 
+  /** A Redis command on the same keys, in one attempt. */
+  async #command(prng: Prng, arg: string): Promise<void> {
+    const key = this.#keyNow(prng.pick(this.#places));
+    const words = prng.pick([
+      ["GET", key],
+      ["SET", key, arg],
+      ["SET", key, arg, "NX"],
+      this.#hasFields ? ["GET", key] : ["INCR", NUMBERS],
+    ]);
+    if (words[0] === "INCR") this.#asked++;
+    const startMs = this.#world.nowMs;
+    const sent = { method: "POST", headers: {}, body: JSON.stringify(words) };
+    const { heard } = await this.#send(prng, `/redis/${STRONG_BUCKET}`, sent, COMMAND_MS);
+    const outcome = statusOf(heard) === 200 ? "ok" : isLost(heard) ? "info" : "fail";
+    const result = outcome === "ok" ? (JSON.parse(textOf(heard)).result ?? undefined) : undefined;
+    this.#count(outcome, statusOf(heard));
+    if (words[0] === "INCR") {
+      if (outcome === "ok") this.#numbers.push(result);
+      return;
+    }
+    const call = { id: this.figures.calls, startMs, endMs: this.#world.nowMs, outcome } as const;
+    const calls = this.calls.get(key) ?? [];
+    this.calls.set(key, calls);
+    const hasSwapped = outcome !== "ok" || result === "OK";
+    if (words[0] === "GET") calls.push({ ...call, kind: "read", result });
+    else if (words.length === 3) calls.push({ ...call, kind: "write", arg });
+    else calls.push({ ...call, kind: "swap", expected: undefined, arg, hasSwapped });
+  }
+
   /** One of the last that somebody was told. */
   #etagOf(prng: Prng, key: string): string | undefined {
     const etags = [...this.#values.keys()].filter((etag) => etag.startsWith(`${key} `));
@@ -178,7 +214,7 @@ export class StrongClients {
 
   async #send(
     prng: Prng,
-    key: string,
+    path: string,
     sent: Sent,
     timeoutMs: number,
   ): Promise<{ heard: Heard; wasLost: boolean }> {
@@ -188,7 +224,6 @@ export class StrongClients {
       const asked = world.present.filter((index) => !this.#leaving.has(index));
       const node = prng.pick(asked.length > 0 ? asked : world.present);
       const lost = world.sleep(timeoutMs + GIVE_UP_MS).then((): Heard => "lost");
-      const path = `/v1/kv/${STRONG_BUCKET}/${key}`;
       const heard = await Promise.race([world.send(node, path, sent), lost]);
       if (!isLost(heard) || attempt === attemptsMax) return { heard, wasLost };
       wasLost = true;
@@ -202,7 +237,7 @@ export class StrongClients {
     const body = this.#hasFields ? fields : `{"increment":1}`;
     const sent = { method: "PATCH", headers, body };
     this.#asked++;
-    const { heard } = await this.#send(prng, NUMBERS, sent, 1000);
+    const { heard } = await this.#send(prng, pathOf(NUMBERS), sent, 1000);
     if (statusOf(heard) !== 200) return;
     const value = JSON.parse(textOf(heard));
     this.#numbers.push(this.#hasFields ? value.next : value);
@@ -222,6 +257,7 @@ export class StrongClients {
   }
 }
 
+const pathOf = (key: string): string => `/v1/kv/${STRONG_BUCKET}/${key}`;
 /** Nobody knows what came of it. */
 const isLost = (heard: Heard): boolean => heard !== "refused" && LOST.has(statusOf(heard));
 const statusOf = (heard: Heard): number => (typeof heard === "string" ? 0 : heard.status);

@@ -18,6 +18,7 @@ export type StrongFigures = StrongClients["figures"];
 export function runStrong(
   seed: number | string,
   tell: (figures: StrongFigures) => void = () => undefined,
+  commandShare = 0,
 ): string {
   const isChanging = new Prng(`strong/${seed}`).chance(0.5);
   const plan = drawPlan(`strong/${seed}`, {
@@ -33,6 +34,7 @@ export function runStrong(
   const { troubles } = nemesis;
   const changes = new Changes(cluster, troubles);
   const clients = new StrongClients(cluster, `${seed}`, changes.leaving);
+  clients.commandShare = commandShare;
   const missing = world.runUntil(clients.prepare());
   if (missing !== "") return missing;
   nemesis.schedule(plan.faults);
@@ -50,3 +52,6 @@ export function runStrong(
   tell(clients.figures);
   return wrong || clients.judge();
 }
+
+/** The same, where Redis commands and REST requests share the keys. */
+export const runStrongCommands = (seed: number): string => runStrong(seed, undefined, 0.4);
