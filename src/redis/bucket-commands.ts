@@ -33,7 +33,7 @@ import { CommandError, Failure, OK, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
-import { type StoredEntry, entryOf, newestOf } from "./stored-entry.ts";
+import { type StoredEntry, entryOf, visibleOf } from "./stored-entry.ts";
 import type { Words } from "./words.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
@@ -104,8 +104,8 @@ export class BucketCommands {
   room(keys: readonly string[]): Room | Promise<Room> {
     const [key = ""] = keys;
     if (keys.length !== 1)
-      return this.#readAll(keys, shownEntry).then((entries) => this.#roomOf(entries));
-    const entry = this.#read(key, shownEntry);
+      return this.#readAll(keys, entryOf).then((entries) => this.#roomOf(entries));
+    const entry = this.#read(key, entryOf);
     if (!(entry instanceof Promise)) return this.#roomOf(new Map([[key, entry]]));
     return entry.then((later) => this.#roomOf(new Map([[key, later]])));
   }
@@ -199,7 +199,7 @@ export class BucketCommands {
   /** @param take as in `#read` */
   async #readAll<Taken>(
     keys: readonly string[],
-    take: (result: ReadResult) => Taken | undefined,
+    take: (stored: StoredEntry) => Taken | undefined,
   ): Promise<Map<string, Taken | undefined>> {
     const wanted = [...new Set(keys)];
     // Each in a promise: where one is refused at once, the others may still fail, and somebody has to hear of it.
@@ -210,12 +210,16 @@ export class BucketCommands {
   /** @param take makes what is kept of the newest value, whose bytes are valid during the call */
   #read<Taken>(
     name: string,
-    take: (result: ReadResult) => Taken | undefined,
+    take: (stored: StoredEntry) => Taken | undefined,
   ): Taken | undefined | Promise<Taken | undefined> {
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
     const result = this.world.store.read(this.bucket, key, this.#options());
-    return result instanceof Promise ? result.then(take) : take(result);
+    const taken = ({ siblings }: ReadResult): Taken | undefined => {
+      const stored = visibleOf(siblings, this.world.store.bucket(this.bucket));
+      return stored && take(stored);
+    };
+    return result instanceof Promise ? result.then(taken) : taken(result);
   }
 
   #write(
@@ -253,19 +257,12 @@ export class BucketCommands {
   }
 }
 
-function shownEntry({ siblings }: ReadResult): Entry | undefined {
-  return entryOf(newestOf(siblings));
-}
-
 /** For a call that only reads the value. Nodes of every version take it. */
-function bareEntry(result: ReadResult): StoredEntry | undefined {
-  const entry = wholeEntry(result);
-  return entry && { ...entry, traits: undefined };
+function bareEntry(entry: StoredEntry): StoredEntry {
+  return { ...wholeEntry(entry), traits: undefined };
 }
 
-function wholeEntry({ siblings }: ReadResult): StoredEntry | undefined {
-  const entry = newestOf(siblings);
-  if (entry === undefined) return undefined;
+function wholeEntry(entry: StoredEntry): StoredEntry {
   expectWhole(entry);
   return { ...entry, bytes: entry.bytes.slice() };
 }

@@ -2,10 +2,16 @@
  * A stored value as commands see it. Other interfaces store more than Redis knows: a content type, an encoding,
  * metadata, CRDTs, siblings, and values in chunks. Commands carry that along, or refuse.
  */
-import type { Sibling } from "../quorum/operation.ts";
+import { equalBytes } from "../base/bytes.ts";
+import type { BucketProperties, Sibling } from "../quorum/operation.ts";
 import { expectWhole } from "../quorum/whole-value.ts";
 import type { Entry, Traits } from "./room.ts";
-import { type StoredValue, decodeValue, encodeValue } from "./typed-value.ts";
+import { type StoredValue, decodeValue, encodeValue, kindOf } from "./typed-value.ts";
+import { byteText } from "./byte-text.ts";
+import { scoreOf } from "./reply.ts";
+import { united } from "./united-siblings.ts";
+
+const NUMBER_BYTES_MAX = 64;
 
 export interface StoredEntry extends StoredValue {
   /** Unix milliseconds; 0 for never. */
@@ -17,7 +23,7 @@ export interface StoredEntry extends StoredValue {
 }
 
 /** The newest live value of a key. Its bytes are those of the sibling, not a copy. */
-export function newestOf(siblings: readonly Sibling[]): StoredEntry | undefined {
+function newestOf(siblings: readonly Sibling[]): StoredEntry | undefined {
   const newest = siblings.find(({ isDeleted }) => !isDeleted);
   if (newest === undefined) return undefined;
   const { value: bytes, contentType, contentEncoding, meta, expiresAtMs, large } = newest;
@@ -26,6 +32,32 @@ export function newestOf(siblings: readonly Sibling[]): StoredEntry | undefined 
   const isBare = form === "plain" && contentEncoding === "" && meta.length === 0;
   const traits = isBare ? undefined : ({ contentEncoding, meta, form } as const);
   return { bytes, contentType, expiresAtMs, traits, large };
+}
+
+/** The value that commands start from: in a linked bucket the union of sibling collections, else the newest. */
+export function visibleOf(
+  siblings: readonly Sibling[],
+  { links }: Pick<BucketProperties, "links">,
+): StoredEntry | undefined {
+  const newest = newestOf(siblings);
+  if (newest?.traits?.form !== "siblings" || links.length === 0) return newest;
+  const live = siblings.filter(({ isDeleted }) => !isDeleted);
+  const union = united(
+    live.map(({ value, contentType }) => decodeValue({ bytes: value, contentType })),
+  );
+  if (union === undefined) return newest;
+  return { ...newest, ...encodeValue(union), traits: { ...newest.traits, form: "plain" } };
+}
+
+/** May a command that has changed the newest of several siblings in place, into `changed`, drop the others? */
+export function mayDropOthers(siblings: readonly Sibling[], changed: StoredEntry): boolean {
+  const live = siblings.filter(({ isDeleted }) => !isDeleted);
+  const kind = kindOf(changed.contentType);
+  if (kind !== "string") return live.every(({ contentType }) => kindOf(contentType) === kind);
+  const isCounter = live.every(
+    ({ value }) => value.length <= NUMBER_BYTES_MAX && scoreOf(byteText(value)) !== undefined,
+  );
+  return isCounter && !equalBytes(changed.bytes, live[0]!.value);
 }
 
 export function entryOf(stored: StoredEntry | undefined): Entry | undefined {

@@ -4,7 +4,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
 import { decodeCall, runCall } from "../../redis/minted-call.ts";
-import { newestOf } from "../../redis/stored-entry.ts";
+import { mayDropOthers, visibleOf } from "../../redis/stored-entry.ts";
 import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, wholeBytesMax } from "../../quorum/whole-value.ts";
 
@@ -14,7 +14,7 @@ export interface CommandWrite {
   readonly result: Uint8Array;
 }
 
-/** Of several siblings the newest counts, and the others go with it. @param seed of all that is left to chance */
+/** The write replaces all siblings (docs/decisions/redis-siblings.md). @param seed of all that is left to chance */
 export function runCommand(
   request: WriteRequest,
   current: KeyAnswer,
@@ -23,7 +23,7 @@ export function runCommand(
   seed: string,
 ): CommandWrite {
   const valueBytesMax = wholeBytesMax(properties);
-  const before = newestOf(current.siblings);
+  const before = visibleOf(current.siblings, properties);
   const call = readSent(() => decodeCall(request.value));
   const { change: entry, result } = runCall(call, before, {
     nowMs,
@@ -38,6 +38,11 @@ export function runCommand(
     throw new HutchError(
       "wrong-type",
       "Cannot run the command: the key holds a value that PATCH changes, want a PATCH, or a DEL first",
+    );
+  if (entry.traits?.form === "siblings" && !mayDropOthers(current.siblings, entry))
+    throw new HutchError(
+      "wrong-type",
+      "Cannot run the command: it would drop the siblings of the key; want SET or DEL first, or an lww bucket",
     );
   const { bytes: value, contentType, expiresAtMs, traits } = entry;
   expectRoomFor(value.length, { valueBytesMax }, ", and a list, hash or set is one value");

@@ -21,10 +21,7 @@ export const CELLS: readonly Coordinates[] = BUCKET_NAMES.flatMap((bucket) => [
   ...VALUE_NAMES.filter((value) => (VALUES[value] as ValueKind).buckets.includes(bucket)).flatMap(
     (value) => offered(CROSSINGS).map((cell) => ({ ...cell, bucket, value })),
   ),
-]).filter(
-  (cell: Coordinates) =>
-    cell.value !== "siblings" || !["EXPIRE", "APPEND"].includes(cell.operation),
-);
+]);
 
 export function outcomeAt(site: Site, coordinates: Coordinates, via = INTERFACES[coordinates.via]) {
   const { operation, bucket, value } = coordinates;

@@ -17,7 +17,7 @@ const REDIS_ERRORS = {
   "read-only": /follows another cluster/,
   "value-too-large": /want a GET or a PUT of the key itself/,
   "bad-request": /it is a cache/,
-  "wrong-type": /^WRONGTYPE|PATCH changes/,
+  "wrong-type": /^WRONGTYPE|PATCH changes|drop the siblings/,
   "disk-full": /disk/,
 };
 

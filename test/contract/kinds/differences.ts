@@ -168,6 +168,12 @@ export const DIFFERENCES: readonly Difference[] = [
     outcome: "wrong-type",
     reason: "The new key would have only one of them.",
   },
+  {
+    operations: ["EXPIRE", "APPEND"],
+    values: ["siblings"],
+    outcome: "wrong-type",
+    reason: "The command would drop the other siblings. `SET` and `DEL` replace them all.",
+  },
 ];
 
 export function differenceAt({ operation, bucket, via, value }: Coordinates) {
