@@ -8,6 +8,7 @@ import { EXIT } from "../console/exit-codes.ts";
 import { type Options, duration } from "../console/option-values.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
+import { CommandProcesses } from "./command-processes.ts";
 
 const TTL_MS = { min: 5000, max: 24 * 3_600_000 };
 const WAIT_MS_MAX = 7 * 24 * 3_600_000;
@@ -52,11 +53,12 @@ async function giveBack(lease: Lease, address: string): Promise<void> {
 }
 
 async function runWith(lease: Lease, address: string, command: readonly string[]): Promise<void> {
-  let child: Bun.Subprocess | undefined;
+  let child: CommandProcesses | undefined;
   // A terminal tells the command itself of Ctrl-C, and many take a second one for an order to drop everything.
-  const isTold = (signal: NodeJS.Signals): boolean => signal === "SIGINT" && process.stdin.isTTY;
+  const isTold = (signal: NodeJS.Signals): boolean =>
+    signal === "SIGINT" && child?.sharesTerminal === true && process.stdin.isTTY;
   const forward = (signal: NodeJS.Signals): void => {
-    if (!isTold(signal)) child?.kill(signal);
+    if (!isTold(signal)) child?.signal(signal);
   };
   // Before the command is there: it must not go on alone.
   for (const signal of SIGNALS) process.on(signal, forward);
@@ -69,25 +71,32 @@ async function runWith(lease: Lease, address: string, command: readonly string[]
 }
 
 /** What to exit with; a command that works without its lease is stopped. */
-async function endOf(child: Bun.Subprocess, lease: Lease, address: string): Promise<number> {
+async function endOf(child: CommandProcesses, lease: Lease, address: string): Promise<number> {
+  let killer: Timer | undefined;
   const lost = (): void => {
     note(
       `hutch: ${visible(address)} is lost, so the command is stopped: ${messageOf(lease.signal.reason)}`,
     );
-    child.kill("SIGTERM");
-    setTimeout(() => child.kill("SIGKILL"), END_MS).unref();
+    child.signal("SIGTERM");
+    // Repeated, because a process may start another one while it is being killed.
+    killer = setInterval(() => child.signal("SIGKILL"), END_MS);
   };
   lease.signal.addEventListener("abort", lost, { once: true });
-  const code = await child.exited;
+  const code = await child.ended(() =>
+    note(`hutch: the command has ended; ${visible(address)} is kept until its other processes end`),
+  );
+  clearInterval(killer);
   lease.signal.removeEventListener("abort", lost);
   return lease.signal.aborted ? EXIT.temporary : code;
 }
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-function start({ fencingToken }: Lease, command: readonly string[]): Bun.Subprocess {
-  const env = { ...process.env, HUTCH_FENCING_TOKEN: String(fencingToken) };
-  return withReason("usage", `Cannot run "${command[0]}"`, () =>
-    Bun.spawn([...command], { stdio: ["inherit", "inherit", "inherit"], env }),
+function start({ fencingToken }: Lease, command: readonly string[]): CommandProcesses {
+  const variables = { HUTCH_FENCING_TOKEN: String(fencingToken) };
+  return withReason(
+    "usage",
+    `Cannot run "${command[0]}"`,
+    () => new CommandProcesses(command, variables),
   );
 }

@@ -1,6 +1,11 @@
 /** `hutch lease`, with a node that is gone by the end, and on a terminal. */
-import { expect, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { hutch, runInTerminal, withDirectory } from "../../e2e/node-process.ts";
+import { hutchProgram } from "../../support/program.ts";
+
+setDefaultTimeout(30_000);
 
 const HEADERS = { "X-Node": "n1", ETag: `"1"`, "X-Fencing-Token": "7" };
 const GONE = JSON.stringify({ code: "unavailable", retry: "safe", detail: "nobody is there" });
@@ -39,3 +44,102 @@ test("on a terminal, which tells the command of Ctrl-C itself, hutch lease does 
   const { output } = await runInTerminal(line, 120);
   expect(output).toStartWith("end");
 }, 30_000);
+
+/** A shell that starts a worker, which notes its id and takes a moment to stop. */
+const WORKER = `trap 'sleep 0.3; echo stopped >> log; exit' TERM INT; echo $$ > pid; while :; do sleep 0.05; done`;
+const WITH_WORKER = `sh -c "$WORKER"; echo went on >> log`;
+
+/** `hutch lease` of a shell script. Its node notes what the script had logged when the lease was released. */
+function leased(directory: string, script: string, isOnTerminal: boolean, renews = true) {
+  const textOf = (name: string): string =>
+    existsSync(join(directory, name)) ? readFileSync(join(directory, name), "utf8") : "";
+  let logAtRelease: string | undefined;
+  const node = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch({ method, headers }) {
+      if (method === "DELETE") logAtRelease = textOf("log");
+      if (renews || !headers.has("if-match"))
+        return new Response(null, { status: 204, headers: HEADERS });
+      const lost = { code: "precondition-failed", retry: "no", detail: "taken" };
+      return Response.json(lost, { status: 412, headers: HEADERS });
+    },
+  });
+  const line = ["lease", "locks/job", "--ttl", "5s", "--url", node.url.origin, "--", "sh", "-c"];
+  // As users start it: with `--no-orphans` the runtime would kill its watchdog.
+  const { words, environment } = hutchProgram();
+  const program = words.filter((word) => word !== "--no-orphans");
+  const withOrphans = { BUN_OPTIONS: undefined, BUN_FEATURE_FLAG_NO_ORPHANS: undefined };
+  const child = Bun.spawn([...program, ...line, script], {
+    cwd: directory,
+    env: { ...process.env, ...environment, ...withOrphans, WORKER },
+    ...(isOnTerminal ? { terminal: { data() {} } } : { detached: true, stderr: "ignore" }),
+  });
+  return {
+    child,
+    log: (): string => textOf("log"),
+    logAtRelease: (): string | undefined => logAtRelease,
+    async worker(): Promise<string> {
+      while (textOf("pid") === "") await Bun.sleep(10);
+      return textOf("pid").trim();
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      child.kill("SIGKILL");
+      child.terminal?.close();
+      await node.stop(true);
+    },
+  };
+}
+
+describe.each([
+  ["without a terminal", false],
+  ["on a terminal", true],
+])("%s, hutch lease", (_, isOnTerminal) => {
+  // On a terminal it finds the processes in /proc.
+  const covered = test.skipIf(isOnTerminal && process.platform !== "linux");
+
+  covered("passes SIGTERM to all processes, and releases the lease after the last", () =>
+    withDirectory(async (directory) => {
+      await using run = leased(directory, WITH_WORKER, isOnTerminal);
+      await run.worker();
+      run.child.kill("SIGTERM");
+      expect([await run.child.exited, run.logAtRelease()]).toEqual([143, "stopped\n"]);
+    }),
+  );
+
+  covered("stops all processes when the lease is lost", () =>
+    withDirectory(async (directory) => {
+      await using run = leased(directory, WITH_WORKER, isOnTerminal, false);
+      expect([await run.child.exited, run.log()]).toEqual([75, "stopped\n"]);
+    }),
+  );
+
+  covered("keeps the lease for a process in the background", () =>
+    withDirectory(async (directory) => {
+      await using run = leased(directory, "(sleep 0.3; echo late >> log) & exit 3", isOnTerminal);
+      expect([await run.child.exited, run.logAtRelease()]).toEqual([3, "late\n"]);
+    }),
+  );
+});
+
+test("the command reads from its terminal, and Ctrl-C reaches all its processes", () =>
+  withDirectory(async (directory) => {
+    const script = `read a; read b < /dev/tty; echo $a $b > log; exec sh -c "$WORKER"`;
+    await using run = leased(directory, script, true);
+    run.child.terminal!.write("one\ntwo\n");
+    await run.worker();
+    run.child.terminal!.write("\x03");
+    await run.child.exited;
+    expect(run.logAtRelease()).toBe("one two\nstopped\n");
+  }));
+
+test("the command does not outlive a hutch lease that is killed", () =>
+  withDirectory(async (directory) => {
+    await using run = leased(directory, WITH_WORKER, false);
+    const pid = await run.worker();
+    const state = (): string => Bun.spawnSync(["ps", "-o", "stat=", "-p", pid]).stdout.toString();
+    expect(state()).toMatch(/^[RSD]/);
+    run.child.kill("SIGKILL");
+    while (/^[RSD]/.test(state())) await Bun.sleep(10);
+    expect(run.log()).toBe("");
+  }));
