@@ -247,7 +247,7 @@ describe("hutch top and maintain", () => {
 describe("hutch cluster --scale", () => {
   const scale = (count: number) => hutch(["cluster", "--scale", `${count}`, "--data-dir", dataDir]);
 
-  test("a node joins, is killed, and removed while it is down: it begins anew, by --scale and at the next start; data survive", async () => {
+  test("a node joins, is killed, and removed while it is down: it begins anew by --scale, and is left out at the next start; data survive", async () => {
     const order = (...args: readonly string[]) =>
       hutch(["cluster", ...args, "--data-dir", dataDir]);
     const removeDead = async (id: string): Promise<void> => {
@@ -272,8 +272,13 @@ describe("hutch cluster --scale", () => {
     await removeDead("n4");
     expect(await command.end("SIGINT")).toBe(0);
     expect(existsSync(join(dataDir, "cluster.sock"))).toBe(false);
-    expect(await startCluster()).toContain("a cluster of 4 nodes");
+    expect(await startCluster()).toContain("a cluster of 3 nodes");
+    expect(await command.untilNoted("n4.removed")).toContain(
+      "n4 was removed from the cluster and is left out",
+    );
+    expect(JSON.parse(readFileSync(join(dataDir, "cluster.json"), "utf8")).nodes).toBe(3);
     expect((await run("get", "scaled/key")).stdout).toBe("value");
+    expect((await scale(4)).exitCode).toBe(0);
     const shrunk = await scale(3);
     expect([shrunk.exitCode, shrunk.stderr]).toEqual([0, expect.stringContaining("n4 has left")]);
     expect(existsSync(join(dataDir, "n4"))).toBe(false);

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { attempt } from "../../base/errors.ts";
-import { LOCAL_NODES_MAX, PORT_MAX } from "./cluster-plan.ts";
+import { LOCAL_NODES_MAX, type NodePlan, PORT_MAX, numberOf } from "./cluster-plan.ts";
 
 const FILE = "cluster.json";
 /** Of data that say nothing of it: earlier versions always took this, unless they were told. */
@@ -12,24 +12,38 @@ const PEER_BASE_PORT = 7101;
 export interface ClusterMemory {
   /** How many it was scaled to; left out where it never was. */
   readonly nodes?: number | undefined;
+  /** Numbers up to `nodes` that were removed from the cluster, and are not started unless somebody asks for them. */
+  readonly removed?: readonly number[];
   /** Nodes know each other by their ports. */
   readonly peerBasePort?: number;
 }
 
 export function recall(dataDir: string): ClusterMemory {
   const json: unknown = attempt(Error, () => JSON.parse(readFileSync(join(dataDir, FILE), "utf8")));
-  const { nodes, peerBasePort } = Object(json) as Partial<Record<string, unknown>>;
+  const { nodes, removed, peerBasePort } = Object(json) as Partial<Record<string, unknown>>;
   const hasData = existsSync(join(dataDir, "n1"));
   return {
     ...(isWithin(nodes, LOCAL_NODES_MAX) && { nodes }),
+    ...(Array.isArray(removed) && {
+      removed: removed.filter((each) => isWithin(each, LOCAL_NODES_MAX)),
+    }),
     ...(hasData && { peerBasePort: PEER_BASE_PORT }),
     ...(isWithin(peerBasePort, PORT_MAX) && { peerBasePort }),
   };
 }
 
 export function remember(dataDir: string, news: ClusterMemory): void {
-  const text = `${JSON.stringify({ ...recall(dataDir), ...news })}\n`;
+  const { removed = [], ...rest } = { ...recall(dataDir), ...news };
+  const text = `${JSON.stringify({ ...rest, ...(removed.length > 0 && { removed }) })}\n`;
   writeFileSync(join(dataDir, FILE), text);
+}
+
+/** The cluster has exactly these nodes now. */
+export function rememberNodes(dataDir: string, plans: readonly NodePlan[]): void {
+  const numbers = plans.map(numberOf);
+  const nodes = Math.max(...numbers);
+  const all = Array.from({ length: nodes }, (_, index) => index + 1);
+  remember(dataDir, { nodes, removed: all.filter((number) => !numbers.includes(number)) });
 }
 
 export function forget(dataDir: string): void {

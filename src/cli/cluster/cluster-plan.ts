@@ -33,6 +33,11 @@ export interface NodePlan {
   readonly args: readonly string[];
 }
 
+/** `n4` is the fourth. */
+export function numberOf({ id }: NodePlan): number {
+  return Number(id.slice(1));
+}
+
 /**
  * All nodes, each with the same racks, ports and data whenever the options are the same.
  *

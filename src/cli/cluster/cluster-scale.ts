@@ -10,7 +10,7 @@ import { ask } from "../console/answers.ts";
 import { changeText } from "../console/follow-job.ts";
 import { counted } from "../console/table.ts";
 import { note } from "../console/terminal.ts";
-import { remember } from "./cluster-memory.ts";
+import { rememberNodes } from "./cluster-memory.ts";
 import { type NodePlan, LOCAL_NODES_MAX } from "./cluster-plan.ts";
 import { clusterCommand } from "./cluster-screen.ts";
 import type { ChildNode } from "./crew.ts";
@@ -57,7 +57,11 @@ async function resize(cluster: LocalCluster, options: ScaleOptions): Promise<voi
       `Cannot use --scale "${count}": outside 1 to ${LOCAL_NODES_MAX}`,
     );
   await forgetRemoved(cluster);
-  const save = (): void => remember(dataDir, { nodes: cluster.nodes.length });
+  const save = (): void =>
+    rememberNodes(
+      dataDir,
+      cluster.nodes.map(({ plan }) => plan),
+    );
   const isThere = (plan: NodePlan): boolean =>
     cluster.nodes.some((node) => node.plan.id === plan.id);
   const missing = planFor(count).filter((wanted) => !isThere(wanted));

@@ -23,9 +23,9 @@ import { type Options, wholeNumber } from "../console/option-values.ts";
 import { TypingMistake, note } from "../console/terminal.ts";
 import { autoscale, autoscaleFrom, nodesWithin } from "./autoscale.ts";
 import { type ClusterOrder, order, serveControl } from "./cluster-control.ts";
-import { forget, recall, remember } from "./cluster-memory.ts";
-import { LOCAL_NODES_MAX, type NodePlan, planCluster } from "./cluster-plan.ts";
-import { scale } from "./cluster-scale.ts";
+import { forget, recall, remember, rememberNodes } from "./cluster-memory.ts";
+import { LOCAL_NODES_MAX, type NodePlan, numberOf, planCluster } from "./cluster-plan.ts";
+import { type ScaleOptions, scale } from "./cluster-scale.ts";
 import { secureCluster } from "./cluster-security.ts";
 import { ASIDE } from "./crew.ts";
 import { LocalCluster } from "./local-cluster.ts";
@@ -55,7 +55,11 @@ export async function runCluster(options: Options): Promise<void> {
   planCluster({ ...asked, nodes }, defaults);
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const security = options["secure"] === true ? secureCluster(dataDir, Date.now()) : undefined;
-  const plans = planCluster({ ...asked, nodes }, defaults, security);
+  const planned = planCluster({ ...asked, nodes }, defaults, security);
+  // A number that somebody asks for brings removed nodes back, as new ones.
+  const isCountAsked = options["nodes"] !== undefined || limits !== undefined;
+  const removed = (known.removed ?? []).filter((each) => !isCountAsked || each > planned.length);
+  const plans = planned.filter((plan) => !removed.includes(numberOf(plan)));
   // Nodes that are added later start empty and join the fork like any cluster, so they must not get the flag.
   const planFor = (nodes: unknown): readonly NodePlan[] =>
     planCluster({ ...asked, nodes, forkCluster: undefined }, defaults, security);
@@ -66,9 +70,34 @@ export async function runCluster(options: Options): Promise<void> {
   const before = nodesWithData(dataDir).length === 0 ? 0 : (known.nodes ?? NODES_DEFAULT);
   remember(dataDir, {
     peerBasePort: Number(peerBasePort),
-    nodes: Math.max(before, plans.length),
+    nodes: Math.max(before, planned.length),
+    removed,
   });
-  const cluster = new LocalCluster(plans, options["restart"] === true);
+  const onLeftOut = (): void =>
+    rememberNodes(
+      dataDir,
+      cluster.nodes.map(({ plan }) => plan),
+    );
+  const canRestart = options["restart"] === true;
+  const cluster: LocalCluster = new LocalCluster(
+    plans,
+    canRestart,
+    isCountAsked ? undefined : onLeftOut,
+  );
+  await runUntilStopped(cluster, { dataDir, planFor }, limits);
+  if (cluster.isShown) return;
+  const made = nodesWithData(dataDir).map((id) => Number(id.slice(1)));
+  // It never ran: the next start should not have to repeat what did not work. Ports go with the data.
+  if (made.length === 0) forget(dataDir);
+  else remember(dataDir, { nodes: nodesAfterFailure(known.nodes, before, planned.length, made) });
+}
+
+/** Takes signals and orders meanwhile, and sets the exit code. */
+async function runUntilStopped(
+  cluster: LocalCluster,
+  { dataDir, planFor }: Pick<ScaleOptions, "dataDir" | "planFor">,
+  limits: ReturnType<typeof autoscaleFrom>,
+): Promise<void> {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
     process.on(signal, () => {
       note("");
@@ -91,11 +120,6 @@ export async function runCluster(options: Options): Promise<void> {
   });
   process.exitCode = await cluster.run();
   control?.close();
-  if (cluster.isShown) return;
-  const made = nodesWithData(dataDir).map((id) => Number(id.slice(1)));
-  // It never ran: the next start should not have to repeat what did not work. Ports go with the data.
-  if (made.length === 0) forget(dataDir);
-  else remember(dataDir, { nodes: nodesAfterFailure(known.nodes, before, plans.length, made) });
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
  * The nodes of a cluster on this machine while they run. One that dies is reported, and started again where that is
- * wanted; one that was removed meanwhile begins anew.
+ * wanted; one that was removed meanwhile is left out, or begins anew where somebody has asked for it.
  */
 import { existsSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
@@ -9,7 +9,7 @@ import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { nodeStyle, note, styled } from "../console/terminal.ts";
-import type { NodePlan } from "./cluster-plan.ts";
+import { type NodePlan, numberOf } from "./cluster-plan.ts";
 import { clusterCommand, showScreen } from "./cluster-screen.ts";
 import { ChildNode, Crew, type NodeEnd, setAside } from "./crew.ts";
 
@@ -21,15 +21,13 @@ const READY_LOOK_MS = 20;
 const RESTARTS_MAX = 10;
 const RESTART_WINDOW_MS = 60_000;
 
-/** `n4` is the fourth. */
-const numberOf = ({ id }: NodePlan): number => Number(id.slice(1));
-
 /** It has left by itself, or did not start with its data. */
 const MAY_BE_REMOVED: readonly number[] = [EXIT.ok, EXIT.refused];
 
 /** The nodes of `hutch cluster`. */
 export class LocalCluster extends Crew {
   readonly #canRestart: boolean;
+  readonly #onLeftOut: (() => void) | undefined;
   readonly #idWidth: number;
   /** When each node was started again, within the window. */
   readonly #restarts = new Map<ChildNode, number[]>();
@@ -43,8 +41,10 @@ export class LocalCluster extends Crew {
   /** All nodes were up once. */
   isShown = false;
 
-  constructor(plans: readonly NodePlan[], canRestart: boolean) {
+  /** @param onLeftOut where it is given, a node that was removed is left out at the start, and does not begin anew */
+  constructor(plans: readonly NodePlan[], canRestart: boolean, onLeftOut?: () => void) {
     super(plans);
+    this.#onLeftOut = onLeftOut;
     this.#canRestart = canRestart;
     this.#idWidth = Math.max(...plans.map(({ id }) => id.length));
   }
@@ -131,21 +131,31 @@ export class LocalCluster extends Crew {
 
   /**
    * What a node cannot have at its start it will not have a moment later; only one that was removed while it was down
-   * begins anew.
+   * is left out or begins anew.
    */
   async #endedEarly(node: ChildNode, { exitCode, how }: NodeEnd): Promise<void> {
     const isFirst = !this.#renewed.has(node);
     this.#renewed.add(node);
     if (isFirst && MAY_BE_REMOVED.includes(exitCode) && (await this.#hasReady()))
-      if (await this.#tryToMakeRoom(node)) return void node.start();
+      if (await this.#tryToMakeRoom(node, this.#onLeftOut && "is left out"))
+        return this.#goOnAfterRemoval(node);
     if (!this.isStopping) this.#giveUp(node, exitCode, how);
     this.endIfEmpty(exitCode);
   }
 
+  #goOnAfterRemoval(node: ChildNode): void {
+    if (this.#onLeftOut === undefined) return void node.start();
+    this.forget(node);
+    this.#onLeftOut();
+    // The others may have waited only for this one.
+    if (!this.isShown) this.ready(node);
+    this.endIfEmpty();
+  }
+
   /** Where the others cannot say that it was removed, it starts with the data that it has. */
-  async #tryToMakeRoom({ plan }: ChildNode): Promise<boolean> {
+  async #tryToMakeRoom({ plan }: ChildNode, outcome?: string): Promise<boolean> {
     try {
-      return await this.makeRoom(plan, note);
+      return await this.makeRoom(plan, note, outcome);
     } catch {
       return false;
     }
@@ -202,10 +212,14 @@ export class LocalCluster extends Crew {
   }
 
   /** Sets data of a node aside that was removed from the cluster. True where there were some. */
-  async makeRoom({ id, dataDir }: NodePlan, tell: (note: string) => void): Promise<boolean> {
+  async makeRoom(
+    { id, dataDir }: NodePlan,
+    tell: (note: string) => void,
+    outcome = "begins anew",
+  ): Promise<boolean> {
     if (!existsSync(dataDir) || (await this.members()).has(id)) return false;
     tell(
-      `${id} was removed from the cluster and begins anew; its old data are in ${setAside(dataDir)}`,
+      `${id} was removed from the cluster and ${outcome}; its old data are in ${setAside(dataDir)}`,
     );
     return true;
   }

@@ -1,7 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { forget, recall, remember } from "../../../src/cli/cluster/cluster-memory.ts";
+import {
+  forget,
+  recall,
+  remember,
+  rememberNodes,
+} from "../../../src/cli/cluster/cluster-memory.ts";
 import { nodesAfterFailure } from "../../../src/cli/cluster/cluster.ts";
 import { withDirectory } from "../../e2e/node-process.ts";
 
@@ -18,6 +23,16 @@ describe("what a local cluster remembers", () => {
       }
       forget(dataDir);
       expect(() => readFileSync(join(dataDir, "cluster.json"))).toThrow("ENOENT");
+    });
+  });
+
+  test("has the gaps that removed nodes have left, until they are filled", async () => {
+    await withDirectory(async (dataDir) => {
+      rememberNodes(dataDir, [{ id: "n1" }, { id: "n3" }, { id: "n5" }]);
+      remember(dataDir, { peerBasePort: 8101 });
+      expect(recall(dataDir)).toEqual({ nodes: 5, removed: [2, 4], peerBasePort: 8101 });
+      rememberNodes(dataDir, [{ id: "n1" }, { id: "n2" }]);
+      expect(recall(dataDir)).toEqual({ nodes: 2, peerBasePort: 8101 });
     });
   });
 
