@@ -22,6 +22,8 @@ export interface NodePorts extends StorePorts {
   readonly memory?: MemoryPressure;
   /** Bound to the node's peer address. Where they are left out the node is a cluster of one for ever. */
   readonly peers?: PeerPorts;
+  /** The nodes of this host answer one address together, as under `hutch serve --cores`. */
+  readonly sharesAddress?: boolean;
   /** The way to other clusters. Where it is left out no bucket can be linked. */
   readonly outbound?: Outbound;
   /** The callers that may come in through the REST face. Where it is left out: everybody, for everything. */

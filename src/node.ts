@@ -245,8 +245,9 @@ async function assemble(
     scripts: new Scripts(),
   };
   const others = cluster?.others;
+  const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];
   const app = createApp(
-    appOptionsOf(parts, { kv: coordinator, links, admin, metrics, others, scripts }),
+    appOptionsOf(parts, { kv: coordinator, links, admin, metrics, others, neighbours, scripts }),
   );
   begin(parts, local, cluster);
   mechanisms.start();
@@ -303,7 +304,7 @@ function begin(
 
 function appOptionsOf(
   { config, ports, directory }: NodeParts,
-  node: Pick<AppOptions, "kv" | "links" | "admin" | "others" | "scripts"> & {
+  node: Pick<AppOptions, "kv" | "links" | "admin" | "others" | "neighbours" | "scripts"> & {
     readonly metrics: Metrics;
   },
 ): AppOptions {

@@ -47,10 +47,22 @@ test("a lone node's data are those of the first of two; both answer one address;
           .nodes;
       await until(async () => (await nodes()).every(({ zone }) => zone.host === "n1"));
 
+      // Whichever node answers lists the jobs of both, unless one is named.
+      const flush = await fetch(`${alone.url}/v1/admin/flush?node=n1-2`, { method: "POST" });
+      const { id } = (await flush.json()) as { id: string };
+      const jobsAt = async (at: number, headers = {}): Promise<string> =>
+        (await fetch(`http://127.0.0.1:${port + at}/v1/admin/jobs`, { headers })).text();
+      for (const at of [0, 1, 2]) {
+        expect((await jobsAt(at)).split(id)).toHaveLength(2);
+        expect(await jobsAt(at, { "X-Node": "n1" })).not.toContain(id);
+      }
+
       const [second] = Bun.spawnSync(["pgrep", "-P", `${machine.pid}`, "-f", "n1-2"])
         .stdout.toString()
         .split("\n");
       process.kill(Number(second), "SIGKILL");
+      // Its jobs are gone with it, and the answer says so for as long as it is down.
+      expect(await jobsAt(1)).not.toContain(id);
       expect(await machine.untilNoted("node_starts_again")).toContain('"nodeId":"n1-2"');
       const revived = `http://127.0.0.1:${port + 2}/v1/kv/b/old`;
       await until(async () => (await answer(revived).catch(() => "")) === "200 kept of n1-2");
@@ -58,5 +70,23 @@ test("a lone node's data are those of the first of two; both answer one address;
     } finally {
       await machine.end("SIGKILL");
     }
+  });
+});
+
+test("a node that starts in another rack than the layout has logs the command that moves it", async () => {
+  await withDirectory(async (directory) => {
+    const { port, peer } = freePorts();
+    const line = ["serve", "--data-dir", directory, "--listen", `127.0.0.1:${port}`];
+    line.push("--preset", "local", "--partitions", "16", "--peer", `127.0.0.1:${peer}`);
+    const warningsIn = async (rack: string): Promise<string[]> => {
+      const node = startCommand([...line, "--rack", rack]);
+      await node.until("is ready");
+      await node.end("SIGTERM");
+      return (await node.untilNoted("node_stopped")).match(/.*zone_differs.*/g) ?? [];
+    };
+    expect(await warningsIn("r1")).toEqual([]);
+    expect(await warningsIn("r2")).toEqual([
+      expect.stringContaining("`hutch layout stage --node n1 --rack r2`"),
+    ]);
   });
 });

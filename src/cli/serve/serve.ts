@@ -24,6 +24,7 @@ import { ClientPort } from "./client-port.ts";
 import { dataDirOf, loneFolder, makeParent } from "./core-folders.ts";
 import { Door } from "./door.ts";
 import { Ending } from "./ending.ts";
+import { warnOfMovedZone } from "./moved-zone.ts";
 import { Neighbour, sharedAddress } from "./neighbour.ts";
 import { RedisPort } from "./redis-port.ts";
 import { bindPeers } from "./peer-ports.ts";
@@ -64,7 +65,8 @@ export async function serve(options: Options): Promise<void> {
   try {
     redis.take();
     const peers = await bindPeers(config, logger);
-    const opening = openNode(config, { dataDir, logger, peers, server, tracer }, security);
+    const world = { dataDir, logger, peers, server, tracer, sharesAddress: shared !== undefined };
+    const opening = openNode(config, world, security);
     node = await orEnd(opening, ending);
   } catch (error) {
     // The node may still be opening, and its ports and timers would keep the process alive. An exit is as safe as a
@@ -81,6 +83,7 @@ export async function serve(options: Options): Promise<void> {
   node.onFailure((error) => ending.fail(error));
   node.onGone(() => ending.endOrderly());
   const ready = announceOnceReady(node, config, dataDir, isWelcome);
+  warnOfMovedZone(node, config, logger, shared !== undefined);
   if (shared !== undefined) {
     const neighbour = new Neighbour(node, config, logger);
     void neighbour.share(server, shared, ready);
@@ -108,7 +111,7 @@ function orEnd(opening: Promise<Node>, ending: Ending): Promise<Node | undefined
 
 async function openNode(
   config: Config,
-  world: BunPortsOptions & { readonly peers: PeerPorts },
+  world: BunPortsOptions & { readonly peers: PeerPorts; readonly sharesAddress: boolean },
   security: ClientSecurity,
 ): Promise<Node> {
   const { memoryLimitBytes } = config;
@@ -118,6 +121,7 @@ async function openNode(
     return await startNode(config, () => ({
       ...createBunPorts({ ...world, memoryLimitBytes }),
       ...security.ports,
+      sharesAddress: world.sharesAddress,
     }));
   } catch (error) {
     peers.datagrams.close();

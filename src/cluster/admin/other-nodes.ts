@@ -68,4 +68,16 @@ export class OtherNodes {
       });
     }
   }
+
+  /** The other nodes in this node's data centre, rack and host. */
+  namesOnThisHost(): string[] {
+    const { view, id } = this.#node;
+    const placeOf = (node: typeof id): string => {
+      const zone = view.members.get(node)?.record.zone;
+      return JSON.stringify([zone?.dc, zone?.rack, zone?.host]);
+    };
+    return view.others
+      .filter((each) => placeOf(each) === placeOf(id))
+      .map((each) => view.nameOf(each));
+  }
 }

@@ -21,6 +21,7 @@ import { JSON_PROBLEMS, get, jsonBody, view } from "../exchange/route-rows.ts";
 import { preferredType, requireType } from "../text/accept.ts";
 import { querySwitch } from "../text/spelled.ts";
 import { rfc3339 } from "../../base/dates.ts";
+import { machineJobs } from "./machine-jobs.ts";
 import { snapshotFileRoutes } from "./snapshot-file-routes.ts";
 
 const JOBS = "/v1/admin/jobs/";
@@ -65,9 +66,11 @@ const OF_A_NODE: readonly Route[] = [
     handle: acceptSuspect,
   },
   adminView("/v1/admin/storage", "The storage engine", ({ services }) => services.admin.storage()),
-  adminView("/v1/admin/jobs", "Long work of this node", ({ services }) => ({
-    jobs: services.admin.jobs.list(),
-  })),
+  adminView(
+    "/v1/admin/jobs",
+    "Long work of this node; under `--cores`, of its machine",
+    machineJobs,
+  ),
   {
     ...get("/v1/admin/jobs/{id}", "One piece of long work, of any node", getJob),
     role: "admin",

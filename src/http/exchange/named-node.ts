@@ -18,7 +18,7 @@ import { streamedAnswer } from "./streams.ts";
 
 const EVENTS = "text/event-stream";
 /** What handlers of these routes read. */
-const REQUEST_HEADERS = ["accept", "content-type", "content-encoding"];
+const REQUEST_HEADERS = ["accept", "content-type", "content-encoding", "x-node"];
 
 export function isOfOneNode({ headers }: Pick<Route, "headers">): boolean {
   return headers?.shape["x-node"] !== undefined;

@@ -31,6 +31,8 @@ export interface AppOptions {
   readonly links?: LinkApi;
   /** Where it is left out there are none. */
   readonly others?: OtherNodesApi | undefined;
+  /** Names of the other nodes that answer the same address as this one; where it is left out there are none. */
+  readonly neighbours?: () => readonly string[];
   /** Of commands, by their SHA-1; where it is left out only those that came here. */
   readonly scripts?: Scripts;
   readonly random: Random;
