@@ -52,7 +52,6 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "two numbers of its own under the checksums of the store; `partition-facts.test.ts`",
   "cluster/membership/member-lives.ts":
     "two numbers of its own under the checksums of the store; one that cannot be read is none",
-  "cluster/node/bucket-exchange.ts": "a byte in front of bucket entries",
   "http/request/body-reader.ts": "counts bytes; `http-fuzz.test.ts` and `raw-sockets.test.ts`",
   "http/exchange/headers.ts readRequestOf": "puts parsed headers together; `http-fuzz.test.ts`",
   "http/exchange/json-body.ts readJson": "`parseJsonText` and a schema; `http-fuzz.test.ts`",

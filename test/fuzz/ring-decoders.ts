@@ -7,6 +7,13 @@ import {
   type BucketEntry,
 } from "../../src/cluster/buckets/bucket-entry.ts";
 import {
+  BUCKET_NEWS,
+  TABLE_DIFFERENCE,
+  TABLE_HASHES,
+  TABLE_QUESTION,
+} from "../../src/cluster/buckets/table-messages.ts";
+import type { Message } from "../../src/base/message-table.ts";
+import {
   JOIN_ANSWER,
   JOIN_REQUEST,
   type JoinAnswer,
@@ -198,6 +205,10 @@ function contentOf({ trees }: MerkleForest): [copies: number, root: number[]][] 
   return roots.filter(([, [low, high]]) => low !== 0 || high !== 0);
 }
 
+const few = <Item>(item: fc.Arbitrary<Item>): fc.Arbitrary<Item[]> =>
+  fc.array(item, { maxLength: 3 });
+const entries = few(entry);
+
 const kept: readonly Decoder[] = [
   decoder({
     name: "bucket entry",
@@ -215,6 +226,47 @@ const kept: readonly Decoder[] = [
     encode: BUCKET_ENTRIES.encode,
     refusals: ["decode"],
   }),
+  ...(
+    [
+      [
+        "table-messages.ts BUCKET_NEWS",
+        BUCKET_NEWS,
+        fc.record({ isAsking: fc.boolean(), entries }),
+      ],
+      [
+        "table-messages.ts TABLE_DIFFERENCE",
+        TABLE_DIFFERENCE,
+        fc.record({ entries, wanted: few(fc.nat()) }),
+      ],
+      [
+        "table-messages.ts TABLE_HASHES",
+        TABLE_HASHES,
+        few(fc.array(fc.nat(), { minLength: 64, maxLength: 64 })),
+      ],
+      [
+        "table-messages.ts TABLE_QUESTION",
+        TABLE_QUESTION,
+        fc.oneof(
+          fc.record({ kind: fc.constant("branches") }),
+          fc.record({ kind: fc.constant("leaves"), branches: few(fc.nat(63)) }),
+          fc.record({
+            kind: fc.constant("entries"),
+            leaves: few(fc.nat(4095)),
+            hashes: few(fc.nat()),
+          }),
+        ),
+      ],
+    ] as [string, Message<unknown>, fc.Arbitrary<unknown>][]
+  ).map(([name, message, valid]) =>
+    decoder({
+      name,
+      covers: [`cluster/buckets/${name}`],
+      valid: valid.map(message.encode),
+      decode: message.decode,
+      encode: message.encode,
+      refusals: ["decode"],
+    }),
+  ),
   decoder({
     name: "hint",
     covers: [

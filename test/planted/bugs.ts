@@ -7,6 +7,7 @@
  * hutch guards against it twice, and one, because runs are small.
  */
 
+import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
@@ -39,6 +40,7 @@ export type OwnRun =
   | "strong retries"
   | "large"
   | "linked"
+  | "many buckets"
   | "copies"
   | "restores";
 
@@ -614,6 +616,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STRONG,
   ...LARGE,
   ...LINKS,
+  ...BUCKETS,
   ...COPIES,
   ...RESTORES,
 ];

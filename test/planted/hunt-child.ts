@@ -22,6 +22,7 @@ import { runHasty } from "../support/hasty-run.ts";
 import { runHotKey } from "../support/hot-run.ts";
 import { runLarge } from "../support/large-run.ts";
 import { linkedLate, runLinked } from "../support/linked-run.ts";
+import { runManyBuckets } from "../support/many-buckets-run.ts";
 import { MergingRun } from "../support/merging-run.ts";
 import { MirrorRun } from "../support/mirror-run.ts";
 import { runRestores } from "../support/restore-run.ts";
@@ -94,6 +95,7 @@ const OWN_RUNS = {
   "strong retries": runStrongRetries,
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
+  "many buckets": runManyBuckets,
   copies: runCopies,
   restores: runRestores,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;

@@ -150,6 +150,8 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ kind: fc.constant("script" as const), body: bytes }),
   fc.record({ kind: fc.constant("inventory" as const), body: bytes }),
   fc.record({ kind: fc.constant("floors" as const), body: bytes }),
+  fc.record({ kind: fc.constant("table" as const), body: bytes }),
+  fc.record({ kind: fc.constant("fence" as const), body: bytes }),
 );
 
 const isServing = fc.boolean();
@@ -217,6 +219,8 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
   fc.record({ kind: fc.constant("script" as const), body: bytes }),
   fc.record({ kind: fc.constant("inventory" as const), body: bytes }),
   fc.record({ kind: fc.constant("floors" as const), body: bytes }),
+  fc.record({ kind: fc.constant("table" as const), body: bytes }),
+  fc.record({ kind: fc.constant("fence" as const), body: bytes }),
   fc.record({
     kind: fc.constant("failed" as const),
     code: fc.constantFrom(...REST_CODES, ...PROCESS_CODES, ...PEER_CODES),

@@ -150,7 +150,7 @@ class Restore {
 }
 
 /** One bucket with such an error keeps no other from being restored. */
-const REFUSALS: readonly string[] = ["bucket-not-empty", "bad-property"];
+const REFUSALS: readonly string[] = ["bucket-not-empty", "bad-property", "too-many-buckets"];
 
 function selected({ place, manifest }: Backup, names: readonly string[]): readonly NamedBucket[] {
   const all = manifest.buckets.map(({ name }) => name);

@@ -74,6 +74,12 @@ export function joinEntries(a: BucketEntry, b: BucketEntry): BucketEntry {
   return hasOtherN ? withCopies(later, other.explicit.n, other.copiesSince) : later;
 }
 
+/** Predicates for `BucketTable.where`. */
+export const isCache = ({ isDeleted, explicit }: BucketEntry): boolean =>
+  !isDeleted && (explicit.cache ?? null) !== null;
+export const isLinked = ({ isDeleted, explicit }: BucketEntry): boolean =>
+  !isDeleted && (explicit.links ?? []).length > 0;
+
 function nOf({ explicit }: BucketEntry): number {
   return explicit.n ?? 0;
 }

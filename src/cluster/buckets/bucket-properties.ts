@@ -9,7 +9,7 @@
  *
  * Nodes exchange their entries (`bucket-exchange.ts`); of two for one bucket the later one stands, a deletion being one
  * like any other, but n, which comes with layout versions (docs/decisions/bucket-copies.md) and outlasts a deletion.
- * `hash` says whether two nodes have the same.
+ * `hash` says whether two nodes have the same. `bucket-limits.ts` says how many entries there may be.
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
@@ -24,19 +24,27 @@ import {
   FIRST_STAMP,
   decodeEntry,
   encodeEntry,
-  entryHash,
   isLater,
   joinEntries,
   withCopies,
 } from "./bucket-entry.ts";
+import {
+  CONFIGURED_BUCKETS_MAX,
+  DELETED_BUCKETS_MAX,
+  LISTED_BUCKETS_MAX,
+  areDefaults,
+  isConfigured,
+  isForgettable,
+  oldestOf,
+  tooManyBuckets,
+} from "./bucket-limits.ts";
+import { type BucketIndex, BucketTable } from "./bucket-table.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { CHUNK_FORMAT, bucketOfChunks, chunkBucketOf, takesChunks } from "./chunk-bucket.ts";
 import { checkProperties } from "./property-rules.ts";
 import { type BucketKind, kindOf } from "../../quorum/bucket-kind.ts";
 
 export const BUCKETS = new OwnTable("bucket/");
-/** Buckets that are written down; later ones work, with the defaults, and are not listed. */
-export const LISTED_BUCKETS_MAX = 10_000;
 /** Buckets kept in memory that nobody has written to. */
 const UNLISTED_BUCKETS_MAX = 10_000;
 
@@ -64,13 +72,13 @@ export interface Bucket {
 export type KeyPlace = KeyAddress<Bucket>;
 
 export class Buckets {
-  /** 32 bits over all entries; equal where the entries are. */
-  hash = 0;
+  /** Only this class changes it. */
+  readonly table = new BucketTable();
   private readonly store: Store;
   private readonly newStamp: () => BucketStamp;
   private readonly onChange: () => void;
   /** What is written down, deletions included. */
-  private readonly entries = new Map<string, BucketEntry>();
+  private readonly entries: BucketIndex = this.table.entries;
   private readonly listed = new Map<string, Bucket>();
   private readonly unlisted = new Map<string, Bucket>();
 
@@ -105,6 +113,11 @@ export class Buckets {
     }
   }
 
+  /** 32 bits over all entries; equal where the entries are. */
+  get hash(): number {
+    return this.table.hash;
+  }
+
   /** Whether damage may have taken entries that are not in memory either. */
   get isDamaged(): boolean {
     return this.isIncomplete || this.damaged.size > 0;
@@ -131,8 +144,21 @@ export class Buckets {
 
   /** Uses inferred entries until the node stops, without writing them to disk. */
   assume(entries: readonly BucketEntry[]): void {
-    for (const entry of entries) if (this.entries.size < LISTED_BUCKETS_MAX) this.keep(entry);
+    for (const entry of entries) this.keep(entry);
     this.onChange();
+  }
+
+  /** False for a new name with the default properties while the list is full. */
+  hasRoomFor(name: string, explicit: Partial<BucketProperties>): boolean {
+    return this.listed.has(name) || this.listed.size < LISTED_BUCKETS_MAX || !areDefaults(explicit);
+  }
+
+  /** The inferred entries that have properties, and as many of the others as the list has room for. */
+  thoseWithRoom(entries: readonly BucketEntry[]): readonly BucketEntry[] {
+    let room = LISTED_BUCKETS_MAX - this.listed.size;
+    return entries.filter(
+      (entry) => isConfigured(entry) || this.listed.has(entry.name) || room-- > 0,
+    );
   }
 
   /** The bucket's entry, which may be a deletion. */
@@ -207,8 +233,7 @@ export class Buckets {
 
   private keep(entry: BucketEntry): void {
     this.drop(entry.name);
-    this.entries.set(entry.name, entry);
-    this.hash = (this.hash ^ entryHash(entry)) >>> 0;
+    this.table.put(entry);
     this.unlisted.delete(entry.name);
     this.unlisted.delete(chunkBucketOf(entry.name));
     this.damaged.delete(entry.name);
@@ -216,10 +241,7 @@ export class Buckets {
   }
 
   private drop(name: string): void {
-    const entry = this.entries.get(name);
-    if (entry === undefined) return;
-    this.hash = (this.hash ^ entryHash(entry)) >>> 0;
-    this.entries.delete(name);
+    this.table.remove(name);
     this.listed.delete(name);
     this.unlisted.delete(chunkBucketOf(name));
   }
@@ -247,29 +269,73 @@ export class Buckets {
     this.onChange();
   }
 
-  /** Throws `bad-property` for what no bucket can have. */
+  /** Throws as `entryAfterSet`. */
   async set(
     name: string,
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
     stamp?: BucketStamp,
   ): Promise<BucketEntry> {
+    const entry = this.entryAfterSet(name, mode, properties, stamp);
+    await this.write([entry]);
+    return entry;
+  }
+
+  /** Changes nothing. Throws `bad-property` for what no bucket can have, and `too-many-buckets`. */
+  entryAfterSet(
+    name: string,
+    mode: "put" | "patch",
+    properties: Partial<BucketProperties>,
+    stamp?: BucketStamp,
+  ): BucketEntry {
     const explicit = mode === "put" ? properties : { ...this.get(name).explicit, ...properties };
     checkProperties({ ...DEFAULT_BUCKET_PROPERTIES, ...explicit });
-    return this.replace({ ...this.stampAfter(name, stamp), name, explicit, isDeleted: false });
+    this.expectRoom(name, explicit);
+    return this.nextEntry(name, explicit, false, stamp);
+  }
+
+  /** Throws `too-many-buckets` where the bucket cannot get these properties. */
+  expectRoom(name: string, explicit: Partial<BucketProperties>): void {
+    if (!this.hasRoomFor(name, explicit)) {
+      const reason = `${LISTED_BUCKETS_MAX} buckets are listed, want one deleted; it takes writes without this request`;
+      throw tooManyBuckets("list", name, reason);
+    }
+    const configured = this.table.where(isConfigured);
+    if (configured.size < CONFIGURED_BUCKETS_MAX || configured.has(name) || areDefaults(explicit))
+      return;
+    const reason = `${CONFIGURED_BUCKETS_MAX} buckets have properties, want one deleted or reset to the defaults`;
+    throw tooManyBuckets("set the properties of", name, reason);
+  }
+
+  /** Throws `too-many-buckets` where one more deletion would displace one that is not older than `settledHlc`. */
+  expectRoomForDeletion(name: string, settledHlc: number): void {
+    const deletions = this.table.where(isForgettable);
+    if (deletions.size < DELETED_BUCKETS_MAX || deletions.has(name)) return;
+    if (deletions.values().some(({ hlc }) => hlc < settledHlc)) return;
+    const reason = `${DELETED_BUCKETS_MAX} buckets were deleted within gc-delay, want the request repeated later`;
+    throw tooManyBuckets("delete", name, reason);
   }
 
   /** @param keepsCopies its n is not changed: layouts say it */
-  delete(name: string, keepsCopies = false): Promise<BucketEntry> {
-    const explicit = keepsCopies ? this.copiesLeft(name) : {};
-    return this.replace({ ...this.stampAfter(name), name, explicit, isDeleted: true });
-  }
-
-  private async replace(next: Omit<BucketEntry, "copiesSince">): Promise<BucketEntry> {
-    const copiesSince = this.entries.get(next.name)?.copiesSince ?? 0;
-    const entry = { ...next, copiesSince };
+  async delete(name: string, keepsCopies = false): Promise<BucketEntry> {
+    const entry = this.entryAfterDelete(name, keepsCopies);
     await this.write([entry]);
     return entry;
+  }
+
+  /** Changes nothing. */
+  entryAfterDelete(name: string, keepsCopies: boolean): BucketEntry {
+    return this.nextEntry(name, keepsCopies ? this.copiesLeft(name) : {}, true);
+  }
+
+  private nextEntry(
+    name: string,
+    explicit: Partial<BucketProperties>,
+    isDeleted: boolean,
+    stamp?: BucketStamp,
+  ): BucketEntry {
+    const copiesSince = this.entries.get(name)?.copiesSince ?? 0;
+    return { ...this.stampAfter(name, stamp), name, explicit, isDeleted, copiesSince };
   }
 
   /** The bucket has `n` copies since that layout version; settles when that is on disk. */
@@ -297,8 +363,7 @@ export class Buckets {
     for (const entry of entries) {
       const own = this.entries.get(entry.name);
       const joined = own === undefined ? entry : joinEntries(own, entry);
-      const hasRoom = own !== undefined || this.entries.size < LISTED_BUCKETS_MAX;
-      if (joined !== own && hasRoom) news.push(joined);
+      if (joined !== own) news.push(joined);
     }
     if (news.length > 0) await this.write(news);
   }
@@ -332,6 +397,21 @@ export class Buckets {
       this.onChange();
       throw thrown;
     }
+    await this.forgetOldestDeletions();
+  }
+
+  /** The rule needs no clock, so nodes with the same entries forget the same ones. */
+  private async forgetOldestDeletions(): Promise<void> {
+    const deletions = this.table.where(isForgettable);
+    if (deletions.size <= DELETED_BUCKETS_MAX) return;
+    const oldest = oldestOf(deletions, deletions.size - DELETED_BUCKETS_MAX);
+    const batch = new WriteBatch();
+    for (const { name } of oldest) batch.delete(BUCKETS.key(name));
+    // A deletion that stays on disk is loaded at the next start, and is forgotten again.
+    const durable = this.store.apply(batch);
+    for (const { name } of oldest) this.drop(name);
+    this.onChange();
+    await durable;
   }
 
   private restore(entry: BucketEntry, before: BucketEntry | undefined): void {

@@ -119,7 +119,7 @@ export class Caches {
 
   private letGo(): void {
     for (const [name, { properties }] of this.byBucket) {
-      const entry = this.node.buckets.all().find((known) => known.name === name);
+      const entry = this.node.buckets.entryOf(name);
       if (isSame(entry?.isDeleted === false ? entry.explicit.cache : undefined, properties))
         continue;
       this.flush(name);

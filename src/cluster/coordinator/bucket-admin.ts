@@ -6,12 +6,13 @@
 import { HutchError } from "../../base/errors.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { formatSizeBytes } from "../../base/spellings.ts";
+import { hlcOfWallMs } from "../../causality/hlc.ts";
 import {
   type BucketProperties,
   type CacheProperties,
   DEFAULT_BUCKET_PROPERTIES,
 } from "../../quorum/operation.ts";
-import { type BucketStamp, FIRST_STAMP } from "../buckets/bucket-entry.ts";
+import { type BucketStamp, FIRST_STAMP, isCache } from "../buckets/bucket-entry.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
 import { badProperty, checkProperties } from "../buckets/property-rules.ts";
 import type { CacheReports } from "../cache/cache-reports.ts";
@@ -77,6 +78,8 @@ export class BucketAdmin {
     savedHlc: number,
   ): Promise<boolean> {
     if (!this.node.buckets.takesSaved(name, savedHlc)) return false;
+    // A bucket beyond the list has the defaults already.
+    if (!this.node.buckets.hasRoomFor(name, saved)) return true;
     const stamp = { ...FIRST_STAMP, hlc: Math.min(savedHlc, this.node.tick()) };
     await this.set(name, "patch", saved, stamp);
     return true;
@@ -93,6 +96,8 @@ export class BucketAdmin {
     const base = mode === "put" ? DEFAULT_BUCKET_PROPERTIES : before;
     const wanted = { ...base, ...properties };
     checkProperties(wanted);
+    this.node.buckets.expectRoom(name, wanted);
+    await this.exchange.expectRoomEverywhere(name);
     await this.expectLinkable(name, before, wanted, mode === "put" ? properties : wanted);
     if (wholeBytesMax(wanted) < wanted.valueBytesMax)
       await expectMembers(this.node, LARGE_VERSION, "let the bucket take larger values");
@@ -131,8 +136,8 @@ export class BucketAdmin {
   private expectRoom(name: string, { bytesMax }: CacheProperties): void {
     const { cacheBytes } = this.node.config;
     let takenBytes = 0;
-    for (const { name: other, isDeleted, explicit } of this.node.buckets.all())
-      if (other !== name && !isDeleted) takenBytes += explicit.cache?.bytesMax ?? 0;
+    for (const { name: other, explicit } of this.node.buckets.table.where(isCache).values())
+      if (other !== name) takenBytes += explicit.cache?.bytesMax ?? 0;
     const leftBytes = Math.max(0, cacheBytes - takenBytes);
     if (bytesMax <= leftBytes) return;
     throw badProperty(
@@ -218,6 +223,12 @@ export class BucketAdmin {
       );
     if (bucket.properties.cache === null && !(await isProvenEmpty(this.listing, bucket)))
       throw notEmpty(`delete bucket "${name}": it holds keys, want them deleted first`);
+    const { buckets, config } = this.node;
+    buckets.expectRoomForDeletion(
+      name,
+      hlcOfWallMs(Math.max(0, this.node.nowMs() - config.gcDelayMs)),
+    );
+    await this.exchange.expectRoomEverywhere(name);
     const isAtOnce = await this.changeCopies(name, DEFAULT_BUCKET_PROPERTIES.n);
     await this.exchange.spread([await this.node.buckets.delete(name, !isAtOnce)]);
   }

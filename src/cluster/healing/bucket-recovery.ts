@@ -83,11 +83,12 @@ async function inferMissingEntries(node: LocalNode): Promise<readonly BucketEntr
     buckets.all().flatMap((entry) => (needsEvidence(entry) ? [] : entry.name)),
   );
   const found = await scanAll(node, (name) => !intact.has(name));
-  return found.flatMap((evidence) => {
+  const inferred = found.flatMap((evidence) => {
     const known = buckets.entryOf(evidence.name);
     if (intact.has(evidence.name) || (known !== undefined && !isUnset(known))) return [];
     return inferEntry(evidence, known);
   });
+  return buckets.thoseWithRoom(inferred);
 }
 
 async function scanAll(

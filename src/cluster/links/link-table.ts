@@ -1,5 +1,6 @@
 /** The links that the properties of buckets name, each with what goes on there. */
 import type { LinkSummary } from "../../quorum/administration.ts";
+import { isLinked } from "../buckets/bucket-entry.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { forgetLinks } from "./link-cursors.ts";
@@ -51,10 +52,10 @@ export class LinkTable {
     const before = this.#links;
     this.#links = new Map();
     const kept = new Set<Link>();
-    for (const { name, isDeleted, explicit } of buckets.all()) {
+    for (const { name, explicit } of buckets.table.where(isLinked).values()) {
       const { links = [] } = explicit;
       const stamp = buckets.stampOf(name);
-      if (isDeleted || links.length === 0 || this.#restored.holdsBack(stamp)) continue;
+      if (this.#restored.holdsBack(stamp)) continue;
       const own = links.map((address) => {
         const known = before.get(name)?.find(({ far }) => far.link === address);
         // Set anew, all is checked from the start.
@@ -74,8 +75,8 @@ export class LinkTable {
   #heldBack(): readonly LinkSummary[] {
     const { buckets, identity } = this.#node;
     const why = identity.fork === undefined ? WHY_RESTORED : WHY_FORKED;
-    return buckets
-      .names()
+    return [...buckets.table.where(isLinked).keys()]
+      .sort()
       .flatMap((bucket) =>
         this.#restored.holdsBack(buckets.stampOf(bucket))
           ? buckets.get(bucket).properties.links.map((link) => heldBack(bucket, link, why))

@@ -57,6 +57,8 @@ export const REPLY_CODES = {
   script: 145,
   inventory: 146,
   floors: 147,
+  table: 148,
+  fence: 149,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** Entries of one page of a scan. */

@@ -53,6 +53,8 @@ export const REQUEST_CODES = {
   script: 17,
   inventory: 18,
   floors: 19,
+  table: 20,
+  fence: 21,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -133,6 +133,10 @@ export const TOPIC_KINDS = {
   inventory: BODY,
   /** How far has the receiver collected the tombstones of a bucket (`node/floor-exchange.ts`)? */
   floors: BODY,
+  /** Where does the receiver's bucket table differ from the sender's (`node/bucket-exchange.ts`)? */
+  table: BODY,
+  /** A step in the change of a bucket's kind. */
+  fence: BODY,
 };
 
 /** What is asked now and then: each message is its table. */

@@ -19,7 +19,7 @@ import { unattended } from "../../ports/logger.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs } from "../../causality/hlc.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import { OTHER_BUCKETS } from "../buckets/bucket-floors.ts";
-import { LISTED_BUCKETS_MAX } from "../buckets/bucket-properties.ts";
+import { LISTED_BUCKETS_MAX } from "../buckets/bucket-limits.ts";
 import { OwnTable, partitionName, partitionNamed } from "../keyspace/own-table.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type Message, type ValueOf, message, struct, u64, u8 } from "../../base/message-table.ts";

@@ -5,6 +5,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import { hashKey } from "../../kernels/kernels.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
+import type { BucketEntry } from "../buckets/bucket-entry.ts";
 import type { Buckets } from "../buckets/bucket-properties.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { ViewHolder } from "./view-holder.ts";
@@ -48,11 +49,21 @@ export class BucketCopies {
     return this.known;
   }
 
+  /** Only these can have another number than the default. */
+  private unusualBuckets(): ReadonlySet<string> {
+    const { table } = this.buckets;
+    const inLayouts = this.views.view.layouts.flatMap(({ copies }) => copies?.bucket ?? []);
+    return new Set([
+      ...table.where(hasOwnCopies).keys(),
+      ...inLayouts.filter((name) => table.entries.has(name)),
+    ]);
+  }
+
   private count(): Pick<Known, "version" | "all"> {
     const usual = DEFAULT_BUCKET_PROPERTIES.n;
     const all = new Set([usual]);
     let version = 0;
-    for (const { name } of this.buckets.all()) {
+    for (const name of this.unusualBuckets()) {
       const copies = this.copiesOf(name);
       if (copies === usual) continue;
       all.add(copies);
@@ -62,6 +73,10 @@ export class BucketCopies {
     }
     return { version, all: [...all].sort((a, b) => a - b) };
   }
+}
+
+function hasOwnCopies({ explicit: { n } }: BucketEntry): boolean {
+  return n !== undefined && n !== DEFAULT_BUCKET_PROPERTIES.n;
 }
 
 interface Known {

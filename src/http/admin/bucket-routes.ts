@@ -143,7 +143,15 @@ export const bucketRoutes: readonly Route[] = [
     role: "admin",
     summary: "Forget the properties of an empty bucket",
     answers: { 204: "forgotten" },
-    problems: ["bad-bucket", "bucket-not-empty", "layout-conflict", "link-conflict", "unavailable"],
+    problems: [
+      "bad-bucket",
+      "bucket-not-empty",
+      "layout-conflict",
+      "link-conflict",
+      "not-implemented",
+      "too-many-buckets",
+      "unavailable",
+    ],
     handle: deleteBucket,
   },
 ];

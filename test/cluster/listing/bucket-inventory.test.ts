@@ -1,7 +1,8 @@
 /** The complete list of buckets and the recovery of lost entries, on whole nodes in virtual time. */
 import { expect, test } from "bun:test";
 import { FIRST_STAMP } from "../../../src/cluster/buckets/bucket-entry.ts";
-import { BUCKETS, LISTED_BUCKETS_MAX } from "../../../src/cluster/buckets/bucket-properties.ts";
+import { LISTED_BUCKETS_MAX } from "../../../src/cluster/buckets/bucket-limits.ts";
+import { BUCKETS } from "../../../src/cluster/buckets/bucket-properties.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { tablesOf } from "../../../src/simulator/damage.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
