@@ -38,6 +38,7 @@ var PROBLEM_KINDS = {
   "duplicate-node-id": { status: 409, title: "Node id in use" },
   "node-alive": { status: 409, title: "Node is alive" },
   "bucket-not-empty": { status: 409, title: "Bucket not empty" },
+  "too-many-buckets": { status: 409, title: "Too many buckets" },
   "link-conflict": { status: 409, title: "Link not possible" },
   "read-only": { status: 409, title: "Bucket is read-only here" },
   "snapshot-conflict": { status: 409, title: "Snapshot not possible now" },

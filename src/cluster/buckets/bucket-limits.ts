@@ -2,8 +2,8 @@
  * How many entries the bucket table takes.
  *
  * Invariant: a limit applies where an entry is made, and never where it is merged, so all nodes converge on one table.
- * Nodes that take the last place at the same time exceed a limit together, by at most the limit for each node. The three
- * classes of entry have a limit each, so that neither listed names nor deletions take the room of properties.
+ * Nodes that take the last place at the same time exceed a limit together, by at most the limit for each node. Each
+ * class of entry has its own limit, so that neither listed names nor deletions take the room of properties.
  */
 import { HutchError } from "../../base/errors.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";

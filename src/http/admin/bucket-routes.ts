@@ -83,9 +83,11 @@ const SET = {
     ...JSON_PROBLEMS,
     "bad-bucket",
     "bad-property",
+    "bucket-not-empty",
     "layout-conflict",
     "link-conflict",
     "not-implemented",
+    "too-many-buckets",
     "unavailable",
   ],
 } as const;

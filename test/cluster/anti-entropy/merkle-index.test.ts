@@ -547,7 +547,7 @@ describe("MerkleIndex.forget()", () => {
 describe("BucketCopies", () => {
   /** Layouts that say nothing of buckets. */
   const SILENT = {
-    view: { state: undefined, copiesOf: ({ properties }) => properties.n },
+    view: { state: undefined, layouts: [], copiesOf: ({ properties }) => properties.n },
   } as never;
 
   test("its version changes with the number of copies of a bucket and with nothing else", async () => {

@@ -136,6 +136,10 @@ export declare const PROBLEM_KINDS: {
 		readonly status: 409;
 		readonly title: "Bucket not empty";
 	};
+	readonly "too-many-buckets": {
+		readonly status: 409;
+		readonly title: "Too many buckets";
+	};
 	readonly "link-conflict": {
 		readonly status: 409;
 		readonly title: "Link not possible";
