@@ -12,20 +12,30 @@ import type { Chunks } from "./text.ts";
 /** Rows go out when there are so many, or when they have so many characters. */
 const ROWS_TOGETHER = 256;
 const LENGTH_TOGETHER = 1024 * 1024;
+/** A packed collection of Redis takes less than so many times the bytes of its JSON. */
+const PACKED_RATIO_MAX = 4;
+/** More than the longest key. */
+const KEY_ROOM_BYTES = 4096;
 /** The end of the year 9999, the last that RFC 3339 can write. */
 const EXPIRY_MS_MAX = 253_402_300_799_999;
 
 /**
  * @param lengthMax characters of one record; a larger key is skipped while it is read, and refused alone
+ * @param valueBytesMax of the bucket; a decoded collection takes many times its size in memory
  * @throws HutchError `bad-request` where the dump cannot be read on
  */
-export async function* dumpRows(chunks: Chunks, lengthMax: number): AsyncGenerator<readonly Row[]> {
+export async function* dumpRows(
+  chunks: Chunks,
+  lengthMax: number,
+  valueBytesMax: number,
+): AsyncGenerator<readonly Row[]> {
+  const keptMax = Math.min(lengthMax, PACKED_RATIO_MAX * valueBytesMax + KEY_ROOM_BYTES);
   let rows: Row[] = [];
   let length = 0;
   let line = 0;
   try {
-    for await (const dumped of dumpedKeys(chunks, lengthMax)) {
-      const row = rowOf(dumped, ++line, lengthMax);
+    for await (const dumped of dumpedKeys(chunks, keptMax)) {
+      const row = rowOf(dumped, ++line, lengthMax, keptMax);
       rows.push(row);
       length += row.json.length;
       if (rows.length < ROWS_TOGETHER && length < LENGTH_TOGETHER) continue;
@@ -45,11 +55,12 @@ function rowOf(
   { key, value, database, expiresAtMs }: DumpedKey,
   line: number,
   lengthMax: number,
+  keptMax: number,
 ): Row {
   const name = JSON.stringify(textOf(key).slice(0, 64));
-  const tooLarge = (): Row =>
-    refusedRow(line, "value-too-large", `${name} is longer than ${lengthMax} characters`);
-  if (value === undefined) return tooLarge();
+  const tooLarge = (max: number): Row =>
+    refusedRow(line, "value-too-large", `${name} is longer than ${max} characters`);
+  if (value === undefined) return tooLarge(keptMax);
   if (value.kind === "unsupported") return refusedRow(line, "bad-request", `${name} ${value.why}`);
   if (expiresAtMs > EXPIRY_MS_MAX)
     return refusedRow(line, "bad-ttl", `${name} expires after the year 9999`);
@@ -63,7 +74,7 @@ function rowOf(
     ...(expiresAtMs !== 0 && { expiresAt: rfc3339(expiresAtMs) }),
   };
   const json = JSON.stringify(record);
-  return json.length > lengthMax ? tooLarge() : { line, json, refusal: undefined };
+  return json.length > lengthMax ? tooLarge(lengthMax) : { line, json, refusal: undefined };
 }
 
 function textOf(text: string): string {

@@ -22,6 +22,8 @@ export interface RowOptions {
   readonly seenKeys?: SeenKeys;
   /** Characters of one record; above: it is refused. */
   readonly lengthMax?: number;
+  /** Of the bucket, where it is known: a value in a dump that is far larger is not even decoded. */
+  readonly valueBytesMax?: number;
 }
 
 /** 8 MiB, which hold 786,432 keys: a node may run many imports at once. */
@@ -39,8 +41,8 @@ export async function* readRows(
   options: RowOptions = {},
 ): AsyncGenerator<readonly Row[]> {
   const bytes = await openBytes(chunks);
-  if (isDump(bytes.head))
-    return yield* dumpRows(bytes.chunks(), options.lengthMax ?? ROW_LENGTH_MAX);
+  const { lengthMax = ROW_LENGTH_MAX, valueBytesMax = Infinity } = options;
+  if (isDump(bytes.head)) return yield* dumpRows(bytes.chunks(), lengthMax, valueBytesMax);
   const { keyField = "", seenKeys = requestKeys() } = options;
   for await (const rows of textRows(bytes, options))
     yield keyField === "" ? rows : rows.map((row) => keyedRow(row, keyField, seenKeys));

@@ -174,3 +174,13 @@ test("numbers in a Redis command over HTTP keep their digits", async () => {
     { result: words },
   ]);
 });
+
+test("a key of a dump that is far above the bucket's limit is skipped before it is decoded", async () => {
+  const large = `\0\x01a\x80\0\x50\0\0${"x".repeat(0x50_0000)}`;
+  const body = older(`REDIS0012${large}\0\x01z\x011\xff${"\0".repeat(8)}`);
+  const answer = await fetch(`${node.url}/v1/import/large-key`, { method: "POST", body });
+  expect(await answer.json()).toMatchObject({
+    imported: 1,
+    errors: [{ code: "value-too-large", detail: expect.stringContaining('"a" is longer than 4') }],
+  });
+});

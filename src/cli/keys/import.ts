@@ -94,7 +94,10 @@ export async function importFile(bucket: string, file: string, options: Options)
   if (failedBefore + report.failed > 0) process.exitCode = EXIT.refused;
 }
 
-function rowOptionsOf(file: string, options: Options): Required<Omit<RowOptions, "lengthMax">> {
+function rowOptionsOf(
+  file: string,
+  options: Options,
+): Required<Omit<RowOptions, "lengthMax" | "valueBytesMax">> {
   const { format, encoding, skipColumns, key } = options;
   const isTable = format === "csv" || (format === undefined && TABLE_NAME.test(file));
   return {

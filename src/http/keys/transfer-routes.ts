@@ -24,6 +24,7 @@ import {
   type WriteRequest,
   emptyWrite,
 } from "../../quorum/operation.ts";
+import { wholeBytesMax } from "../../quorum/whole-value.ts";
 import { type Members, memberSteps } from "../../records/members.ts";
 import { type RowOptions, readRows, requestKeys } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
@@ -182,7 +183,11 @@ class Import {
     const exchange = this.#exchange;
     const { bodies, room, limits, turns } = exchange.services;
     const lanes = new KeyLanes(limits.concurrentWritesMax);
-    const options = { ...rowOptionsOf(exchange), seenKeys: this.seenKeys };
+    const options = {
+      ...rowOptionsOf(exchange),
+      seenKeys: this.seenKeys,
+      valueBytesMax: wholeBytesMax(this.#properties),
+    };
     const slice = turns.begin();
     try {
       for await (const rows of readRows(bodies.chunks(exchange), options)) {
