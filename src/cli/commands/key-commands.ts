@@ -171,7 +171,7 @@ export const KEY_COMMANDS: Commands = {
       .addOption(formatOption())
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
       .option("--skip-columns <NAMES>", "columns of a table to leave out, with commas")
-      .option("--key <FIELD>", "the key of a row is there, such as id, _id.$oid or user,day")
+      .option("--key <FIELD>", "where rows have their key: id, _id.$oid or user,day")
       .addOption(
         new Option("--mode <MODE>", "merge: only exported records; write: only values")
           .choices(["auto", "merge", "write"])
