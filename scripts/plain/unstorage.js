@@ -14,6 +14,7 @@ import { bytes } from "./client.js";
 function newest(siblings) {
   return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
 }
+var KEEP_SIBLINGS = { writeBack: false };
 function plainBucket(client, name) {
   return client.bucket(name, { codec: bytes(), resolve: (siblings) => newest(siblings).value });
 }
@@ -36,10 +37,10 @@ function hutchDriver(options) {
     getInstance: () => client,
     hasItem: (key) => bucket.has(pathOf(key)),
     async getItem(key) {
-      const value = await bucket.get(pathOf(key));
+      const value = await bucket.get(pathOf(key), KEEP_SIBLINGS);
       return value === undefined ? null : decoder.decode(value);
     },
-    getItemRaw: async (key) => await bucket.get(pathOf(key)) ?? null,
+    getItemRaw: async (key) => await bucket.get(pathOf(key), KEEP_SIBLINGS) ?? null,
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
       await put(key, new Uint8Array(await new Response(value).arrayBuffer()), item);

@@ -52,6 +52,7 @@ import { bytes } from "./client.js";
 function newest(siblings) {
   return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
 }
+var KEEP_SIBLINGS = { writeBack: false };
 function plainBucket(client, name) {
   return client.bucket(name, { codec: bytes(), resolve: (siblings) => newest(siblings).value });
 }
@@ -141,7 +142,7 @@ class KvNamespace {
   }
   async#readOne(key, type) {
     checkKey("GET", key);
-    const entry = await asKv("GET", () => this.#bucket.getEntry(key));
+    const entry = await asKv("GET", () => this.#bucket.getEntry(key, KEEP_SIBLINGS));
     if (entry.kind !== "value")
       return { value: null, metadata: null, cacheStatus: null };
     const value = new Response(entry.value);

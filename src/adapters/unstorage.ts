@@ -8,7 +8,7 @@
 
 import { type Bucket, HutchClient, type HutchClientOptions } from "../client/index.ts";
 import { utf8 } from "../base/bytes.ts";
-import { plainBucket } from "./newest.ts";
+import { KEEP_SIBLINGS, plainBucket } from "./newest.ts";
 
 /** The nodes are named by `urls`, and what else a client takes, or by a `client` that there is. */
 export interface DriverOptions extends Partial<HutchClientOptions> {
@@ -59,10 +59,10 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     getInstance: () => client,
     hasItem: (key) => bucket.has(pathOf(key)),
     async getItem(key) {
-      const value = await bucket.get(pathOf(key));
+      const value = await bucket.get(pathOf(key), KEEP_SIBLINGS);
       return value === undefined ? null : decoder.decode(value);
     },
-    getItemRaw: async (key) => (await bucket.get(pathOf(key))) ?? null,
+    getItemRaw: async (key) => (await bucket.get(pathOf(key), KEEP_SIBLINGS)) ?? null,
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
       // Whatever can be the body of a response: bytes, a text, a Blob, a stream.

@@ -37,3 +37,19 @@ export function literalAt(json: string, path: readonly string[]): string | undef
   atOnce(endOfValue(json, behindSpaces(json, 0), listener));
   return found;
 }
+
+/** `toPrecision` takes no more. */
+const PRECISION_MAX = 100;
+
+/** Whether the literal is how some program prints a double, such as `1.10` or `0.10000000000000001`. */
+export function isDouble(literal: string): boolean {
+  const value = Number(literal);
+  const digits = digitsOf(literal);
+  if (digits === digitsOf(String(value))) return true;
+  return digits === digitsOf(value.toPrecision(Math.min(digits.length, PRECISION_MAX)));
+}
+
+/** The significant ones; none for zero. */
+function digitsOf(literal: string): string {
+  return /[1-9](?:\d*[1-9])?/.exec(literal.replace(/e.*|\./gi, ""))?.[0] ?? "";
+}

@@ -47,6 +47,8 @@ async function rename(bucket: BucketCommands, words: Words, mayReplace: boolean)
   const room = await bucket.room([source]);
   if (room.entry(source) === undefined) throw new CommandError("ERR no such key");
   if (source === target) return mayReplace ? OK : 0;
+  // The source is changed last, which would be too late for a refusal.
+  bucket.expectAllowed(source, undefined, []);
   const copy = ["COPY", source, target, ...(mayReplace ? ["REPLACE"] : [])];
   if ((await bucket.run(copy)) === 0) return 0;
   await bucket.run(["DEL", source]);
@@ -58,6 +60,7 @@ async function moveMember(bucket: BucketCommands, words: Words): Promise<Reply> 
   const [source, target, member] = [words.text(0), words.text(1), words.text(2)];
   if ((await bucket.run(["SISMEMBER", source, member])) === 0) return 0;
   if (source === target) return 1;
+  bucket.expectAllowed(source, undefined, []);
   await bucket.run(["SADD", target, member]);
   return bucket.run(["SREM", source, member]);
 }

@@ -9,7 +9,7 @@
 import { type Bucket, type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { parseInstant, rfc3339 } from "../../base/dates.ts";
-import { newest, plainBucket } from "../newest.ts";
+import { KEEP_SIBLINGS, newest, plainBucket } from "../newest.ts";
 
 const KEY_BYTES_MAX = 512;
 const VALUE_BYTES_MAX = 25 * 1024 * 1024;
@@ -195,7 +195,7 @@ export class KvNamespace {
 
   async #readOne(key: string, type: ValueType): Promise<ValueWithMetadata> {
     checkKey("GET", key);
-    const entry = await asKv("GET", () => this.#bucket.getEntry(key));
+    const entry = await asKv("GET", () => this.#bucket.getEntry(key, KEEP_SIBLINGS));
     if (entry.kind !== "value") return { value: null, metadata: null, cacheStatus: null };
     // A view of a plain buffer; TypeScript also thinks of shared memory here.
     const value = new Response(entry.value as Uint8Array<ArrayBuffer>);

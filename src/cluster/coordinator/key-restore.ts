@@ -78,6 +78,8 @@ export class KeyRestore {
     bucket: string,
     key: Uint8Array,
   ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined> {
+    if (!this.#node.bucket(bucket).kind.isDurable)
+      throw new HutchError("bad-request", "Cannot save a key of a cache: want a GET of it");
     const state = withoutExpiredLarge(await this.#read(bucket, key), this.#node.nowMs());
     if (state.length === 0) return undefined;
     return { record: recordToJson(state), large: largeValuesOf(state) };

@@ -3,6 +3,7 @@
  * their leader, keys of caches where they are held. Conditions are exact there, and a PATCH changes plain JSON.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { HutchError } from "../../base/errors.ts";
 import { decodeChange } from "../../causality/change.ts";
 import type { Payload } from "../../causality/payload.ts";
 import { changedJson } from "../../causality/plain-change.ts";
@@ -10,7 +11,7 @@ import { type Dotted, recordOf } from "../../causality/record.ts";
 import { contextOf } from "../../causality/siblings.ts";
 import type { BucketProperties, Expiry, Sibling, WriteRequest } from "../../quorum/operation.ts";
 import { expectRoomFor } from "../../quorum/whole-value.ts";
-import { kindOf } from "../../redis/typed-value.ts";
+import { decodeValue, kindOf } from "../../redis/typed-value.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { extendedTo } from "../replica/change-decision.ts";
 import { type CommandWrite, runCommand } from "../replica/command-write.ts";
@@ -83,13 +84,21 @@ function patched(
   const made = madeBy(request, value);
   if (newestLive === undefined) return made;
   const expiry = expiryAfter(newestLive, request, nowMs);
-  return { ...made, ...(value !== undefined && describedAs(newestLive)), expiry };
+  return { ...made, ...(value !== undefined && describedAs(newestLive, value)), expiry };
 }
 
-/** A changed value keeps its metadata, and a JSON type of its own such as `application/ld+json`. */
-function describedAs({ contentType, meta }: Sibling): Pick<WriteRequest, "contentType" | "meta"> {
-  const isOwnType = JSON_TYPES.test(contentType) && kindOf(contentType) === "string";
-  return { contentType: isOwnType ? contentType : JSON_TYPE, meta };
+/** A changed value keeps its metadata, and a JSON type of its own: `application/ld+json`, or that of a Redis hash. */
+function describedAs(
+  { contentType, meta }: Sibling,
+  bytes: Uint8Array,
+): Pick<WriteRequest, "contentType" | "meta"> {
+  const kind = kindOf(contentType);
+  if (kind !== "string" && decodeValue({ bytes, contentType }).kind !== kind)
+    throw new HutchError(
+      "wrong-type",
+      `Cannot change the key: it would no longer be a Redis ${kind}, want a Redis command or a PUT`,
+    );
+  return { contentType: JSON_TYPES.test(contentType) ? contentType : JSON_TYPE, meta };
 }
 
 /** A key keeps its end, unless the change names a later one. */

@@ -8,7 +8,8 @@
  * goes on: `sequence` for as long as this process lives, `ms` after that (`sequence-clock.ts`).
  *
  * States whose newest write is older than deletions are remembered are no news: a node that joins, or is rebuilt, does
- * not tell all that it receives. But what another cluster has written may have come only now, however old it is.
+ * not tell all that it receives. But what another cluster has written may have come only now, however old it is,
+ * and so may the keys of a bucket that a restore or an import has recently begun to fill.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -249,10 +250,12 @@ class News {
     this.#keys.push({ internalKey: key.slice(), etag: etagOf(record) });
   }
 
-  /** Links may have been down for any time. */
+  /** Links may have been down for any time, and a backup may be of any age. */
   #mayHaveComeLate(key: Uint8Array, record: Record): boolean {
-    const { buckets, view } = this.#node;
-    const { links } = buckets.get(bucketNameOf(key)).properties;
+    const { buckets, floors, view } = this.#node;
+    const bucket = bucketNameOf(key);
+    if (wallMsOfHlc(floors.of(bucket).baselineHlc) >= this.#oldestMs) return true;
+    const { links } = buckets.get(bucket).properties;
     return links.length > 0 && record.some(({ actor }) => !view.planned.has(nodeOf(actor)));
   }
 

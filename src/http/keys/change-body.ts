@@ -16,7 +16,11 @@ export const CHANGE_BODY = z.strictObject({
 });
 
 /** A value of a field may be a document of its own. */
-const CHANGE_BOUNDS: JsonBounds = { valuesMax: 64 * 1024, listLengthMax: 10 * CHANGES_MAX };
+const CHANGE_BOUNDS: JsonBounds = {
+  valuesMax: 64 * 1024,
+  listLengthMax: 10 * CHANGES_MAX,
+  refusesRounding: true,
+};
 
 /** As it is stored and sent on. @throws HutchError what `readJson` throws, and `readChange` */
 export async function receivedChange(exchange: Exchange, bytesMax: number): Promise<Uint8Array> {

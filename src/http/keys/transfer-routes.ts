@@ -260,6 +260,11 @@ class Import {
     const key = this.#keyOf(members);
     const { kv, limits, clock } = this.#exchange.services;
     const isChange = members.patch !== undefined;
+    if (isChange && (metadataOf(members.meta).length > 0 || members.contentEncoding))
+      throw new HutchError(
+        "bad-request",
+        'Cannot keep "meta" or "contentEncoding" with a patch: want them with a value',
+      );
     const value = isChange ? changeOf(members.patch!) : bytesOf(members, "value", "bad-request");
     expectStorable(value, this.#properties, this.#bucket);
     const request: WriteRequest = {

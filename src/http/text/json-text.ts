@@ -17,7 +17,7 @@ import {
   longString,
   shortString,
 } from "../../records/json-walk.ts";
-import { numberText } from "../../records/number-text.ts";
+import { isDouble, numberText } from "../../records/number-text.ts";
 
 export const JSON_DEPTH_MAX = 32;
 /** As long as a name of metadata may be, with every character escaped. */
@@ -42,6 +42,8 @@ export interface JsonBounds {
   readonly restBytesMax?: number;
   /** Numbers come as `JSON.rawJSON` of their `numberText`, for a caller that only writes them out again. */
   readonly keepsDigits?: boolean;
+  /** A number with more digits than a double holds is `bad-request`, for a caller that stores the double. */
+  readonly refusesRounding?: boolean;
 }
 
 /** @throws HutchError `bad-json`, `value-too-large` */
@@ -77,6 +79,7 @@ class Builder implements JsonListener {
   readonly #depthMax: number;
   readonly #restBytesMax: number;
   readonly #keepsDigits: boolean;
+  readonly #refusesRounding: boolean;
   readonly #root: Place = { holder: {}, name: 0 };
   /** In what is open, the innermost last. */
   readonly #places: Place[] = [this.#root];
@@ -92,8 +95,10 @@ class Builder implements JsonListener {
     depthMax = JSON_DEPTH_MAX,
     restBytesMax = REST_BYTES_MAX,
     keepsDigits = false,
+    refusesRounding = false,
   }: JsonBounds = {}) {
     this.#keepsDigits = keepsDigits;
+    this.#refusesRounding = refusesRounding;
     this.#depthMax = depthMax;
     this.#restBytesMax = restBytesMax;
     this.#valuesMax = valuesMax;
@@ -132,6 +137,11 @@ class Builder implements JsonListener {
     const isString = literal.startsWith('"');
     if (!isString || literal.length <= SHORT_STRING_BYTES_MAX) this.#take(literal.length);
     const value: unknown = isString ? shortString(literal) : JSON.parse(literal);
+    if (this.#refusesRounding && typeof value === "number" && !isDouble(literal))
+      throw new HutchError(
+        "bad-request",
+        `Cannot take the number ${literal.slice(0, 32)}: it would not keep its digits, want it as a text`,
+      );
     if (value === undefined) this.#longStrings.push({ ...this.#places.at(-1)!, literal });
     this.#put(
       this.#keepsDigits && typeof value === "number" ? rawJSON(numberText(literal)) : value,
