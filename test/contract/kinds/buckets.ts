@@ -16,5 +16,7 @@ export const BUCKETS = {
 export type BucketName = keyof typeof BUCKETS;
 export const BUCKET_NAMES = Object.keys(BUCKETS) as BucketName[];
 
+export const isLinked = (kind: BucketName): boolean => "links" in BUCKETS[kind];
+
 /** Properties that tune a bucket and make no kind of their own. */
 export const TUNING = ["n", "blindPut", "consistency", "strict", "ttl", "siblingsMax"];

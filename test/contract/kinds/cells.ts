@@ -24,8 +24,8 @@ export const CELLS: readonly Coordinates[] = BUCKET_NAMES.flatMap((bucket) => [
 ]);
 
 export function outcomeAt(site: Site, coordinates: Coordinates, via = INTERFACES[coordinates.via]) {
-  const { operation, bucket, value } = coordinates;
-  const cell = new Cell(site.place(bucket), via, `k${CELLS.indexOf(coordinates)}`);
+  const { operation, value } = coordinates;
+  const cell = new Cell(site.at, via, `k${CELLS.indexOf(coordinates)}`);
   if (value === undefined)
     return cell.outcomeOf(OPERATIONS[operation as keyof typeof OPERATIONS].run);
   return cell.outcomeOf(async () => {

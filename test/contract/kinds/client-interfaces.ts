@@ -8,7 +8,6 @@ import { nextProcess } from "../../../src/adapters/next/world.ts";
 import { hutchDriver } from "../../../src/adapters/unstorage.ts";
 import { KvNamespace } from "../../../src/adapters/workers.ts";
 import { HutchClient, bytes, text } from "../../../src/client/index.ts";
-import { BUCKET_NAMES } from "./buckets.ts";
 import { type Interface, refusal } from "./interface.ts";
 import type { Place } from "./site.ts";
 
@@ -59,7 +58,6 @@ export const redisPort = redisInterface([], async (at, [name, ...words]) => {
   const quiet = { protocol: 2, enableReadyCheck: false, disableClientInfo: true } as const;
   const redis = new Redis({ ...quiet, Connector: Connector as never, retryStrategy: null });
   try {
-    await redis.select(BUCKET_NAMES.indexOf(at.kind));
     return await redis.callBuffer(name!, ...words);
   } finally {
     redis.stream.destroy();
@@ -127,6 +125,8 @@ export const client: Interface = {
   delete: (at, key) => texts(at).delete(key),
   create: (at, key, value) => texts(at).put(key, value, { ifNoneMatch: "*" }),
   swap: (at, key, value, ifMatch) => texts(at).put(key, value, { ifMatch }),
+  readRange: async (at, key) =>
+    new Response((await texts(at).download(key, { range: [1, 2] }))!.stream).bytes(),
   writeWithTtl: (at, key, value, ttl) => texts(at).put(key, value, { ttl }),
   writeWithOwner: (at, key, value, owner) => texts(at).put(key, value, { metadata: { owner } }),
   async readOwner(at, key) {

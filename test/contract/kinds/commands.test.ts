@@ -1,6 +1,7 @@
-/** Redis commands on keys that other interfaces have written, beyond the single cells of the matrix. */
+/** Commands and patches on keys that other interfaces have written, beyond the single cells of the matrix. */
 import { describe, expect, test } from "bun:test";
-import { utf8 } from "../../../src/base/bytes.ts";
+import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 import { BucketCommands, type CommandWorld } from "../../../src/redis/bucket-commands.ts";
 import { manyKeysCommand } from "../../../src/redis/many-keys.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -72,6 +73,22 @@ describe.each(Object.entries({ ordinary, strong, cache }))("%s", (kind, properti
     expect(described("target")).toEqual(["text/html", "ann"]);
   });
 
+  test("an imported patch with metadata is refused, as a PATCH is", () => {
+    const row = `{"key":"row","patch":{"increment":1},"meta":{"owner":"ann"}}\n`;
+    expect(JSON.parse(send("POST", "/v1/import/b", row).text).errors).toMatchObject([
+      { code: "bad-request" },
+    ]);
+    expect(send("GET", "/v1/kv/b/row").status).toBe(404);
+  });
+
+  test.each(["1.10", "0.10000000000000001", "-0.0", "5e-324", "0.30000000000000004", "1E2"])(
+    "a PATCH takes %s, which is how a double is printed",
+    (literal) => {
+      const { text } = send("PATCH", "/v1/kv/b/double", `{"set":{"n":${literal}}}`);
+      expect(text).toBe(JSON.stringify({ n: Number(literal) }));
+    },
+  );
+
   test("RENAME gives a key without expiry none from the bucket", () => {
     put("forever", "5");
     redis("b", "PERSIST", "forever");
@@ -79,6 +96,17 @@ describe.each(Object.entries({ ordinary, strong, cache }))("%s", (kind, properti
     expect(redis("b", "TTL", "renamed")).toBe(-1);
   });
 });
+
+test.each(["strong", "cache"] as const)(
+  "%s: a Redis hash stays one under PATCH, or the PATCH is refused",
+  (kind) => {
+    const { send, redis } = clusterWith(`patched/${kind}`, { b: BUCKETS[kind] });
+    redis("b", "HSET", "h", "a", "1");
+    expect(send("PATCH", "/v1/kv/b/h", `{"set":{"b":"2"}}`).status).toBe(200);
+    expect(send("PATCH", "/v1/kv/b/h", `{"set":{"c":[3]}}`).status).toBe(409);
+    expect(redis("b", "HGETALL", "h")).toEqual(["a", "1", "b", "2"]);
+  },
+);
 
 test("strong: concurrent INCRs through all nodes get different numbers", () => {
   const { cluster } = clusterWith("tickets", { strong });
@@ -112,6 +140,33 @@ test("while a part of a bucket cannot be read, a list without a `partial` flag i
     expect(redis("b", ...command.split(" "))).toStartWith("ERR Cannot list all keys");
   for (const method of ["GET", "DELETE"]) expect(send(method, "/unstorage/b/:").status).toBe(503);
 });
+
+test.each(["RENAME a b", "SMOVE a b member"])(
+  "%s is refused before it writes, where `a` may only be read",
+  async (command) => {
+    const written: unknown[] = [];
+    const sibling = {
+      value: utf8(`["member"]`),
+      contentType: "application/vnd.hutch.set+json",
+      contentEncoding: "",
+      meta: [],
+      expiresAtMs: 0,
+    };
+    const store = {
+      effectiveN: () => 1,
+      bucket: () => DEFAULT_BUCKET_PROPERTIES,
+      read: () => ({ siblings: [sibling] }),
+      write: async (...write: unknown[]) => Promise.reject(written.push(write)),
+    };
+    const world = { store, clock: { wallMs: () => 0 }, random: { u32: () => 0 }, keyBytesMax: 256 };
+    const requirePrefix = (key: Uint8Array, isWrite: boolean) => {
+      if (isWrite && utf8Text(key) === "a") throw new Error("forbidden");
+    };
+    const bucket = new BucketCommands(world as unknown as CommandWorld, "b", { requirePrefix });
+    await expect(manyKeysCommand(command.split(" "))!(bucket)).rejects.toThrow("forbidden");
+    expect(written).toEqual([]);
+  },
+);
 
 test("KEYS goes on behind a page that has only tombstones", async () => {
   const list = async (_: string, { cursor }: { cursor: string }) =>

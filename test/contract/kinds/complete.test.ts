@@ -70,7 +70,7 @@ test.each([
 });
 
 test("a cell reports a write that is dropped, and a refusal that has written", async () => {
-  const site = new Site("wrong interfaces", 1);
+  const site = new Site("wrong interfaces", 1, "ordinary");
   const cell = { operation: "write", bucket: "ordinary", via: "REST" } as const;
   const outcomeOf = (write: Interface["write"] & {}) => outcomeAt(site, cell, { ...rest, write });
   expect(await outcomeOf(async () => {})).toStartWith("FAULT");

@@ -27,15 +27,14 @@ export interface Difference {
 }
 
 const REDIS = ["Redis port", "Upstash"] as const;
-const ADAPTERS = ["hutch/unstorage", "hutch/workers"] as const;
 const EXACT = ["strong", "strong-large", "cache"] as const;
 
 /** The first entry that fits a cell counts. */
 export const DIFFERENCES: readonly Difference[] = [
   {
-    operations: ["PATCH with a 64-bit number"],
+    operations: ["PATCH with a 64-bit integer", "PATCH with a long decimal"],
     outcome: "bad-request",
-    reason: "A `PATCH` refuses an integer beyond 2^53 instead of rounding it. Send it as a string.",
+    reason: "A `PATCH` refuses a number that a double would round. Send it as a string.",
   },
   {
     operations: [
@@ -43,6 +42,7 @@ export const DIFFERENCES: readonly Difference[] = [
       "delete",
       "create if absent",
       "compare-and-swap",
+      "failed condition",
       "TTL",
       "write metadata",
       "PATCH",
@@ -73,6 +73,12 @@ export const DIFFERENCES: readonly Difference[] = [
     buckets: ["cache"],
     outcome: "applied twice",
     reason: "A cache does not remember an `Idempotency-Key`.",
+  },
+  {
+    operations: ["failed condition"],
+    buckets: EXACT,
+    outcome: "is exact",
+    reason: "The HTTP 412 has `X-Condition: exact` instead of `advisory`.",
   },
   {
     operations: ["PATCH adds to a set"],
@@ -142,25 +148,9 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     operations: ["read"],
     values: ["siblings"],
-    interfaces: [...REDIS, "unstorage"],
+    interfaces: [...REDIS, "unstorage", "hutch/unstorage", "hutch/workers"],
     outcome: "the newest",
     reason: "These protocols have one value for each key. The other siblings stay.",
-  },
-  {
-    operations: ["read"],
-    values: ["siblings"],
-    buckets: ["follower"],
-    interfaces: ADAPTERS,
-    outcome: "the newest",
-    reason: "The adapter cannot write its choice back.",
-  },
-  {
-    operations: ["read"],
-    values: ["siblings"],
-    interfaces: ADAPTERS,
-    outcome: "resolved to the newest",
-    reason:
-      "The last write wins, as in the store that the adapter replaces. The read deletes the other siblings.",
   },
   {
     operations: ["COPY", "RENAME"],

@@ -33,6 +33,15 @@ export const rest = {
   delete: (at, key) => onKey(at, "DELETE", key),
   create: (at, key, value) => onKey(at, "PUT", key, value, { "If-None-Match": "*" }),
   swap: (at, key, value, etag) => onKey(at, "PUT", key, value, { "If-Match": etag }),
+  async refusedCreate({ site, url, bucket }, key) {
+    const init = { method: "PUT", body: "new", headers: { "If-None-Match": "*" } };
+    const response = await site.fetch(`${url}/v1/kv/${bucket}/${key}`, init);
+    const { code, expiresAt } = await response.json();
+    if (code !== "precondition-failed") throw refusal(code);
+    return { isExact: response.headers.get("X-Condition") === "exact", expiresAt };
+  },
+  readRange: async (at, key) =>
+    (await onKey(at, "GET", key, undefined, { Range: "bytes=1-2" })).bytes(),
   writeWithTtl: (at, key, value, ttl) => onKey(at, "PUT", key, value, { "X-TTL": `${ttl}` }),
   writeWithOwner: (at, key, value, owner) =>
     onKey(at, "PUT", key, value, { "X-Meta-Owner": owner }),

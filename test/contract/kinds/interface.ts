@@ -18,6 +18,10 @@ export interface Interface {
   create?(at: Place, key: string, value: string): Promise<unknown>;
   /** Writes only where the key has that ETag. */
   swap?(at: Place, key: string, value: string, etag: string): Promise<unknown>;
+  /** What a refused `create` reports: whether its condition was exact, and when the key expires. */
+  refusedCreate?(at: Place, key: string): Promise<{ isExact: boolean; expiresAt: unknown }>;
+  /** Bytes 1 and 2. */
+  readRange?(at: Place, key: string): Promise<Uint8Array>;
   writeWithTtl?(at: Place, key: string, value: string, seconds: number): Promise<unknown>;
   writeWithOwner?(at: Place, key: string, value: string, owner: string): Promise<unknown>;
   /** The metadata `owner`. */

@@ -21,6 +21,12 @@ const textOf = (value: unknown) =>
   typeof value === "string" ? value : `${Buffer.from(value as Uint8Array)}`;
 const etagOf = async ({ at, key }: Cell) => (await onKey(at, "GET", key)).headers.get("ETag")!;
 
+const setNumber = (literal: string) =>
+  operation("patch", async (cell) => {
+    await cell.via.patch(cell.at, cell.key, `{"set":{"n":${literal}}}`);
+    await cell.expectValue(`{"n":${literal}}`);
+  });
+
 export const OPERATIONS = {
   write: operation("write", async (cell) => {
     await cell.via.write(cell.at, cell.key, "new");
@@ -49,6 +55,16 @@ export const OPERATIONS = {
     const second = cell.via.swap(cell.at, cell.key, "second", etag);
     expect(await second.catch(({ code }) => code)).toBe("precondition-failed");
     await cell.expectValue("first");
+  }),
+  "failed condition": operation("refusedCreate", async (cell) => {
+    const before = await cell.given("old", { "X-TTL": "1h" });
+    const { isExact, expiresAt } = await cell.via.refusedCreate(cell.at, cell.key);
+    expect(expiresAt).toBe(before.expiresAt);
+    return isExact ? "is exact" : undefined;
+  }),
+  "byte range": operation("readRange", async (cell) => {
+    await cell.given("abcd");
+    expect(textOf(await cell.via.readRange(cell.at, cell.key))).toBe("bc");
   }),
   TTL: operation("writeWithTtl", async (cell) => {
     await cell.via.writeWithTtl(cell.at, cell.key, "brief", TTL_SECONDS);
@@ -85,10 +101,8 @@ export const OPERATIONS = {
     const rounding = cell.via.patch(cell.at, cell.key, `{"increment":{"id":1}}`);
     expect(await rounding.catch(({ code }) => code)).toBe("wrong-type");
   }),
-  "PATCH with a 64-bit number": operation("patch", async (cell) => {
-    await cell.via.patch(cell.at, cell.key, `{"set":{"id":${ID}}}`);
-    await cell.expectValue(`{"id":${ID}}`);
-  }),
+  "PATCH with a 64-bit integer": setNumber(ID),
+  "PATCH with a long decimal": setNumber("0.1234567890123456789012"),
   retry: operation("incrementOnce", async (cell) => {
     await cell.via.incrementOnce(cell.at, cell.key, "once");
     await cell.via.incrementOnce(cell.at, cell.key, "once");

@@ -1,12 +1,14 @@
 /**
- * Two simulated clusters as real client packages reach them: by `fetch` and by a socket. The clients run outside the
+ * Simulated clusters as real client packages reach them: by `fetch` and by a socket. The clients run outside the
  * simulation, and each request runs the simulation until it is answered. Requests go to the nodes in turn.
  */
+import { spyOn } from "bun:test";
 import { Duplex } from "node:stream";
 import { RespConnection } from "../../../src/redis/resp-connection.ts";
+import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LinkedClusters } from "../../support/linked-clusters.ts";
-import { BUCKETS, BUCKET_NAMES, type BucketName } from "./buckets.ts";
+import { BUCKETS, type BucketName, isLinked } from "./buckets.ts";
 
 /** In virtual time. A watch that is still open then has missed what its reader waits for. */
 const STREAM_MS_MAX = 60_000;
@@ -24,46 +26,51 @@ export interface Place {
 
 export class Site {
   readonly clusters: LinkedClusters;
+  readonly at: Place;
   #turn = 0;
 
-  constructor(seed: string, nodes: number) {
-    const flags = { redisBuckets: BUCKET_NAMES.join(), memtableBytes: "1MiB" };
-    this.clusters = new LinkedClusters(seed, ["home", "away"], flags, nodes);
+  /** Has one bucket, with the name of its kind. A second cluster runs only where the kind is linked. */
+  constructor(seed: string, nodes: number, kind: BucketName, flags: Flags = {}) {
+    const names = isLinked(kind) ? ["home", "away"] : ["home"];
+    const all = { redisBuckets: kind, memtableBytes: "1MiB", ...flags };
+    this.clusters = new LinkedClusters(`${seed}/${kind}/${nodes}`, names, all, nodes);
+    this.at = this.create(kind, kind);
   }
 
   get world() {
     return this.clusters.world;
   }
 
-  /** Makes a bucket of each kind, under the kind's name. */
-  withBuckets(): this {
-    for (const kind of BUCKET_NAMES) this.create(this.place(kind));
-    for (const side of this.clusters.sides) this.clusters.waitFor(side, ["up"]);
-    this.world.run(10_000);
-    return this;
-  }
-
-  create(at: Place): void {
-    const [home, away] = this.clusters.sides as [SimCluster, SimCluster];
+  create(kind: BucketName, bucket: string): Place {
+    const { clusters } = this;
+    const [home, away] = clusters.sides as [SimCluster, SimCluster];
     const set = (side: SimCluster, properties: object) => {
-      const { status, text } = this.clusters.patch(side, properties, at.bucket);
-      if (status !== 200) throw side.broken(`create ${at.bucket}`, text);
+      const { status, text } = clusters.patch(side, properties, bucket);
+      if (status !== 200) throw side.broken(`create ${bucket}`, text);
     };
-    if (!("links" in BUCKETS[at.kind])) return set(home, BUCKETS[at.kind]);
-    set(home, { links: [this.clusters.linkTo(away)] });
-    set(away, { ...BUCKETS[at.kind], links: [this.clusters.linkTo(home)] });
+    if (isLinked(kind)) {
+      set(home, { links: [clusters.linkTo(away)] });
+      set(away, { ...BUCKETS[kind], links: [clusters.linkTo(home)] });
+      for (const side of clusters.sides) clusters.waitFor(side, ["up"]);
+    } else set(home, BUCKETS[kind]);
+    return this.#place(kind, bucket);
   }
 
-  place(kind: BucketName, bucket: string = kind): Place {
+  #place(kind: BucketName, bucket: string): Place {
     const side = kind === "follower" ? 1 : 0;
     const cluster = this.clusters.sides[side]!;
     return { site: this, kind, bucket, cluster, url: `http://${side ? "away" : "home"}.test` };
   }
 
+  /** Until the result is disposed of, the global `fetch` is this site's. The clients of Upstash and unstorage take no other. */
+  asGlobalFetch(): Disposable {
+    return spyOn(globalThis, "fetch").mockImplementation(this.fetch as typeof fetch);
+  }
+
   /** Writes where the bucket takes writes, and waits until `at` has them. */
   async arrange<T>(at: Place, write: (origin: Place) => Promise<T>): Promise<T> {
     if (at.kind !== "follower") return write(at);
-    const result = await write(this.place("linked", at.bucket));
+    const result = await write(this.#place("linked", at.bucket));
     this.world.run(LINK_MS);
     return result;
   }

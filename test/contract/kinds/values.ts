@@ -78,7 +78,6 @@ export const CROSSINGS = {
     if (Array.isArray(read)) expect(read).toHaveLength(2);
     else if (is(PACKED_PAGE)) return "still encoded";
     else expect(is(bytes)).toBe(true);
-    if (before.status === 300 && after.status === 200) return "resolved to the newest";
     expect(after).toEqual(before);
     return before.status === 300 && !Array.isArray(read) ? "the newest" : undefined;
   }),
