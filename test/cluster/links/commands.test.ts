@@ -1,5 +1,6 @@
 /** Redis commands on one key at two linked clusters at the same time. */
 import { expect, test } from "bun:test";
+import type { Answer } from "../../../src/simulator/clients.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
 
@@ -16,21 +17,26 @@ test.each([
   ["HSET", undefined, ["HKEYS"]],
 ])("every acknowledged %s stays, on both sides", (command, before, [reading, ...range]) => {
   const wanted: string[] = [];
+  const inDoubt: string[] = [];
   const adding = sides.map(async (side, at) => {
     for (let number = 0; number < 40; number++) {
       const member = `${at}.${number}`;
       const words = [command, command, ...(before ? [...before, member] : [member, "value"])];
-      expect(await side.send(number % 3, `/redis/${SHOP}`, sent(words))).toMatchObject({
-        status: 200,
-      });
-      wanted.push(member);
+      const { status } = (await side.send(number % 3, `/redis/${SHOP}`, sent(words))) as Answer;
+      // Replicas refuse a command that the other side's write has overtaken, and its outcome is unknown.
+      expect([200, 504]).toContain(status);
+      (status === 200 ? wanted : inDoubt).push(member);
       await side.sleep(7);
     }
   });
   world.runUntil(Promise.all(adding));
+  expect(inDoubt.length).toBeLessThan(8);
   world.run(2000);
   expect(all.get(sides[0]!, command).status).toBe(300);
-  const members = (side: SimCluster) => run(side, reading!, command, ...range).result.toSorted();
+  const members = (side: SimCluster) =>
+    run(side, reading!, command, ...range)
+      .result.filter((member: string) => !inDoubt.includes(member))
+      .toSorted();
   for (const side of sides) expect(members(side)).toEqual(wanted.toSorted());
   expect(run(sides[0]!, "EXPIRE", command, "600")).toEqual({ result: 1 });
   world.run(2000);
