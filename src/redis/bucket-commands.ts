@@ -28,7 +28,10 @@ import { levelConsistency } from "../quorum/parse-consistency.ts";
 import { bytesOfText } from "./byte-text.ts";
 import { type Parsed, keysOf, knownCommand, run } from "./command-table.ts";
 import { readExpiryOption } from "./expiry.ts";
-import { type Call, type Outcome, decodeOutcome, encodeCall } from "./minted-call.ts";
+import { ANY_VERSION, versionOf, wordsOfStep } from "./atomic-step.ts";
+import { type Call, type OtherKey, encodeCall } from "./call-message.ts";
+import { DecodedCollections } from "./decoded-collections.ts";
+import { type Outcome, decodeOutcome } from "./minted-call.ts";
 import { CommandError, Failure, OK, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
@@ -76,6 +79,9 @@ const KEY_BYTES_MAX = 1024;
 const COPY = /\bcopy\b/i;
 const BY_COMMAND = { kind: "command" } as const;
 
+/** Makes what is kept of the visible value of a key. Its bytes are valid during the call. */
+type Take<Taken> = (stored: StoredEntry, key: string, state: ReadResult) => Taken;
+
 export class BucketCommands {
   readonly bucket: string;
   readonly world: CommandWorld;
@@ -104,10 +110,55 @@ export class BucketCommands {
   room(keys: readonly string[]): Room | Promise<Room> {
     const [key = ""] = keys;
     if (keys.length !== 1)
-      return this.#readAll(keys, entryOf).then((entries) => this.#roomOf(entries));
-    const entry = this.#read(key, entryOf);
+      return this.#readAll(keys, this.#shown).then((entries) => this.#roomOf(entries));
+    const entry = this.#read(key, this.#shown);
     if (!(entry instanceof Promise)) return this.#roomOf(new Map([[key, entry]]));
     return entry.then((later) => this.#roomOf(new Map([[key, later]])));
+  }
+
+  readonly #shown: Take<Entry | undefined> = (stored, key, state) => {
+    if (state.siblings.length > 1 || !DecodedCollections.isWorthKeeping(stored))
+      return entryOf(stored);
+    return DecodedCollections.of(this.world.store).entryOf(this.bucket, key, state.etag, stored);
+  };
+
+  /** The key with its version (`atomic-step.ts`). The bytes of a large value are left out. */
+  async versioned(
+    name: string,
+  ): Promise<{ readonly version: string; readonly entry: StoredEntry | undefined }> {
+    return this.#readState(name, (state) => {
+      const stored = visibleOf(state.siblings, this.world.store.bucket(this.bucket));
+      return {
+        version: versionOf(state),
+        entry: stored && { ...stored, bytes: stored.bytes.slice() },
+      };
+    });
+  }
+
+  /**
+   * Runs one command where `key` is minted, if the key has `version`; `reply` is `undefined` where it has not. The
+   * caller has asked `expectAllowed`.
+   *
+   * @returns with the context of the key afterwards
+   */
+  async step(
+    key: string,
+    words: readonly string[],
+    version: string,
+    others: readonly OtherKey[],
+  ): Promise<{ readonly reply: Reply | undefined; readonly context: string }> {
+    for (const { entry } of others) if (entry !== undefined) expectWhole(entry);
+    const isPlain = version === ANY_VERSION;
+    const commands = [isPlain ? words : wordsOfStep({ version, commands: [words] })];
+    const value = encodeCall({ key, commands, others });
+    const { result, context } = await this.#write(key, value, DEFAULT_EXPIRY, BY_COMMAND);
+    const outcome = decodeOutcome(result);
+    if (!("replies" in outcome)) throw new WritesElsewhere(outcome.elsewhere);
+    const whole = outcome.replies[0]!;
+    if (!isPlain && whole === null) return { reply: undefined, context };
+    const reply: Reply = !isPlain && Array.isArray(whole) ? whole[0] : whole;
+    if (reply instanceof Failure) throw new CommandError(reply.text);
+    return { reply, context };
   }
 
   #roomOf(entries: Map<string, Entry | undefined>): Room {
@@ -196,10 +247,9 @@ export class BucketCommands {
     return this.#write(words.text(0), value, expiry, NO_CONDITION).then(() => OK);
   }
 
-  /** @param take as in `#read` */
   async #readAll<Taken>(
     keys: readonly string[],
-    take: (stored: StoredEntry) => Taken | undefined,
+    take: Take<Taken>,
   ): Promise<Map<string, Taken | undefined>> {
     const wanted = [...new Set(keys)];
     // Each in a promise: where one is refused at once, the others may still fail, and somebody has to hear of it.
@@ -207,19 +257,18 @@ export class BucketCommands {
     return new Map(wanted.map((key, at) => [key, found[at]] as const));
   }
 
-  /** @param take makes what is kept of the newest value, whose bytes are valid during the call */
-  #read<Taken>(
-    name: string,
-    take: (stored: StoredEntry) => Taken | undefined,
-  ): Taken | undefined | Promise<Taken | undefined> {
+  #read<Taken>(name: string, take: Take<Taken>): Taken | undefined | Promise<Taken | undefined> {
+    return this.#readState(name, (state) => {
+      const stored = visibleOf(state.siblings, this.world.store.bucket(this.bucket));
+      return stored && take(stored, name, state);
+    });
+  }
+
+  #readState<Taken>(name: string, take: (state: ReadResult) => Taken): Taken | Promise<Taken> {
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
     const result = this.world.store.read(this.bucket, key, this.#options());
-    const taken = ({ siblings }: ReadResult): Taken | undefined => {
-      const stored = visibleOf(siblings, this.world.store.bucket(this.bucket));
-      return stored && take(stored);
-    };
-    return result instanceof Promise ? result.then(taken) : taken(result);
+    return result instanceof Promise ? result.then(take) : take(result);
   }
 
   #write(

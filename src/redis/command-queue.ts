@@ -3,18 +3,35 @@
  * given, others side by side. What has one key only runs together with its neighbours there (`key-run.ts`). A command
  * on keys that nobody can name before waits for all, and all later ones for it.
  */
+import { attempt } from "../base/errors.ts";
+import { ANY_VERSION, isUnknownStep, wordsOfStep } from "./atomic-step.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { type Parsed, keysOf, knownCommand, parseCommand } from "./command-table.ts";
 import { KeyRun } from "./key-run.ts";
-import { keysOfMany, manyKeysCommand } from "./many-keys.ts";
+import { keysOfMany, manyKeysCommand, mayWriteMany } from "./many-keys.ts";
 import { OpenRuns } from "./open-runs.ts";
-import { CommandError, type Reply } from "./reply.ts";
+import { CommandError, Failure, type Reply } from "./reply.ts";
+import { runStep } from "./run-words.ts";
+import { Abandoned } from "./work.ts";
 
 /** The last that is under way on a key: a run, which the next command may join, or something else. */
 interface Lane {
   /** Never fails. */
   readonly ended: Promise<unknown>;
 }
+
+/** A command of a transaction, with the keys that it is about. */
+export interface Placed {
+  /** With the text of its script. */
+  readonly words: readonly string[];
+  /** Left out where only the command's end shows them. */
+  readonly keys: readonly string[] | undefined;
+  /** Of a command or a script that can be part of an atomic step. */
+  readonly key: string | undefined;
+  readonly mayWrite: boolean;
+}
+
+type Outcomes = readonly PromiseSettledResult<Reply>[];
 
 export class CommandQueue {
   readonly #bucket: BucketCommands;
@@ -28,6 +45,81 @@ export class CommandQueue {
   constructor(bucket: BucketCommands, openRuns = new OpenRuns()) {
     this.#bucket = bucket;
     this.#openRuns = openRuns;
+  }
+
+  get bucket(): string {
+    return this.#bucket.bucket;
+  }
+
+  /** @throws CommandError, HutchError where the client may not use the key as the command would */
+  placeOf(given: readonly string[]): Placed {
+    const parsed = parseCommand(given);
+    const { scripts } = this.#bucket.world;
+    const mayWrite = parsed?.command.isWrite ?? mayWriteMany(given[0]!.toUpperCase());
+    // A command with a mistake in its words is about no key, and fails when it runs.
+    const [words, keys] = attempt(CommandError, () => {
+      const whole = parsed === undefined ? scripts.withSource(given) : given;
+      return [whole, parsed === undefined ? keysOfMany(whole) : keysOf(parsed)] as const;
+    }) ?? [given, []];
+    const key =
+      (parsed !== undefined || words[0] === "EVAL") && keys?.length === 1 ? keys[0] : undefined;
+    if (key !== undefined)
+      attempt(CommandError, () => this.#bucket.expectAllowed(key, parsed, words));
+    return { words, keys, key, mayWrite };
+  }
+
+  /** After the client's earlier commands on the key, and before its later ones. */
+  versionOf(key: string): Promise<string> {
+    return this.#after([key], async () => (await this.#bucket.versioned(key)).version);
+  }
+
+  /** Runs commands on `key` as one atomic step. Settles with `undefined` where the key does not have `version`. */
+  async step(
+    key: string,
+    placed: readonly Placed[],
+    version: string,
+  ): Promise<Outcomes | undefined> {
+    const commands = placed.map(({ words }) => words);
+    const separately = (): Promise<Outcomes> =>
+      Promise.allSettled(commands.map((words) => this.run(words)));
+    if (commands.length === 1 && version === ANY_VERSION) return separately();
+    const step = { version, commands };
+    try {
+      const replies = await (placed.some(({ mayWrite }) => mayWrite)
+        ? this.#onKey(key, undefined, wordsOfStep(step))
+        : this.#after([key], async () => runStep(step, await this.#bucket.room([key]))));
+      return Array.isArray(replies) ? replies.map(outcomeOf) : undefined;
+    } catch (thrown) {
+      // During a rolling upgrade the commands run as they did before it.
+      if (isUnknownStep(thrown) && version === ANY_VERSION) return separately();
+      const reason = thrown instanceof CommandError ? notStored(thrown) : thrown;
+      return commands.map(() => ({ status: "rejected", reason }));
+    }
+  }
+
+  /**
+   * Runs `work` after the earlier commands on the given keys of each queue, and before later ones. `work` sends its own
+   * commands through the queues that `inner` returns.
+   */
+  static reserve<Result>(
+    keysOf: ReadonlyMap<CommandQueue, readonly string[] | undefined>,
+    work: (inner: (queue: CommandQueue) => CommandQueue) => Promise<Result>,
+  ): Promise<Result> {
+    const end = Promise.withResolvers<void>();
+    const turns = [...keysOf].map(
+      ([queue, keys]) =>
+        new Promise<void>((begin) => {
+          void queue.#after(keys, () => {
+            begin();
+            return end.promise;
+          });
+        }),
+    );
+    const inner = (queue: CommandQueue): CommandQueue =>
+      new CommandQueue(queue.#bucket, queue.#openRuns);
+    return Promise.all(turns)
+      .then(() => work(inner))
+      .finally(end.resolve);
   }
 
   async run(given: readonly string[]): Promise<Reply> {
@@ -73,7 +165,10 @@ export class CommandQueue {
   }
 
   /** @param keys left out where only the command's end shows them */
-  #after(keys: readonly string[] | undefined, start: () => Promise<Reply>): Promise<Reply> {
+  #after<Result>(
+    keys: readonly string[] | undefined,
+    start: () => Promise<Result>,
+  ): Promise<Result> {
     if (keys?.length === 0) return start();
     const lanes =
       keys === undefined ? [...this.#lanes.values()] : keys.map((key) => this.#lanes.get(key));
@@ -107,7 +202,20 @@ export class CommandQueue {
   }
 }
 
-function ended(running: Promise<Reply>): Promise<unknown> {
+function outcomeOf(reply: Reply): PromiseSettledResult<Reply> {
+  if (reply instanceof Failure) return { status: "rejected", reason: new CommandError(reply.text) };
+  return { status: "fulfilled", value: reply };
+}
+
+/** A step that fails as a whole has stored nothing. */
+function notStored(error: CommandError): Abandoned {
+  if (!isUnknownStep(error)) return new Abandoned(error.message);
+  return new Abandoned(
+    "ERR Cannot honour WATCH yet: the node that has the key runs an older version, want it upgraded",
+  );
+}
+
+function ended(running: Promise<unknown>): Promise<unknown> {
   return running.catch(() => undefined);
 }
 

@@ -67,5 +67,6 @@ export function keysOf({ command, words }: Parsed): readonly string[] {
 }
 
 export function run({ command, words }: Parsed, room: Room): Reply {
+  if (command.isWrite) room.expectWrites(words.text(0));
   return expectShort(command.run(room, words));
 }

@@ -1,7 +1,7 @@
 /** What is the same for keys of every kind. */
 import { type Command, MANY, allWords, reads, writes } from "./command.ts";
 import { CommandError, OK, type Reply, Status } from "./reply.ts";
-import type { Room } from "./room.ts";
+import type { Entry, Room } from "./room.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
 /** Of `EXISTS` and of `TOUCH`, which does no more here. */
@@ -18,6 +18,12 @@ const NOT_COPIED = {
   siblings: "it has siblings, which the new key would lose; want them resolved first",
 };
 
+export function expectCopyable({ traits }: Entry): void {
+  const { form = "plain" } = traits ?? {};
+  if (form !== "plain")
+    throw new CommandError(`WRONGTYPE Cannot copy or rename the key: ${NOT_COPIED[form]}`);
+}
+
 /** `COPY source target [REPLACE]` */
 function copy(room: Room, words: Words): number {
   if (words.length === 3 && words.upper(2) !== "REPLACE") throw new CommandError(SYNTAX_ERROR);
@@ -25,10 +31,9 @@ function copy(room: Room, words: Words): number {
   if (source === target) throw new CommandError("ERR source and destination objects are the same");
   const entry = room.entry(source);
   if (entry === undefined || (words.length === 2 && room.entry(target) !== undefined)) return 0;
-  const { form = "plain" } = entry.traits ?? {};
-  if (form !== "plain")
-    throw new CommandError(`WRONGTYPE Cannot copy or rename the key: ${NOT_COPIED[form]}`);
-  room.store(target, entry);
+  expectCopyable(entry);
+  // Commands change collections in place.
+  room.store(target, { ...entry, value: structuredClone(entry.value) });
   return 1;
 }
 

@@ -4,10 +4,9 @@ import { CommandError, OK, type Reply } from "./reply.ts";
 import type { Room } from "./room.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
-const NONE: readonly string[] = [];
-
-function itemsOf(room: Room, words: Words): readonly string[] {
-  return room.value(words.text(0), "list")?.items ?? NONE;
+/** New where there is none; `put` makes a change one. */
+function itemsOf(room: Room, words: Words): string[] {
+  return room.value(words.text(0), "list")?.items ?? [];
 }
 
 function put(room: Room, words: Words, items: string[]): void {
@@ -25,7 +24,8 @@ function push(name: string, isLeft: boolean, wantsList = false): Command {
     const items = itemsOf(room, words);
     if (wantsList && items.length === 0) return 0;
     const pushed = words.from(1);
-    const after = isLeft ? [...pushed.toReversed(), ...items] : [...items, ...pushed];
+    const after = isLeft ? pushed.toReversed().concat(items) : items;
+    if (!isLeft) for (const item of pushed) after.push(item);
     put(room, words, after);
     return after.length;
   });
@@ -33,7 +33,7 @@ function push(name: string, isLeft: boolean, wantsList = false): Command {
 
 function pop(name: string, isLeft: boolean): Command {
   return writes(name, 1, 2, (room, words) => {
-    const items = [...itemsOf(room, words)];
+    const items = itemsOf(room, words);
     const count = popCount(words);
     if (items.length === 0) return null;
     const taken = isLeft
@@ -45,7 +45,7 @@ function pop(name: string, isLeft: boolean): Command {
 }
 
 function setItem(room: Room, words: Words): Reply {
-  const items = [...itemsOf(room, words)];
+  const items = itemsOf(room, words);
   if (items.length === 0) throw new CommandError("ERR no such key");
   const place = placeOf(words.integer(1), items);
   if (place < 0) throw new CommandError("ERR index out of range");

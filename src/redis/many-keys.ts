@@ -15,6 +15,7 @@ import { CommandError, OK, type Reply, Status, timeReply } from "./reply.ts";
 import { evaluateIn, scriptKeysOf } from "./run-words.ts";
 import { kindOf } from "./typed-value.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
+import { Rename } from "./rename.ts";
 
 type Run = (bucket: BucketCommands, words: Words) => Promise<Reply>;
 /** @param keys how many words at the start are its keys, or which are; left out where it may be about any */
@@ -42,17 +43,8 @@ async function each(keys: Iterable<string>, run: (key: string) => Promise<Reply>
   return count;
 }
 
-async function rename(bucket: BucketCommands, words: Words, mayReplace: boolean): Promise<Reply> {
-  const [source, target] = [words.text(0), words.text(1)];
-  const room = await bucket.room([source]);
-  if (room.entry(source) === undefined) throw new CommandError("ERR no such key");
-  if (source === target) return mayReplace ? OK : 0;
-  // The source is changed last, which would be too late for a refusal.
-  bucket.expectAllowed(source, undefined, []);
-  const copy = ["COPY", source, target, ...(mayReplace ? ["REPLACE"] : [])];
-  if ((await bucket.run(copy)) === 0) return 0;
-  await bucket.run(["DEL", source]);
-  return mayReplace ? OK : 1;
+function rename(bucket: BucketCommands, words: Words, mayReplace: boolean): Promise<Reply> {
+  return new Rename(bucket, words.text(0), words.text(1), mayReplace).run();
 }
 
 /** The member is in both for a moment rather than in none. */
@@ -229,6 +221,14 @@ const COMMANDS = new Map<string, Entry>(
     TIME: [0, 0, async ({ world }) => timeReply(world.clock.wallMs()), 0],
   } satisfies Record<string, Entry>),
 );
+
+/** They change no key. */
+const READING: ReadonlySet<string> = new Set(
+  "EVAL_RO EVALSHA_RO KEYS DBSIZE SCAN RANDOMKEY PING ECHO TIME".split(" "),
+);
+
+/** @param name in capitals, of a command that is not in `command-table.ts` */
+export const mayWriteMany = (name: string): boolean => !READING.has(name);
 
 /** Which keys a command on several has; `undefined` where that shows only later. */
 export function keysOfMany([name = "", ...rest]: readonly string[]): readonly string[] | undefined {

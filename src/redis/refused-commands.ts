@@ -10,7 +10,7 @@ const NO_CHANNELS = "there are no channels, want GET /v1/watch for changes";
 
 const REASONS: readonly (readonly [names: string, reason: string])[] = [
   ["MSETNX", `${ONE_KEY}, want SET with NX for each`],
-  ["WATCH UNWATCH", `${ONE_KEY}, want a script, which sees the key as it is`],
+  ["WATCH UNWATCH", "it needs a connection, want the Redis port, or a script"],
   ["BLPOP BRPOP BLMOVE BRPOPLPUSH BLMPOP BZPOPMIN BZPOPMAX BZMPOP WAIT WAITAOF", NO_WAITING],
   [
     "SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE PUBLISH PUBSUB SPUBLISH SSUBSCRIBE SUNSUBSCRIBE",

@@ -60,7 +60,7 @@ export class Rows {
 
 /** Ends a command; its client is answered with a `Failure`. */
 export class CommandError extends Error {
-  override readonly name = "CommandError";
+  override readonly name: string = "CommandError";
 }
 
 /** As older clients get it. */
@@ -91,7 +91,7 @@ export function scoreOf(text: string): number | undefined {
 }
 
 /** Of what leaves together; a short command can ask for the same long text many times. */
-const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
 /** What answers that leave together may still have. */
 export class ReplyRoom {

@@ -4,14 +4,13 @@
  */
 import { ByteWriter } from "../base/byte-writer.ts";
 import { HutchError, messageOf } from "../base/errors.ts";
-import { VERSION } from "../base/version.ts";
 import type { SocketClient, SocketOutlet } from "../ports/socket.ts";
 import { BucketCommands, type CommandCaller, type CommandWorld } from "./bucket-commands.ts";
 import { byteTextOf } from "./byte-text.ts";
 import { CommandQueue, mistakeIn } from "./command-queue.ts";
 import { isWriting } from "./command-table.ts";
 import type { OpenRuns } from "./open-runs.ts";
-import { CommandError, Failure, OK, Pairs, type Reply, Status, expectShort } from "./reply.ts";
+import { CommandError, Failure, OK, Pairs, type Reply, Status } from "./reply.ts";
 import {
   type CommandLimits,
   CommandReader,
@@ -21,6 +20,9 @@ import {
 } from "./resp.ts";
 import type { TurnEnd } from "./turn-end.ts";
 import { NO_INTEGER, SYNTAX_ERROR, Words } from "./words.ts";
+import { OpenTransaction } from "./open-transaction.ts";
+import { type RespReply, shaped } from "./resp-shapes.ts";
+import { REDIS_VERSION, SERVER_COMMANDS } from "./server-commands.ts";
 
 /** What all connections of a node share. */
 export interface RespNode {
@@ -39,7 +41,7 @@ export interface RespNode {
 }
 
 interface Answer {
-  reply: Reply | undefined;
+  reply: RespReply | undefined;
   /** That was spoken when the command came. */
   version: RespVersion;
   readonly places: number;
@@ -57,27 +59,23 @@ const PENDING_BYTES = 4 * 1024 * 1024;
 const ANSWER_BYTES = 256 * 1024;
 /** Answers leave in pieces of about this size. */
 const PIECE_BYTES = 256 * 1024;
-const COLLECTED_MAX = 1000;
 /** More do not fit into a value, unless the bucket takes longer ones. */
 const WORDS_MAX = 256 * 1024;
 /** Of a client that has not shown a token yet. */
 const STRANGER_LIMITS: CommandLimits = { words: 10, bytes: 16 * 1024 };
-const QUEUED = new Status("QUEUED");
 const NO_AUTH = new Failure("NOAUTH Authentication required.");
 /** Before a client has said who it is. */
 const OPEN_COMMANDS: readonly string[] = ["AUTH", "HELLO", "QUIT", "RESET"];
-/** These run at once between `MULTI` and `EXEC`. */
-const UNCOLLECTED: readonly string[] = ["MULTI", "EXEC", "DISCARD", "QUIT", "RESET"];
 /** A web page can make a browser send these, with commands behind them. */
 const HTTP_WORDS: readonly string[] = ["POST", "HOST:"];
 
 /** Where answers are written before they leave, of whichever connection: nothing comes in between. */
 let scratch = new ByteWriter(PIECE_BYTES);
 
-type OwnCommand = (client: RespConnection, words: Words) => Reply | Promise<Reply>;
+type OwnCommand = (client: RespConnection, words: Words) => Reply;
 
 export class RespConnection implements SocketClient {
-  /** What is about the connection, or about the server as such. */
+  /** What is about the connection. */
   static readonly #ownCommands: Readonly<Record<string, OwnCommand>> = {
     HELLO: (client, words) => client.#hello(words),
     AUTH: (client, words) => client.#admit(words.text(words.length - 1)),
@@ -85,27 +83,13 @@ export class RespConnection implements SocketClient {
       client.#queue = client.#queueOf(words.integer(0));
       return OK;
     },
-    MULTI: (client) => {
-      if (client.#collected !== undefined)
-        throw new CommandError("ERR MULTI calls can not be nested");
-      [client.#collected, client.#isSpoilt] = [[], false];
-      return OK;
-    },
-    DISCARD: (client) => client.#exec(false),
-    EXEC: (client) => client.#exec(true),
-    INFO: () => INFO,
-    COMMAND: (_, words) => (words.upper(0) === "COUNT" ? 0 : []),
-    CONFIG: (_, words) =>
-      words.upper(0) === "GET" ? new Pairs(words.from(1).flatMap((key) => [key, ""])) : OK,
-    CLIENT: (_, words) => clientCommand(words),
-    READONLY: () => OK,
-    READWRITE: () => OK,
+    UNWATCH: (client) => client.#transaction.unwatch(),
     QUIT: (client) => {
       client.#isEnding = true;
       return OK;
     },
     RESET: (client) => {
-      client.#collected = undefined;
+      client.#transaction.reset();
       client.#version = 2;
       client.#token = "";
       client.#setAdmitted(!client.#node.wantsToken);
@@ -123,10 +107,7 @@ export class RespConnection implements SocketClient {
   /** One for each database that was selected: its commands go on while others are. */
   readonly #queues = new Map<number, CommandQueue>();
   #queue: CommandQueue;
-  /** Of `MULTI`, until `EXEC`. */
-  #collected: (readonly string[])[] | undefined;
-  /** One of them can never run, so none will. */
-  #isSpoilt = false;
+  readonly #transaction = new OpenTransaction();
   #isPaused = false;
   #isAdvancing = false;
   /** Of `#answers`. */
@@ -212,37 +193,60 @@ export class RespConnection implements SocketClient {
       );
   }
 
-  #settle(answer: Answer, reply: Reply): void {
+  #settle(answer: Answer, reply: RespReply): void {
     answer.reply = reply;
     if (this.#answers[0] === answer) this.#advanceSoon();
   }
 
-  #replyTo(name: string, words: readonly string[]): Reply | Promise<Reply> {
+  #replyTo(name: string, words: readonly string[]): RespReply | Promise<RespReply> {
     if (HTTP_WORDS.includes(name))
       throw new ProtocolError("ERR Protocol error: this is HTTP, want the port of --listen");
     if (!this.#isAdmitted && !OPEN_COMMANDS.includes(name)) return NO_AUTH;
-    const isCollected = this.#collected !== undefined && !UNCOLLECTED.includes(name);
-    return isCollected ? this.#collect(name, words) : this.#execute(name, words);
-  }
-
-  #execute(name: string, words: readonly string[]): Reply | Promise<Reply> {
     try {
-      const own = RespConnection.#ownCommands[name];
-      return own ? own(this, new Words(words.slice(1))) : this.#queue.answer(words);
+      const control = this.#control(name, words);
+      if (control !== undefined) return control;
+      if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
+        return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
+      const own = this.#runOwn(name, words);
+      if (own !== undefined) return own;
+      const reply = this.#queue.answer(words);
+      if (!(reply instanceof Promise)) return shaped(name, words.length, reply);
+      return reply.then((later) => shaped(name, words.length, later));
     } catch (thrown) {
       return this.#failureOf(thrown);
     }
   }
 
-  #collect(name: string, words: readonly string[]): Reply {
-    let mistake: string | undefined;
-    if (this.#collected!.length >= COLLECTED_MAX)
-      mistake = `ERR Cannot collect more than ${COLLECTED_MAX} commands`;
-    else if (!(name in RespConnection.#ownCommands)) mistake = mistakeIn([words]);
-    this.#isSpoilt ||= mistake !== undefined;
-    if (mistake !== undefined) return new Failure(mistake);
-    this.#collected!.push(words);
-    return QUEUED;
+  /** The commands that begin and end a transaction; `undefined` for others. */
+  #control(name: string, words: readonly string[]): RespReply | Promise<RespReply> | undefined {
+    switch (name) {
+      case "MULTI":
+        return this.#transaction.begin();
+      case "WATCH":
+        return this.#transaction.watch(this.#queue, words.slice(1));
+      case "DISCARD":
+        return this.#transaction.discard();
+      case "EXEC":
+        return this.#transaction.exec({
+          queue: () => this.#queue,
+          runOwn: (queued) => this.#runOwn(queued[0]!.toUpperCase(), queued),
+          failureOf: (thrown) => this.#failureOf(thrown),
+        });
+      default:
+        return undefined;
+    }
+  }
+
+  #isOwn(name: string): boolean {
+    return name in RespConnection.#ownCommands || name in SERVER_COMMANDS;
+  }
+
+  /** `undefined` for a command that is not about the connection or the server. */
+  #runOwn(name: string, given: readonly string[]): Reply | undefined {
+    if (!this.#isOwn(name)) return undefined;
+    const words = new Words(given.slice(1));
+    const own = RespConnection.#ownCommands[name];
+    return own === undefined ? SERVER_COMMANDS[name]!(words) : own(this, words);
   }
 
   #failureOf(thrown: unknown): Failure {
@@ -307,25 +311,6 @@ export class RespConnection implements SocketClient {
     return queue;
   }
 
-  /** The commands run in their order, and others may run in between. */
-  #exec(isWanted: boolean): Reply | Promise<Reply> {
-    const commands = this.#collected;
-    if (commands === undefined)
-      throw new CommandError(`ERR ${isWanted ? "EXEC" : "DISCARD"} without MULTI`);
-    this.#collected = undefined;
-    if (!isWanted) return OK;
-    if (this.#isSpoilt)
-      throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
-    const running = commands.map(async (words) => {
-      try {
-        return await this.#execute(words[0]!.toUpperCase(), words);
-      } catch (thrown) {
-        return this.#failureOf(thrown);
-      }
-    });
-    return Promise.all(running).then(expectShort);
-  }
-
   /** Sends what is complete, from the first answer on that has not left. Whether anything was. */
   #flush(): boolean {
     if (this.#outlet.isFull) return false;
@@ -350,33 +335,4 @@ export class RespConnection implements SocketClient {
 function placesOf(name: string, words: readonly string[]): number {
   const bytes = words.reduce((sum, word) => sum + word.length, 0);
   return (isWriting(name) ? 1 : READING_PLACES) + Math.floor(bytes / PLACE_BYTES);
-}
-
-/** Whose commands we speak; clients look here for what they may send. */
-const REDIS_VERSION = "7.0.15";
-const INFO = [
-  "# Server",
-  `redis_version:${REDIS_VERSION}`,
-  "redis_mode:standalone",
-  `hutch_version:${VERSION}`,
-  "# Persistence",
-  "loading:0",
-  "# Replication",
-  "role:master",
-  "",
-].join("\r\n");
-
-const CLIENT_REPLIES: ReadonlyMap<string, Reply> = new Map<string, Reply>([
-  ["ID", 1],
-  ["GETNAME", null],
-  ["SETNAME", OK],
-  ["SETINFO", OK],
-  ["NO-EVICT", OK],
-  ["NO-TOUCH", OK],
-]);
-
-function clientCommand(words: Words): Reply {
-  const reply = CLIENT_REPLIES.get(words.upper(0));
-  if (reply !== undefined) return reply;
-  throw new CommandError(`ERR unknown subcommand '${words.length === 0 ? "" : words.text(0)}'`);
 }

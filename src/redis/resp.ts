@@ -7,7 +7,8 @@
 import type { ByteWriter } from "../base/byte-writer.ts";
 import { concatBytes } from "../base/bytes.ts";
 import { byteText, writeByteText } from "./byte-text.ts";
-import { Failure, Pairs, type Reply, Rows, Score, Status, flatItems, scoreText } from "./reply.ts";
+import { Failure, Pairs, Rows, Score, Status, scoreText } from "./reply.ts";
+import { Members, NO_LIST, type RespReply } from "./resp-shapes.ts";
 
 export type RespVersion = 2 | 3;
 
@@ -168,21 +169,34 @@ function escaped(_: string, code: string): string {
   return CONTROLS.get(code) ?? code;
 }
 
-export function writeResp(writer: ByteWriter, reply: Reply, version: RespVersion): void {
+export function writeResp(writer: ByteWriter, reply: RespReply, version: RespVersion): void {
+  if (reply === NO_LIST) return writeLine(writer, version === 2 ? "*-1" : "_");
   if (reply === null) return writeLine(writer, version === 2 ? "$-1" : "_");
   if (typeof reply === "string") return writeText(writer, reply);
   if (typeof reply === "number" || typeof reply === "bigint") return writeLine(writer, `:${reply}`);
-  if (reply instanceof Status) return writeLine(writer, `+${reply.text}`);
-  if (reply instanceof Failure)
-    return writeLine(writer, `-${reply.text.replaceAll(/[\r\n]/g, " ")}`);
+  if (reply instanceof Status) return writeLine(writer, `+${oneLine(reply.text)}`);
+  if (reply instanceof Failure) return writeLine(writer, `-${oneLine(reply.text)}`);
   if (reply instanceof Score) {
     const text = scoreText(reply.value);
     return version === 2 ? writeText(writer, text) : writeLine(writer, `,${text}`);
   }
-  if (version === 3 && reply instanceof Pairs) writeLine(writer, `%${reply.items.length / 2}`);
-  const items = version === 3 && reply instanceof Rows ? reply.rows : flatItems(reply);
-  if (version === 2 || !(reply instanceof Pairs)) writeLine(writer, `*${items.length}`);
+  const items = itemsOf(reply, version);
+  if (version === 3 && reply instanceof Pairs) writeLine(writer, `%${items.length / 2}`);
+  else writeLine(writer, `${version === 3 && reply instanceof Members ? "~" : "*"}${items.length}`);
   for (const item of items) writeResp(writer, item, version);
+}
+
+function itemsOf(
+  reply: Pairs | Rows | Members | readonly RespReply[],
+  version: RespVersion,
+): readonly RespReply[] {
+  if (reply instanceof Rows) return version === 3 ? reply.rows : reply.rows.flat();
+  return reply instanceof Pairs || reply instanceof Members ? reply.items : reply;
+}
+
+/** A line break would begin another reply. */
+function oneLine(text: string): string {
+  return text === "OK" ? text : text.replaceAll(/[\r\n]/g, " ");
 }
 
 function writeLine(writer: ByteWriter, line: string): void {

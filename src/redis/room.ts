@@ -39,6 +39,8 @@ export interface RoomSetting {
   readonly bytesMax: number;
   /** How long a value lives that is given no expiry; 0 for as long as nobody deletes it. */
   readonly ttlMs: number;
+  /** Of the key that may be written, before the call (`atomic-step.ts`). */
+  readonly version?: () => string;
 }
 
 /** Nothing was changed by the call. */
@@ -54,7 +56,12 @@ export class WritesElsewhere extends Error {
 
 const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 
+/** About 10 ms (`work.ts`); further commands of the call wait for another turn. */
+const TURN_WORK_MAX = 500_000;
+
 export class Room {
+  /** Of the commands and scripts that have run (`work.ts`). */
+  work = 0;
   readonly #setting: RoomSetting;
   readonly #entries: Map<string, Entry | undefined>;
   readonly #writable: string | undefined;
@@ -82,6 +89,26 @@ export class Room {
 
   get isChanged(): boolean {
     return this.#isChanged;
+  }
+
+  get isTurnOver(): boolean {
+    return this.work > TURN_WORK_MAX;
+  }
+
+  /** Of the key that may be written. An earlier command of the same call may have changed it. */
+  hasVersion(version: string): boolean {
+    return !this.#isChanged && this.#setting.version?.() === version;
+  }
+
+  /** Before a command that writes begins: the values of a room that cannot write are shared with other clients. */
+  expectWrites(key: string): void {
+    if (this.#writable !== undefined) return;
+    this.entry(key);
+    throw new CommandError("ERR Write commands are not allowed from read-only scripts.");
+  }
+
+  kindOf(key: string): Kind | undefined {
+    return this.#entries.get(key)?.value.kind;
   }
 
   /** Before a text of that length is made: a few words can ask for a very long one. */

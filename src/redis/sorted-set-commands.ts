@@ -155,8 +155,7 @@ function rank(name: string, isReversed: boolean): Command {
 function pop(name: string, isGreatest: boolean): Command {
   return writes(name, 1, 2, (room, words) => {
     const scores = scoresOf(room, words);
-    const ordered = inOrder(scores);
-    if (isGreatest) ordered.reverse();
+    const ordered = isGreatest ? inOrder(scores).toReversed() : inOrder(scores);
     const taken = ordered.slice(0, popCount(words));
     for (const [member] of taken) scores.delete(member);
     if (taken.length > 0) put(room, words, scores);

@@ -6,8 +6,22 @@ import { integerOf } from "./words.ts";
 export type Scored = readonly [member: string, score: number];
 export type Scores = ReadonlyMap<string, number>;
 
+/** Of sets that never change; `undefined` until somebody asks. */
+const KEPT_ORDERS = new WeakMap<Scores, readonly Scored[] | undefined>();
+
+/** The set will not change any more, so it is sorted at most once. */
+export function keepOrderOf(scores: Scores): void {
+  KEPT_ORDERS.set(scores, undefined);
+}
+
 /** By score, and by their bytes where that is the same. */
-export function inOrder(scores: Scores): Scored[] {
+export function inOrder(scores: Scores): readonly Scored[] {
+  const ordered = KEPT_ORDERS.get(scores) ?? sorted(scores);
+  if (KEPT_ORDERS.has(scores)) KEPT_ORDERS.set(scores, ordered);
+  return ordered;
+}
+
+function sorted(scores: Scores): Scored[] {
   return [...scores].sort(([a, x], [b, y]) => (x === y ? (a < b ? -1 : 1) : x < y ? -1 : 1));
 }
 
@@ -28,15 +42,18 @@ export function between(
   isReversed: boolean,
 ): Scored[] {
   const ordered = inOrder(scores);
-  if (isReversed) ordered.reverse();
   if (kind === "rank") {
     const range = rangeOf(Number(integerOf(start)), Number(integerOf(stop)), ordered.length);
-    return range === undefined ? [] : ordered.slice(...range);
+    if (range === undefined) return [];
+    const [from, to] = range;
+    if (!isReversed) return ordered.slice(from, to);
+    return ordered.slice(ordered.length - to, ordered.length - from).reverse();
   }
   const [least, most] = isReversed ? [stop, start] : [start, stop];
   const isAbove = kind === "score" ? scoreBound(least, -1) : lexBound(least, -1);
   const isBelow = kind === "score" ? scoreBound(most, 1) : lexBound(most, 1);
-  return ordered.filter((item) => isAbove(item) && isBelow(item));
+  const found = ordered.filter((item) => isAbove(item) && isBelow(item));
+  return isReversed ? found.reverse() : found;
 }
 
 export function limited(items: readonly Scored[], { offset, count }: Limit): readonly Scored[] {

@@ -3,7 +3,8 @@ import fc from "fast-check";
 import { DecodeError } from "../../src/base/byte-reader.ts";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
-import { decodeCall, decodeOutcome, encodeCall } from "../../src/redis/minted-call.ts";
+import { decodeCall, encodeCall } from "../../src/redis/call-message.ts";
+import { decodeOutcome } from "../../src/redis/minted-call.ts";
 import { Pairs, type Reply, Rows, Score, Status, encodeReply } from "../../src/redis/reply.ts";
 import { FORMS } from "../../src/redis/room.ts";
 import { decodeValue, encodeValue } from "../../src/redis/typed-value.ts";
@@ -67,7 +68,7 @@ function readCommands(input: Uint8Array): (readonly string[])[] {
 export const COMMAND_DECODERS: readonly Decoder[] = [
   decoder({
     name: "command on its way to its key",
-    covers: ["redis/minted-call.ts", "redis/minted-call.ts decodeCall"],
+    covers: ["redis/call-message.ts", "redis/call-message.ts decodeCall"],
     valid: fc
       .record({
         key: text,
@@ -83,7 +84,11 @@ export const COMMAND_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer of a command",
-    covers: ["redis/minted-call.ts decodeOutcome", "redis/reply.ts decodeReply"],
+    covers: [
+      "redis/minted-call.ts",
+      "redis/minted-call.ts decodeOutcome",
+      "redis/reply.ts decodeReply",
+    ],
     valid: reply.map(outcomeOf),
     decode: decodeOutcome,
     refusals: ["decode"],

@@ -204,11 +204,13 @@ test("an answer that would never end is refused", async () => {
   const script =
     "local a, t = redis.call('GET', KEYS[1]), {} for i = 1, 1000 do t[i] = a end return t";
   expect(await client.ask(`EVAL_RO "${script}" 1 a\r\n`)).toBe(refusal);
-  expect(await client.ask(`MULTI\r\n${"GET a\r\n".repeat(100)}EXEC\r\n`)).toEndWith(refusal);
+  expect(await client.ask(`MULTI\r\n${"GET a\r\n".repeat(100)}EXEC\r\n`)).toEndWith(
+    "more than 67108864 bytes; the key is unchanged, want fewer at once\r\n",
+  );
 });
 
 test("a command that is not here is refused with the reason", async () => {
-  for (const name of ["JSON.SET", "ft.search", "ZINTERCARD", "XADD", "WATCH"])
+  for (const name of ["JSON.SET", "ft.search", "ZINTERCARD", "XADD", "BLPOP"])
     expect(await new TestClient().ask(`${name} a\r\n`)).toStartWith(
       `-ERR Cannot run ${name.toUpperCase()}: `,
     );

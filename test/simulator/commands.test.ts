@@ -5,10 +5,12 @@
  *   - the count at rest has every acknowledged one, and of those without an answer at most one each
  *   - of those that create a key with NX one is told that it did, and the key keeps its value
  */
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { formed } from "../support/sim-requests.ts";
+
+setDefaultTimeout(60_000);
 
 const CLIENTS = 6;
 const DURATION_MS = 8000;
@@ -138,3 +140,32 @@ test("of all that create a key one wins, and its value stays", () => {
     expect([key, JSON.parse(text).result]).toEqual([key, name]);
   }
 });
+
+/** Each node counts on one key, whose first owner is in trouble that gossip does not notice. Seed 2 found a second minter. */
+function countBesideTrouble(seed: number, strong: boolean, trouble: "link" | "slow") {
+  const cluster = formed(`one link ${seed}`, { nodes: 3 });
+  cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify({ strong }) });
+  const [first, ...others] = cluster.ownersOf("app", "k") as [number, number, number];
+  const { names, world } = cluster;
+  if (trouble === "slow") cluster.machines[first]!.slowDown(12);
+  else world.network.partition([names[first]!], [names[others[seed % 2]!]!]);
+  const counted = new Counted();
+  const prng = new Prng(`one link ${seed}`);
+  const untilMs = cluster.nowMs + DURATION_MS;
+  const clients = Array.from({ length: CLIENTS }, (_, i) =>
+    counted.count(cluster, prng.fork(`${i}`), untilMs),
+  );
+  world.runUntil(Promise.all(clients));
+  return counted.acknowledged;
+}
+
+for (const strong of [false, true])
+  for (const trouble of ["link", "slow"] as const)
+    test.each([1, 2])(
+      `no count comes twice (strong: ${strong}, trouble: ${trouble}, seed %i)`,
+      (seed) => {
+        const counts = countBesideTrouble(seed, strong, trouble);
+        expect(counts.length).toBeGreaterThan(20);
+        expect(new Set(counts).size).toBe(counts.length);
+      },
+    );

@@ -3,7 +3,9 @@ import { readSent } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
-import { decodeCall, runCall } from "../../redis/minted-call.ts";
+import { versionOf } from "../../redis/atomic-step.ts";
+import { decodeCall } from "../../redis/call-message.ts";
+import { runCall } from "../../redis/minted-call.ts";
 import { mayDropOthers, visibleOf } from "../../redis/stored-entry.ts";
 import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, wholeBytesMax } from "../../quorum/whole-value.ts";
@@ -30,6 +32,7 @@ export function runCommand(
     seed,
     bytesMax: valueBytesMax,
     ttlMs: properties.ttl * 1000,
+    version: () => versionOf(current),
   });
   if (entry === "none") return { change: undefined, result };
   if (entry === "deleted")

@@ -12,6 +12,8 @@
  * conditional write does not, because its condition could fail on its own first attempt, nor does a PATCH, which would
  * count twice.
  *
+ * A Redis command does not pass over a minter that is alive for the other nodes: two minters would count twice.
+ *
  * Until something has been sent, a failure is 503 and certain; afterwards it is 504.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -77,7 +79,8 @@ export class WriteCoordination {
     // From the first merged value on no older program is let in.
     if (request.kind === "patch" && this.node.store.format < MERGING_FORMAT)
       await expectMembers(this.node, MERGING_VERSION, "change the key");
-    const minters = this.mintersOf(set, request);
+    const isCommand = request.condition.kind === "command";
+    const minters = isCommand ? commandMinters(set) : this.mintersOf(set, request);
     const attempts = Math.min(minters.length, MINTERS_MAX);
     let refusal: HutchError | undefined;
     let doubt: HutchError | undefined;
@@ -91,7 +94,10 @@ export class WriteCoordination {
         return await this.forwarding.forward(write, node, leftMs, isLast);
       } catch (thrown) {
         if (thrown instanceof PeerError) {
-          if (thrown.outcome === "not-sent") continue;
+          if (thrown.outcome === "not-sent") {
+            if (isCommand && set.isAliveForOthers(node)) throw minterUnreachable(set, node);
+            continue;
+          }
           doubt ??= lateForward(set, node, request);
         } else if (isRefusal(thrown)) refusal = thrown;
         else if (doubt === undefined || !isSiblingLimit(thrown)) throw thrown;
@@ -411,6 +417,22 @@ export class WriteCoordination {
     const asked = consistency.isSloppy ? unaware : unawareOwners;
     if (kind === "patch" && asked < consistency.w) throw unavailable("write", asked, consistency.w);
   }
+}
+
+/** As for other writes, but an owner that only this node cannot reach keeps its place. */
+function commandMinters(set: ReplicaSet): readonly NodeId[] {
+  const minters = set.minters();
+  const isFit = (node: NodeId): boolean => set.isAliveForOthers(node) || set.isReachable(node);
+  const first = set.owners.filter((node) => minters.includes(node) && isFit(node));
+  return [...new Set([...first, ...minters])];
+}
+
+function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {
+  return new HutchError(
+    "unavailable",
+    `Cannot run the command: node "${view.nameOf(node)}" has the key and is up, but this node cannot reach it; ` +
+      "want another node, or a strong bucket",
+  );
 }
 
 /** The first answer that is one; `undefined` when there is none. */

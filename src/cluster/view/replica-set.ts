@@ -75,6 +75,15 @@ export class ReplicaSet {
     return minters;
   }
 
+  /**
+   * Is the owner alive for the cluster as a whole, even where this node cannot reach it? Other nodes go on sending it
+   * their Redis commands then, and a second minter would repeat its counts.
+   */
+  isAliveForOthers(node: NodeId): boolean {
+    const isAlive = this.view.members.get(node)?.liveness === "alive";
+    return isAlive && this.view.isServing(node) && !this.peers.isConnectionRefused(node);
+  }
+
   /** The next healthy node on the walk that has not stood in yet. */
   takeFallback(): NodeId | undefined {
     while (this.nextOnWalk < this.walk.length) {

@@ -33,6 +33,7 @@ import { TokenCaller } from "../tokens/command-caller.ts";
 import { parseJsonSteps, textOfJson } from "../text/json-text.ts";
 import { percentDecode } from "../text/percent.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
+import { Transaction } from "../../redis/transaction.ts";
 
 const PREFIX = "/redis/";
 const TRANSACTION = "multi-exec";
@@ -119,14 +120,31 @@ async function runMany(exchange: Exchange, isTransaction: boolean): Promise<Resp
     return answered(exchange, { status: 400, body: { error } });
   }
   const room = new ReplyRoom();
-  const running = given.map((words) =>
+  const replies = isTransaction
+    ? await runTransaction(queue, given)
+    : given.map((words) => queue.run(words));
+  const running = replies.map((reply) =>
     settled(
       exchange,
-      queue.run(words).then((reply) => room.take(reply)),
+      reply.then((one) => room.take(one)),
     ),
   );
   const answers = (await Promise.all(running)).map(({ body }) => body);
   return jsonAnswer(exchange, answers, 200, syncToken(exchange));
+}
+
+/** @throws HutchError `forbidden`, before anything has run */
+async function runTransaction(
+  queue: CommandQueue,
+  commands: readonly string[][],
+): Promise<readonly Promise<Reply>[]> {
+  const transaction = new Transaction();
+  for (const words of commands) transaction.add(queue, words);
+  const outcomes = (await transaction.run())!; // nothing is watched
+  return outcomes.map(async (outcome) => {
+    if (outcome.status === "rejected") throw outcome.reason;
+    return outcome.value;
+  });
 }
 
 /** A picture on any web page makes a browser send a GET, though never with this header. */

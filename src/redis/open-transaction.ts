@@ -1,0 +1,135 @@
+/** What a connection has watched, and what it has queued between `MULTI` and `EXEC`. */
+import type { CommandQueue } from "./command-queue.ts";
+import { CommandError, Failure, OK, type Reply, ReplyRoom, Status } from "./reply.ts";
+import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
+import { type Outcome, Transaction, type Watched } from "./transaction.ts";
+
+/** Beyond them `EXEC` discards the transaction. */
+const QUEUED_MAX = 10_000;
+const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
+/** What a word takes of the heap beside its text. */
+const WORD_BYTES = 32;
+const WATCHED_MAX = 100;
+const QUEUED = new Status("QUEUED");
+
+export type Queued = readonly string[];
+
+/** What `EXEC` needs of its connection. */
+export interface TransactionHost {
+  /** Of the database that is selected at this moment. */
+  queue(): CommandQueue;
+  /** Runs a command of the connection itself, such as `SELECT`; `undefined` for other commands. */
+  runOwn(words: Queued): Reply | undefined;
+  failureOf(thrown: unknown): Failure;
+}
+
+export class OpenTransaction {
+  #watched: Watched[] = [];
+  /** From `MULTI` on. */
+  #queued: Queued[] | undefined;
+  #bytes = 0;
+  /** One of the commands can never run, so none will. */
+  #isSpoilt = false;
+
+  get isOpen(): boolean {
+    return this.#queued !== undefined;
+  }
+
+  begin(): Reply {
+    if (this.isOpen) throw new CommandError("ERR MULTI calls can not be nested");
+    this.#queued = [];
+    return OK;
+  }
+
+  /** Replies when the versions are read. Where that fails, so does the next `EXEC`. */
+  async watch(queue: CommandQueue, keys: readonly string[]): Promise<Reply> {
+    if (this.isOpen) throw new CommandError("ERR WATCH inside MULTI is not allowed");
+    if (keys.length === 0)
+      throw new CommandError("ERR wrong number of arguments for 'watch' command");
+    const isNew = (key: string): boolean =>
+      !this.#watched.some((known) => known.queue === queue && known.key === key);
+    const added = [...new Set(keys)].filter(isNew);
+    if (this.#watched.length + added.length > WATCHED_MAX)
+      throw new CommandError(`ERR Cannot watch more than ${WATCHED_MAX} keys`);
+    const watched = added.map((key) => ({ queue, key, version: queue.versionOf(key) }));
+    this.#watched.push(...watched);
+    await Promise.all(watched.map(({ version }) => version));
+    return OK;
+  }
+
+  unwatch(): Reply {
+    this.#watched = [];
+    return OK;
+  }
+
+  /** @param mistake why the command can never run */
+  add(words: Queued, mistake: string | undefined): Reply {
+    this.#bytes += words.reduce((sum, word) => sum + word.length + WORD_BYTES, 0);
+    const isFull = this.#queued!.length >= QUEUED_MAX || this.#bytes > QUEUED_BYTES_MAX;
+    const refusal = isFull
+      ? `ERR Cannot queue more than ${QUEUED_MAX} commands or ${QUEUED_BYTES_MAX} bytes in a transaction`
+      : mistake;
+    this.#isSpoilt ||= refusal !== undefined;
+    if (this.#isSpoilt) this.#queued = [];
+    else this.#queued!.push(words);
+    return refusal === undefined ? QUEUED : new Failure(refusal);
+  }
+
+  reset(): void {
+    [this.#queued, this.#watched, this.#bytes, this.#isSpoilt] = [undefined, [], 0, false];
+  }
+
+  discard(): Reply {
+    if (!this.isOpen) throw new CommandError("ERR DISCARD without MULTI");
+    this.reset();
+    return OK;
+  }
+
+  async exec(host: TransactionHost): Promise<RespReply> {
+    const [queued, watched, isSpoilt] = [this.#queued, this.#watched, this.#isSpoilt];
+    if (queued === undefined) throw new CommandError("ERR EXEC without MULTI");
+    this.reset();
+    if (isSpoilt)
+      throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
+    const outcomes = await transactionOf(queued, host).run(watched);
+    if (outcomes === undefined) return NO_LIST;
+    const room = new ReplyRoom();
+    return outcomes.map((outcome, at) => {
+      const words = queued[at]!;
+      try {
+        if (outcome.status === "rejected") throw outcome.reason;
+        return shaped(words[0]!.toUpperCase(), words.length, room.take(outcome.value));
+      } catch (thrown) {
+        return host.failureOf(thrown);
+      }
+    });
+  }
+}
+
+function transactionOf(queued: readonly Queued[], host: TransactionHost): Transaction {
+  const transaction = new Transaction();
+  for (const words of queued) {
+    const own = ownOutcome(words, host);
+    // The commands behind a `SELECT` that fails would write to the wrong database.
+    const isLost = own?.status === "rejected" && words[0]!.toUpperCase() === "SELECT";
+    try {
+      if (isLost) throw own.reason;
+      if (own === undefined) transaction.add(host.queue(), words);
+      else transaction.addOutcome(own);
+    } catch (thrown) {
+      throw new CommandError(
+        `EXECABORT Transaction discarded because of: ${host.failureOf(thrown).text}`,
+      );
+    }
+  }
+  return transaction;
+}
+
+function ownOutcome(words: Queued, host: TransactionHost): Outcome | undefined {
+  try {
+    const value = host.runOwn(words);
+    return value === undefined ? undefined : { status: "fulfilled", value };
+  } catch (reason) {
+    return { status: "rejected", reason };
+  }
+}

@@ -1,0 +1,247 @@
+/** Each claim of docs/from-redis.md about atomicity, with concurrent clients on three nodes, in each kind of bucket. */
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { type Parsed, SimRedis } from "../support/sim-redis.ts";
+
+setDefaultTimeout(60_000);
+
+const KINDS = { ordinary: {}, strong: { strong: true }, cache: { cache: { bytesMax: "16MiB" } } };
+const times = (count: number) => Array.from({ length: count }, (_, at) => at);
+const list = (reply: Parsed | undefined) => reply as Parsed[];
+const messageOf = (reply: Parsed | undefined) => (reply as Error).message;
+
+for (const [kind, properties] of Object.entries(KINDS))
+  describe(kind, () => {
+    const cluster = new SimCluster(`atomicity ${kind}`, {
+      nodes: 3,
+      flags: { redisBuckets: "app,other" },
+    }).form();
+    const { world } = cluster;
+    cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
+    world.run(10_000);
+    const [a, b, c] = times(3).map((node) => new SimRedis(cluster, node)) as [
+      SimRedis,
+      SimRedis,
+      SimRedis,
+    ];
+    const overHttp = async (node: number, ...commands: string[]) => {
+      const body = JSON.stringify(commands.map((command) => command.split(" ")));
+      const heard = await cluster.send(node, "/redis/app/multi-exec", { method: "POST", body });
+      return JSON.parse((heard as { text: string }).text).map(
+        ({ result }: { result: Parsed }) => result,
+      );
+    };
+
+    /** One client pushes 60 items while `drain` takes them; returns what it took, with what is left. */
+    function pushedAndDrained(key: string, ...drains: (() => Promise<Parsed[]>)[]) {
+      const taken: Parsed[] = [];
+      let isPushing = true;
+      const pushing = async () => {
+        for (const at of times(60)) await a.send(`RPUSH ${key} ${at}`);
+        isPushing = false;
+      };
+      const draining = async (drain: () => Promise<Parsed[]>) => {
+        for (let isLast = false; !isLast;) {
+          isLast = !isPushing;
+          taken.push(...(await drain()));
+        }
+      };
+      world.runUntil(Promise.all([pushing(), ...drains.map(draining)]));
+      return taken.map(Number).toSorted((x, y) => x - y);
+    }
+
+    test("of three transactions that read and delete a code, one gets it", () => {
+      for (const round of times(10)) {
+        a.ask(`SET code ${round}`);
+        const taking = [
+          a.exec("GET code", "DEL code"),
+          b.exec("GET code", "DEL code spare"),
+          overHttp(2, "GET code", "DEL code"),
+        ];
+        const got = world.runUntil(Promise.all(taking)).map((replies) => list(replies)[0]);
+        expect(got.filter((code) => code !== null)).toEqual([`${round}`]);
+      }
+    });
+
+    test("a transaction that drains a list loses and repeats no item", () => {
+      const commands = ["LRANGE drained 0 -1", "DEL drained"];
+      const onPort = async () => list(list(await b.exec(...commands))[0]);
+      const onHttp = async () => (await overHttp(2, ...commands))[0];
+      expect(pushedAndDrained("drained", onPort, onHttp)).toEqual(times(60));
+    });
+
+    test("nobody sees a key between two commands of a transaction, nor does a reading one see a change", () => {
+      a.ask("HSET pair x 0 y 0");
+      const writing = async () => {
+        for (const _ of times(20))
+          await a.exec("HINCRBY pair x 1", "INCR beside", "HINCRBY pair y 1");
+      };
+      const reading = async () => {
+        for (const _ of times(40)) {
+          const [x, , y] = list(await b.exec("HGET pair x", "GET beside", "HGET pair y"));
+          expect(x).toBe(y!);
+        }
+      };
+      world.runUntil(Promise.all([writing(), reading()]));
+    });
+
+    test("a name is in the queue only when its record is there", () => {
+      const writing = async () => {
+        for (const at of times(8))
+          await a.exec(
+            ...[at, -1 - at].flatMap((id) => [
+              `HSET job${id} n 1`,
+              `HINCRBY job${id} n 1`,
+              `RPUSH jobs job${id}`,
+            ]),
+          );
+      };
+      const reading = async (client: SimRedis) => {
+        for (const _ of times(60)) {
+          const [name] = await client.send("LINDEX jobs -1");
+          if (name !== null) expect(await client.send(`HGET ${name} n`)).toEqual(["2"]);
+        }
+      };
+      world.runUntil(Promise.all([writing(), reading(b), reading(c)]));
+    });
+
+    test("WATCH: read, add one and write back counts every client", () => {
+      let conflicts = 0;
+      const adding = async (client: SimRedis) => {
+        for (let done = 0; done < 8;) {
+          const [, count] = await client.send("WATCH watched", "GET watched");
+          const replies = await client.exec(`SET watched ${Number(count) + 1}`, "INCR committed");
+          if (replies === null) conflicts++;
+          else done++;
+        }
+      };
+      world.runUntil(Promise.all([a, b, c].map(adding)));
+      expect(a.ask("GET watched", "GET committed")).toEqual(["24", "24"]);
+      expect(conflicts).toBeGreaterThan(0);
+    });
+
+    test.each([
+      ["is written with the same value", () => b.ask("SET w 1")],
+      ["is deleted", () => b.ask("DEL w")],
+      ["expires", () => world.run(6000)],
+    ])("WATCH: a key that %s has changed", (_, change) => {
+      a.ask("SET w 1 EX 5", "WATCH w");
+      change();
+      expect(world.runUntil(a.exec("SET w 2", "SET never 1"))).toBeNull();
+      expect(a.ask("GET never")).toEqual([null]);
+      expect(world.runUntil(a.exec("SET w 3"))).toEqual(["OK"]);
+    });
+
+    test("WATCH of several keys, or of one that is not written, is refused before anything is written", () => {
+      for (const watch of ["WATCH one two", "WATCH two"]) {
+        a.ask(watch);
+        expect(messageOf(world.runUntil(a.exec("SET one 1", "GET two")))).toStartWith("EXECABORT");
+      }
+      expect(a.ask("GET one", "WATCH one two", "MULTI", "GET one", "EXEC").at(-1)).toEqual([null]);
+      expect(a.ask("WATCH one two", "SET two 1", "MULTI", "GET one", "EXEC").at(-1)).toBeNull();
+    });
+
+    test("RENAME loses no acknowledged write, also where two clients rename at once", () => {
+      const renamer = (client: SimRedis, batch: string) => async () => {
+        const [renamed, items] = await client.send(
+          `RENAME log ${batch}`,
+          `LRANGE ${batch} 0 -1`,
+          `DEL ${batch}`,
+        );
+        if (renamed instanceof Error)
+          expect([renamed.message, items]).toEqual(["ERR no such key", []]);
+        return list(items);
+      };
+      expect(pushedAndDrained("log", renamer(b, "batch-b"), renamer(c, "batch-c"))).toEqual(
+        times(60),
+      );
+    });
+
+    test("of three that rename one key, two get no such key and their targets are unchanged", () => {
+      for (const isShared of [false, true, false, true]) {
+        const targets = times(3).map((at) => (isShared ? "t0" : `t${at}`));
+        a.ask("SET source new", "MSET t0 old t1 old", "DEL t2");
+        const renaming = [a, b, c].map((client, at) => client.send(`RENAME source ${targets[at]}`));
+        const replies = world.runUntil(Promise.all(renaming)).flat();
+        expect(replies.filter((reply) => reply === "OK")).toHaveLength(1);
+        const winner = targets[replies.indexOf("OK")];
+        const expected = ["old", "old", null].map((old, at) => (`t${at}` === winner ? "new" : old));
+        expect(a.ask("MGET t0 t1 t2", "GET source")).toEqual([expected, null]);
+      }
+    });
+
+    test("LMOVE gives each item to one client", () => {
+      a.ask(`RPUSH from ${times(30).join(" ")}`);
+      const moving = [a, b, c].map(async (client) => {
+        const items = [];
+        for (const _ of times(11)) items.push(...(await client.send("LMOVE from to LEFT RIGHT")));
+        return items.filter((item) => item !== null).map(Number);
+      });
+      expect(
+        world
+          .runUntil(Promise.all(moving))
+          .flat()
+          .toSorted((x, y) => x - y),
+      ).toEqual(times(30));
+      expect(a.ask("LLEN from", "LLEN to")).toEqual([0, 30]);
+    });
+
+    test("a script on one key is one step", () => {
+      const script =
+        "local n = redis.call('GET', KEYS[1]) or 0 redis.call('SET', KEYS[1], n + 1) return n + 1";
+      const counting = [a, b, c].map(async (client) => {
+        for (const _ of times(10)) await client.send(["EVAL", script, "1", "scripted"]);
+      });
+      world.runUntil(Promise.all(counting));
+      expect(a.ask("GET scripted")).toEqual(["30"]);
+    });
+
+    test("a step that is too much stores nothing, stops the transaction, and spares the commands around it", () => {
+      a.ask(
+        `ZADD big ${times(5000)
+          .flatMap((at) => [at, `m${at}`])
+          .join(" ")}`,
+      );
+      const heavy = ["ZADD big 0 new", ...times(50).map(() => "ZRANK big m1"), "SET after 1"];
+      const replies = a.ask(
+        "ZADD big 0 before",
+        "MULTI",
+        ...heavy.slice(0, -1),
+        "EXEC",
+        "ZADD big 0 behind",
+      );
+      expect(messageOf(list(replies.at(-2))[0])).toContain("the key is unchanged");
+      expect(messageOf(list(world.runUntil(a.exec(...heavy))).at(-1))).toContain("has not run");
+      expect(a.ask("ZMSCORE big before new behind", "GET after")).toEqual([["0", null, "0"], null]);
+    });
+
+    test("SELECT in a transaction, errors of single commands, and the commands behind EXEC", () => {
+      const queued = [
+        "SET k text",
+        "INCR k",
+        "APPEND k s",
+        "SELECT 1",
+        "SET k other",
+        "SELECT 0",
+        "PING",
+        "RENAME k j",
+        "GET j",
+      ];
+      const replies = a.ask("MULTI", ...queued, "EXEC", "GET j", "SELECT 1", "GET k", "SELECT 0");
+      const [, failed, ...rest] = list(replies.at(-5));
+      expect(messageOf(failed)).toContain("not an integer");
+      expect(rest).toEqual([5, "OK", "OK", "OK", "PONG", "OK", "texts"]);
+      expect(replies.slice(-4)).toEqual(["texts", "OK", "other", "OK"]);
+    });
+
+    test("a read-only script cannot change a collection that other clients read", () => {
+      a.ask(`SADD shared ${times(2000).join(" ")}`);
+      const script = "return redis.pcall('SADD', KEYS[1], 'intruder')";
+      expect(messageOf(a.ask("SCARD shared", ["EVAL_RO", script, "1", "shared"])[1])).toContain(
+        "read-only",
+      );
+      expect(a.ask("SCARD shared")).toEqual([2000]);
+      b.ask("SADD shared one-more");
+      expect(a.ask("SCARD shared")).toEqual([2001]);
+    });
+  });
