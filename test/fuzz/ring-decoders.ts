@@ -12,6 +12,11 @@ import {
   TABLE_HASHES,
   TABLE_QUESTION,
 } from "../../src/cluster/buckets/table-messages.ts";
+import {
+  FENCE_ANSWER,
+  FENCE_QUESTION,
+  STORED_VOTE,
+} from "../../src/cluster/buckets/fence-messages.ts";
 import type { Message } from "../../src/base/message-table.ts";
 import {
   JOIN_ANSWER,
@@ -208,6 +213,11 @@ function contentOf({ trees }: MerkleForest): [copies: number, root: number[]][] 
 const few = <Item>(item: fc.Arbitrary<Item>): fc.Arbitrary<Item[]> =>
   fc.array(item, { maxLength: 3 });
 const entries = few(entry);
+const maybeEntry = fc.option(entry, { nil: undefined });
+const voter = fc.constantFrom("00000000000000a1", "ffffffffffffffff");
+const change = { bucket: fc.constant("demo"), proposer: voter, attempt: fc.nat() };
+const kindBallot = { ...change, entry, voters: few(voter) };
+const allowed = fc.constantFrom("nothing", "tombstones", "anything");
 
 const kept: readonly Decoder[] = [
   decoder({
@@ -254,6 +264,22 @@ const kept: readonly Decoder[] = [
             leaves: few(fc.nat(4095)),
             hashes: few(fc.nat()),
           }),
+        ),
+      ],
+      ["fence-messages.ts STORED_VOTE", STORED_VOTE, fc.record(kindBallot)],
+      [
+        "fence-messages.ts FENCE_ANSWER",
+        FENCE_ANSWER,
+        fc.record({ verdict: fc.constantFrom("yes", "no", "occupied"), entry: maybeEntry }),
+      ],
+      [
+        "fence-messages.ts FENCE_QUESTION",
+        FENCE_QUESTION,
+        fc.oneof(
+          fc.record({ ...change, kind: fc.constantFrom("fence", "status") }),
+          fc.record({ ...change, kind: fc.constant("inspect"), allowed }),
+          fc.record({ ...kindBallot, kind: fc.constant("vote"), allowed }),
+          fc.record({ ...change, kind: fc.constant("lift"), entry: maybeEntry }),
         ),
       ],
     ] as [string, Message<unknown>, fc.Arbitrary<unknown>][]

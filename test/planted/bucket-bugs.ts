@@ -19,4 +19,24 @@ export const BUCKETS: readonly PlantedBug[] = [
     find: "(hash === theirs?.[at] ? [] : at)",
     replace: "(hash === theirs?.[at] && hash === 0 ? [] : at)",
   }),
+  bug("fence-lets-writes-through", "kind changes", "A fenced bucket takes client writes.", {
+    file: "cluster/request/request-gate.ts",
+    find: "node.fences.expectWritable(bucketName);\n    const bucket = node.bucket(bucketName);\n    refuse",
+    replace: "const bucket = node.bucket(bucketName);\n    refuse",
+  }),
+  bug("vote-expires", "kind changes", "A voter lifts its fence without knowing the outcome.", {
+    file: "cluster/coordinator/kind-voter.ts",
+    find: "    const outcome = await this.resolve(ballot);",
+    replace: '    const outcome = await fences.lift(fence).then(() => "aborted");',
+  }),
+  bug("fence-outlives-proposer", "kind changes", "A fence without a vote never expires.", {
+    file: "cluster/coordinator/kind-voter.ts",
+    find: "if (fence.vote === undefined) return fences.lift(fence);",
+    replace: "if (fence.vote === undefined) return void fences;",
+  }),
+  bug("refused-key-forgotten", "large link", "The cursor of a link passes a refused key.", {
+    file: "cluster/links/link-check.ts",
+    find: 'if (kind === "all" && this.#refused.size > 0) return true;',
+    replace: "",
+  }),
 ];

@@ -41,6 +41,8 @@ export type OwnRun =
   | "large"
   | "linked"
   | "many buckets"
+  | "kind changes"
+  | "large link"
   | "copies"
   | "restores";
 

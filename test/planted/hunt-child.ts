@@ -20,6 +20,8 @@ import { crashRun } from "../support/crash-run.ts";
 import { runDeletions } from "../support/deletion-run.ts";
 import { runHasty } from "../support/hasty-run.ts";
 import { runHotKey } from "../support/hot-run.ts";
+import { runKindChanges } from "../support/kind-change-run.ts";
+import { runLargeLink } from "../support/large-link-run.ts";
 import { runLarge } from "../support/large-run.ts";
 import { linkedLate, runLinked } from "../support/linked-run.ts";
 import { runManyBuckets } from "../support/many-buckets-run.ts";
@@ -96,6 +98,8 @@ const OWN_RUNS = {
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   "many buckets": runManyBuckets,
+  "kind changes": (seed) => runKindChanges(seed),
+  "large link": runLargeLink,
   copies: runCopies,
   restores: runRestores,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;

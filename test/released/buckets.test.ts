@@ -37,6 +37,13 @@ test.skipIf(!hasHistoryOf(RELEASE))(
             await Bun.sleep(100);
           expect(await shown()).toContain('"ttl":60');
         }
+        // The released node cannot fence a bucket.
+        await untilAllUp(cluster);
+        const strong = await ask(NEW, "names", { method: "PUT", body: '{"strong":true}' });
+        expect([strong.status, await strong.text()]).toEqual([
+          501,
+          expect.stringContaining("older program"),
+        ]);
       } finally {
         await cluster.stop();
       }

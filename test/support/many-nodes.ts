@@ -408,7 +408,8 @@ export class ManyNode {
       gossip: { markAlive: () => undefined },
       lives: { beforeLastOf: () => 0 },
     };
-    const topics = { ...this.extension?.topics, ...this.exchange.topics };
+    const { fence } = this.coordinator.topics;
+    const topics = { fence, ...this.extension?.topics, ...this.exchange.topics };
     const status = () =>
       Promise.resolve({ kind: "status", keys: 0, bytes: 0, dataIncarnation: 1, hints: [] });
     const { coordinator, handoff } = this;

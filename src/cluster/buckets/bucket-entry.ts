@@ -151,7 +151,7 @@ export function entryHash(entry: BucketEntry): number {
   return readU32(stateDigest(writer.view()), 0);
 }
 
-const named: Field<BucketEntry> = {
+export const namedEntry: Field<BucketEntry> = {
   bytesMin: 2,
   write: (writer, entry) => {
     writer.bytes(utf8(entry.name));
@@ -165,5 +165,5 @@ const named: Field<BucketEntry> = {
     return decodeEntry(name, reader.view());
   },
 };
-export const entries: Field<readonly BucketEntry[]> = list(named, BUCKET_ENTRIES_MAX);
+export const entries: Field<readonly BucketEntry[]> = list(namedEntry, BUCKET_ENTRIES_MAX);
 export const BUCKET_ENTRIES: Message<readonly BucketEntry[]> = message(entries);

@@ -1,20 +1,35 @@
 /**
- * Properties of buckets as clients ask for them and change them. All but one take effect at each node when it hears of
- * them; the number of copies comes with a layout version (docs/decisions/bucket-copies.md), unless nothing can be in
- * the bucket yet.
+ * Properties of buckets as clients ask for them and change them. A change takes one of three ways:
+ *
+ *   the kind, and n of a strong bucket    an atomic commit of all members (`kind-change.ts`)
+ *   n of another bucket                   a layout version (docs/decisions/bucket-copies.md), unless the bucket is new
+ *   everything else                       takes effect at each node when that node hears of it
  */
 import { HutchError } from "../../base/errors.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES, hex, utf8Text } from "../../base/bytes.ts";
 import { formatSizeBytes } from "../../base/spellings.ts";
+import { isManifest } from "../../causality/large-value.ts";
+import { liveValues } from "../../causality/restore-plan.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
 import {
   type BucketProperties,
   type CacheProperties,
   DEFAULT_BUCKET_PROPERTIES,
+  FIRST_PAGE,
 } from "../../quorum/operation.ts";
-import { type BucketStamp, FIRST_STAMP, isCache } from "../buckets/bucket-entry.ts";
+import {
+  type BucketEntry,
+  type BucketStamp,
+  FIRST_STAMP,
+  isCache,
+} from "../buckets/bucket-entry.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
+import { chunkBucketOf } from "../buckets/chunk-bucket.ts";
 import { badProperty, checkProperties } from "../buckets/property-rules.ts";
+import { kindIsChanging } from "../buckets/bucket-fences.ts";
+import { kindOf } from "../../quorum/bucket-kind.ts";
+import { changeKind } from "./kind-change.ts";
+import type { KindVoter } from "./kind-voter.ts";
 import type { CacheReports } from "../cache/cache-reports.ts";
 import type { Caches } from "../cache/caches.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
@@ -33,12 +48,24 @@ import { isProvenEmpty } from "../listing/proven-empty.ts";
 
 /** A term of strong keys is a second long, and counters lag behind the clock by a part of gc-delay. */
 const STRONG_GC_DELAY_MS_MIN = 10_000;
+/** A request that other changes of the same bucket overtake this often fails with `unavailable`. */
+const ATTEMPTS_MAX = 8;
+
+/** A request to set properties. */
+interface Setting {
+  readonly name: string;
+  readonly mode: "put" | "patch";
+  readonly properties: Partial<BucketProperties>;
+  /** Now, unless given. */
+  readonly stamp: BucketStamp | undefined;
+}
 
 export class BucketAdmin {
   private readonly node: LocalNode;
   private readonly listing: Listing;
   private readonly caches: Caches;
   private readonly reports: CacheReports;
+  private readonly voter: KindVoter;
   private readonly exchange: BucketExchange;
   private readonly layouts: LayoutManager | undefined;
 
@@ -47,6 +74,7 @@ export class BucketAdmin {
     node: LocalNode,
     listing: Listing,
     { caches, reports }: { readonly caches: Caches; readonly reports: CacheReports },
+    voter: KindVoter,
     exchange: BucketExchange,
     layouts: LayoutManager | undefined,
   ) {
@@ -54,6 +82,7 @@ export class BucketAdmin {
     this.listing = listing;
     this.caches = caches;
     this.reports = reports;
+    this.voter = voter;
     this.exchange = exchange;
     this.layouts = layouts;
   }
@@ -92,45 +121,120 @@ export class BucketAdmin {
     properties: Partial<BucketProperties>,
     stamp?: BucketStamp,
   ): Promise<void> {
+    await this.retrying(name, () => this.trySet({ name, mode, properties, stamp }));
+  }
+
+  /** @param attempt returns false where another change of the bucket has come in between */
+  private async retrying(name: string, attempt: () => Promise<boolean>): Promise<void> {
+    const { fences } = this.node;
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+      await this.voter.waitForTurn(() => !fences.has(name));
+      if (!fences.has(name) && (await attempt())) return;
+    }
+    throw kindIsChanging(name);
+  }
+
+  private async trySet(setting: Setting): Promise<boolean> {
+    const { name, mode, properties } = setting;
     const before = this.propertiesOf(name);
-    const base = mode === "put" ? DEFAULT_BUCKET_PROPERTIES : before;
-    const wanted = { ...base, ...properties };
+    const wanted = { ...(mode === "put" ? DEFAULT_BUCKET_PROPERTIES : before), ...properties };
     checkProperties(wanted);
+    if (wanted.cache !== null && (properties.n ?? 1) !== 1)
+      throw badProperty("n", "1, as a cache has one copy of each key");
+    if (kindOf(wanted) !== kindOf(before) || (wanted.strong && wanted.n !== before.n))
+      return this.setKind(setting, before, wanted);
+    await this.node.fences.hold(name, async () => {
+      await this.expectPossible(setting, before, wanted);
+      const isAtOnce = wanted.cache === null && (await this.changeCopies(name, wanted.n));
+      const rest = this.toStore(setting, wanted, isAtOnce);
+      await this.exchange.spread([await this.node.buckets.set(name, mode, rest, setting.stamp)]);
+    });
+    return true;
+  }
+
+  private async expectPossible(
+    { name, mode, properties }: Setting,
+    before: BucketProperties,
+    wanted: BucketProperties,
+  ): Promise<void> {
     this.node.buckets.expectRoom(name, wanted);
-    await this.exchange.expectRoomEverywhere(name);
     await this.expectLinkable(name, before, wanted, mode === "put" ? properties : wanted);
     if (wholeBytesMax(wanted) < wanted.valueBytesMax)
       await expectMembers(this.node, LARGE_VERSION, "let the bucket take larger values");
-    if (wanted.strong || before.strong) await this.expectStrong(name, before, wanted);
     if (namesClusters(wanted.consistency) && wanted.consistency !== before.consistency)
       await expectMembers(this.node, LINK_VERSION, `make ${wanted.consistency} the default`);
-    if (wanted.cache !== null) return this.setCache(name, mode, properties, wanted.cache, stamp);
-    if (before.cache !== null) await this.expectNothingCached(name);
-    const isAtOnce = await this.changeCopies(name, wanted.n);
-    const rest = isAtOnce ? properties : withN(properties, this.node.buckets.get(name));
-    await this.exchange.spread([await this.node.buckets.set(name, mode, rest, stamp)]);
+    await this.exchange.expectRoomEverywhere(name);
+    if (wanted.cache !== null) this.expectRoom(name, wanted.cache);
   }
 
-  /** It has one copy of each key; the number that the bucket has without the cache stays written down. */
-  private async setCache(
-    name: string,
-    mode: "put" | "patch",
-    properties: Partial<BucketProperties>,
-    wanted: CacheProperties,
-    stamp: BucketStamp | undefined,
-  ): Promise<void> {
-    if ((properties.n ?? 1) !== 1) throw badProperty("n", "1, as a cache has one copy of each key");
-    const bucket = this.node.bucket(name);
-    const isNew = bucket.properties.cache === null;
-    if (isNew) await expectMembers(this.node, CACHE_VERSION, "make the bucket a cache");
-    if (isNew && !(await isProvenEmpty(this.listing, bucket)))
-      throw notEmpty(`make bucket "${name}" a cache: it holds keys, want a new bucket`);
-    this.expectRoom(name, wanted);
+  /** A cache has one copy of each key; the number that the bucket has without the cache stays written down. */
+  private toStore(
+    { name, properties }: Setting,
+    { cache }: BucketProperties,
+    setsN: boolean,
+  ): Partial<BucketProperties> {
+    const bucket = this.node.buckets.get(name);
+    if (cache === null) return setsN ? properties : withN(properties, bucket);
     const since = bucket.properties.cache?.since ?? this.node.tick();
-    const rest = withN({ ...properties, cache: { ...wanted, since } }, bucket);
-    await this.exchange.spread([await this.node.buckets.set(name, mode, rest, stamp)]);
+    return withN({ ...properties, cache: { ...cache, since } }, bucket);
+  }
+
+  /** The checks before the fence spare a bucket that is in use the refused writes. */
+  private async setKind(
+    setting: Setting,
+    before: BucketProperties,
+    wanted: BucketProperties,
+  ): Promise<boolean> {
+    const { name, mode, stamp } = setting;
+    const { buckets } = this.node;
+    const base = buckets.entryOf(name);
+    const isStrong = wanted.strong || before.strong;
+    try {
+      await this.expectPossible(setting, before, wanted);
+      if (isStrong) await this.expectStrong(name, before, wanted);
+      if (wanted.cache !== null) await this.expectCacheable(name);
+      if (before.cache !== null) await this.expectNothingCached(name);
+    } catch (thrown) {
+      // The keys may belong to the wanted kind, which a concurrent request has brought.
+      if (this.node.fences.has(name) || buckets.entryOf(name) !== base) return false;
+      throw thrown;
+    }
+    const setsN = this.layouts === undefined || (isStrong && !this.hasLayoutN(name));
+    const propose = (): BucketEntry =>
+      buckets.entryAfterSet(name, mode, this.toStore(setting, wanted, setsN), stamp);
+    const allowed = isStrong ? "nothing" : "tombstones";
+    if (!(await changeKind(this.node, this.voter, { bucket: name, base, allowed, propose })))
+      return false;
     // Caches are often made when the nodes have just started, and what comes next is to be found.
-    if (isNew) await this.caches.line.settled();
+    if (wanted.cache !== null) await this.caches.line.settled();
+    else if (!setsN && !wanted.strong) await this.changeCopiesAfterKind(name, wanted.n);
+    return true;
+  }
+
+  /** Whether a layout version has set the bucket's n. Only another one can change it then. */
+  private hasLayoutN(name: string): boolean {
+    const { buckets, view } = this.node;
+    const isInLayout = view.layouts.some(({ copies }) => copies?.bucket === name);
+    return isInLayout || (buckets.entryOf(name)?.copiesSince ?? 0) > 0;
+  }
+
+  private async changeCopiesAfterKind(name: string, n: number): Promise<void> {
+    if (n === this.propertiesOf(name).n) return;
+    try {
+      await this.node.fences.hold(name, async () => {
+        if (!this.propertiesOf(name).strong) await this.changeCopies(name, n);
+      });
+    } catch (cause) {
+      if (!(cause instanceof HutchError)) throw cause;
+      const message = `Bucket "${name}" has its new kind but its old n, want the request repeated`;
+      throw new HutchError(cause.code, `${cause.message}. ${message}`, { cause, retry: "safe" });
+    }
+  }
+
+  private async expectCacheable(name: string): Promise<void> {
+    await expectMembers(this.node, CACHE_VERSION, "make the bucket a cache");
+    if (!(await isProvenEmpty(this.listing, this.node.bucket(name))))
+      throw notEmpty(`make bucket "${name}" a cache: it holds keys, want a new bucket`);
   }
 
   private expectRoom(name: string, { bytesMax }: CacheProperties): void {
@@ -181,6 +285,22 @@ export class BucketAdmin {
       `${wanted.links.join()} ${wanted.readOnly}` !== `${before.links.join()} ${before.readOnly}`;
     if (isNew && (wanted.links.length > 0 || wanted.readOnly))
       await expectMembers(this.node, LINK_VERSION, "link the bucket");
+    if (wanted.links.some((link) => !before.links.includes(link)))
+      await this.expectNoLargeValue(name);
+  }
+
+  /** Chunks do not cross a link. The keys are read only where the bucket has chunks. */
+  private async expectNoLargeValue(name: string): Promise<void> {
+    if (await this.isUntouched(chunkBucketOf(name))) return;
+    const key = await this.listing.firstKeyWhere(this.node.bucket(name), (record) =>
+      liveValues(record, this.node.nowMs()).some(({ payload }) => isManifest(payload)),
+    );
+    if (key === undefined) return;
+    throw new HutchError(
+      "link-conflict",
+      `Cannot link bucket "${name}": key "${utf8Text(key) ?? hex(key)}" holds a large value, whose chunks ` +
+        "stay in this cluster; want it deleted, or written again under the lower limit",
+    );
   }
 
   /**
@@ -192,18 +312,30 @@ export class BucketAdmin {
     before: BucketProperties,
     wanted: BucketProperties,
   ): Promise<void> {
-    if (wanted.strong === before.strong && wanted.n === before.n) return;
     if (wanted.strong) {
       const { config } = this.node;
       if (!config.isDurable) throw notStrong("this node runs with fsync=os, and promises nothing");
       if (config.gcDelayMs < STRONG_GC_DELAY_MS_MIN) throw notStrong("gc-delay is less than 10s");
       await expectMembers(this.node, STRONG_VERSION, "make the bucket strong");
     }
-    if (await this.isUntouched(name)) return;
+    if (await this.isUntouched(name)) return this.expectFixedN(name, before, wanted);
     throw new HutchError(
       "bucket-not-empty",
       `Cannot change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or deleted ` +
         "ones that are not forgotten yet (gc-delay); want a new bucket",
+    );
+  }
+
+  /** The timeline of a strong key contains n, so a write during a change of n would be hidden afterwards. */
+  private expectFixedN(name: string, before: BucketProperties, wanted: BucketProperties): void {
+    if (!wanted.strong || this.layouts === undefined) return;
+    if (wanted.n !== before.n && this.hasLayoutN(name))
+      throw notStrong(`its n was changed before; want "n" set first, while "strong" is false`);
+    if (before.n === this.node.bucket(name).properties.n) return;
+    throw new HutchError(
+      "layout-conflict",
+      `Cannot make bucket "${name}" strong: its n is changing, want that finished first`,
+      { retry: "safe" },
     );
   }
 
@@ -215,22 +347,53 @@ export class BucketAdmin {
 
   /** What comes into the bucket later has as many copies as in any new one. A cache need not be empty. */
   async delete(name: string): Promise<void> {
+    await this.retrying(name, async () => {
+      if (this.node.bucket(name).kind.name !== "replicated") return this.deleteWithKind(name);
+      await this.node.fences.hold(name, () => this.deleteReplicated(name));
+      return true;
+    });
+  }
+
+  /** The kind stays, so a concurrent write stays readable and needs no fence. */
+  private async deleteReplicated(name: string): Promise<void> {
+    const { buckets } = this.node;
+    await this.expectDeletable(name);
+    const isAtOnce = await this.changeCopies(name, DEFAULT_BUCKET_PROPERTIES.n);
+    await this.exchange.spread([await buckets.delete(name, !isAtOnce)]);
+    // Such a write counts as the first one after the deletion, and lists the bucket again.
+    const { keys } = await this.listing.page(buckets.get(name), { ...FIRST_PAGE, limit: 1 });
+    if (keys.length > 0 && buckets.entryOf(name)?.isDeleted && buckets.hasRoomFor(name, {}))
+      await this.exchange.spread([await buckets.set(name, "patch", {})]);
+  }
+
+  private async deleteWithKind(name: string): Promise<boolean> {
+    const { buckets } = this.node;
+    const base = buckets.entryOf(name);
+    await this.expectDeletable(name);
+    const propose = async (): Promise<BucketEntry> => {
+      // A majority has every acknowledged write of a strong bucket, so the listing is enough.
+      await this.expectDeletable(name);
+      return buckets.entryAfterDelete(name, this.layouts !== undefined);
+    };
+    const change = { bucket: name, base, allowed: "anything", propose } as const;
+    if (!(await changeKind(this.node, this.voter, change))) return false;
+    await this.changeCopiesAfterKind(name, DEFAULT_BUCKET_PROPERTIES.n);
+    return true;
+  }
+
+  private async expectDeletable(name: string): Promise<void> {
+    const { buckets, config } = this.node;
     const bucket = this.node.bucket(name);
     if (bucket.properties.links.length > 0)
       throw new HutchError(
         "link-conflict",
         `Cannot delete bucket "${name}": it is linked to other clusters, want "links" set to []`,
       );
-    if (bucket.properties.cache === null && !(await isProvenEmpty(this.listing, bucket)))
+    if (bucket.kind.isDurable && !(await isProvenEmpty(this.listing, bucket)))
       throw notEmpty(`delete bucket "${name}": it holds keys, want them deleted first`);
-    const { buckets, config } = this.node;
-    buckets.expectRoomForDeletion(
-      name,
-      hlcOfWallMs(Math.max(0, this.node.nowMs() - config.gcDelayMs)),
-    );
+    const settledMs = Math.max(0, this.node.nowMs() - config.gcDelayMs);
+    buckets.expectRoomForDeletion(name, hlcOfWallMs(settledMs));
     await this.exchange.expectRoomEverywhere(name);
-    const isAtOnce = await this.changeCopies(name, DEFAULT_BUCKET_PROPERTIES.n);
-    await this.exchange.spread([await this.node.buckets.delete(name, !isAtOnce)]);
   }
 
   /**

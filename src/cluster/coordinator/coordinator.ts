@@ -51,6 +51,7 @@ import { Coordination } from "../replicated/coordination.ts";
 import { MINT_MARGIN_MS } from "../request/forward-write.ts";
 import { importState } from "../replicated/import-state.ts";
 import { KeyImport } from "./key-import.ts";
+import { KindVoter } from "./kind-voter.ts";
 import { KeyRestore } from "./key-restore.ts";
 import { CHUNK_BYTES, LargeUpload } from "../large/large-values.ts";
 import type { CoordinatedWrite } from "../request/pending-write.ts";
@@ -83,6 +84,7 @@ export class Coordinator implements Mechanism {
   private readonly inventory: BucketInventory;
   private readonly watching: Watching;
   private readonly bucketAdmin: BucketAdmin;
+  private readonly voter: KindVoter;
 
   /**
    * @param guard asked before each request: a node that has just stood still may have missed what the others did
@@ -112,13 +114,22 @@ export class Coordinator implements Mechanism {
     this.chunkWrites = new ChunkWrites(this.shared);
     this.sweep = new ChunkSweep(this.shared, this.chunkWrites);
     this.chunks = new ChunkReads(node);
+    this.voter = new KindVoter(node, this.caches.caches);
     this.topics = {
       ...this.kinds.topics,
+      fence: (body) => this.voter.answer(body),
       inventory: (body) => this.inventory.answer(body),
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
       floors: (body) => this.backups.floors.answer(body),
     };
-    this.bucketAdmin = new BucketAdmin(node, this.listing, this.caches, exchange, layouts);
+    this.bucketAdmin = new BucketAdmin(
+      node,
+      this.listing,
+      this.caches,
+      this.voter,
+      exchange,
+      layouts,
+    );
     const { shared, protocols, gate, chunkWrites, bucketAdmin } = this;
     const parts = { shared, protocols, gate, chunkWrites, bucketAdmin };
     this.backups = new KeyRestore(parts);
@@ -127,6 +138,7 @@ export class Coordinator implements Mechanism {
 
   start(): void {
     this.kinds.start();
+    this.voter.start();
     this.sweep.rounds.start();
   }
 
@@ -152,6 +164,7 @@ export class Coordinator implements Mechanism {
   ): ReadResult | Promise<ReadResult> {
     this.gate.admit();
     this.node.foreground.operations++;
+    this.node.fences.expectReadable(bucketName);
     const bucket = this.node.bucket(bucketName);
     const place = this.node.placeOf(bucket, key);
     if (request.session !== "") expectSessions(bucket);
@@ -255,6 +268,7 @@ export class Coordinator implements Mechanism {
   /** Throws where it is a cache, of whose keys nobody has a list. */
   private listable(bucketName: string, what: string): Bucket {
     this.gate.admit();
+    this.node.fences.expectReadable(bucketName);
     const bucket = this.node.bucket(bucketName);
     if (bucket.kind.isListable) return bucket;
     throw new HutchError(
@@ -288,7 +302,7 @@ export class Coordinator implements Mechanism {
     if (hasManifest(state))
       throw new HutchError("value-too-large", "Cannot take the value: it lies in chunks");
     await this.gate.counted(() => {
-      const place = this.placeOf(bucketName, key);
+      const place = this.gate.placeForWrite(bucketName, key, "replicated");
       return importState(this.shared, { place, record: state, linkedUntilMs: untilMs });
     });
   }
@@ -357,6 +371,7 @@ export class Coordinator implements Mechanism {
   async stop(): Promise<void> {
     this.gate.isClosed = true;
     const stopping = this.kinds.stop();
+    this.voter.stop();
     this.chunkWrites.stop();
     this.sweep.rounds.stop();
     this.watching.stop();

@@ -53,7 +53,7 @@ export class KeyImport {
     await untilReached(this.#node, exported);
     const verified = await this.#restore.verified(bucket, key, exported);
     return this.#parts.gate.counted(() => {
-      const place = this.#node.placeOf(this.#node.bucket(bucket), key);
+      const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
       const state =
         verified === undefined ? { record: exported } : { record: verified, isVerified: true };
       return importState(this.#parts.shared, { place, ...state });
@@ -95,7 +95,7 @@ export class KeyImport {
   #writeToCache(bucket: string, key: Uint8Array, record: Record): Promise<boolean> {
     const { gate, protocols } = this.#parts;
     return gate.counted(() =>
-      protocols.cache.import(this.#node.placeOf(this.#node.bucket(bucket), key), key, record),
+      protocols.cache.import(gate.placeForWrite(bucket, key, "cache"), key, record),
     );
   }
 

@@ -101,6 +101,7 @@ export class KeyRestore {
     source: LargeSource,
   ): Promise<RestoreOutcome> {
     const saved = new SavedState(record, this.#node.nowMs());
+    const { kind } = this.#node.bucket(bucket);
     refuseUnfit(this.#node.bucket(bucket), saved.record);
     const span = this.#clamped(request);
     if (!request.isDryRun) await this.#begin(bucket);
@@ -111,7 +112,7 @@ export class KeyRestore {
     const state = withReplacedPayloads(plan.state, saved.uploadedAs, actor, () =>
       this.#node.tick(),
     );
-    return (await this.#write(bucket, key, state)) ? plan.outcome : "newer";
+    return (await this.#write(bucket, key, state, kind.name)) ? plan.outcome : "newer";
   }
 
   async #upload(
@@ -137,9 +138,10 @@ export class KeyRestore {
     record: Record,
     mode: RestoreMode,
   ): Promise<RestoreOutcome> {
+    const { kind } = this.#node.bucket(bucket);
     await this.#begin(bucket);
     const { outcome, state } = await this.#plan(bucket, key, record, mode, undefined);
-    return (await this.#write(bucket, key, state)) ? outcome : "newer";
+    return (await this.#write(bucket, key, state, kind.name)) ? outcome : "newer";
   }
 
   /**
@@ -241,12 +243,17 @@ export class KeyRestore {
   }
 
   /** False where a later write to a strong key has come in between. */
-  async #write(bucket: string, key: Uint8Array, record: Record): Promise<boolean> {
+  async #write(
+    bucket: string,
+    key: Uint8Array,
+    record: Record,
+    kind: BucketKindName,
+  ): Promise<boolean> {
     if (record.length === 0) return true;
     const { gate, protocols } = this.#parts;
     return gate.counted(() => {
-      const place = this.#placeOf(bucket, key);
-      return protocols[place.bucket.kind.name].import(place, key, record);
+      const place = gate.placeForWrite(bucket, key, kind);
+      return protocols[kind].import(place, key, record);
     });
   }
 

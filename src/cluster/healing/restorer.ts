@@ -26,6 +26,7 @@ import { TERMS } from "../replica/terms.ts";
 import { ACCOUNTED, FACTS } from "../tombstones/partition-facts.ts";
 import { SUSPECTS } from "../tombstones/suspect-store.ts";
 import { MERKLE } from "../anti-entropy/merkle-store.ts";
+import { VOTES } from "../buckets/bucket-fences.ts";
 import { FLOORS } from "../buckets/bucket-floors.ts";
 import { BUCKETS } from "../buckets/bucket-properties.ts";
 import { chunkBucketOf } from "../buckets/chunk-bucket.ts";
@@ -74,6 +75,7 @@ export class Restorer {
       { table: MERKLE },
       { table: HINTS, keepsOld: true, restore: () => hints.damaged([...node.view.planned.keys()]) },
       { table: MARKS, keepsOld: true },
+      { table: VOTES, keepsOld: true },
       { table: LIVES, keepsOld: true },
       { table: SUSPECTS, keepsOld: true },
     ];

@@ -12,8 +12,9 @@
  *   once the values of a page take `PAGE_VALUE_BYTES_MAX`: 10,000 of them could be more than a node has memory for.
  * - Nothing is answered before it is durable.
  */
-import { compareBytes, concatBytes, prefixSuccessor } from "../../base/bytes.ts";
+import { EMPTY_BYTES, compareBytes, concatBytes, prefixSuccessor } from "../../base/bytes.ts";
 import { recordToJson } from "../../causality/record-json.ts";
+import type { Record } from "../../causality/record.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type {
   ExportedKey,
@@ -100,6 +101,27 @@ export class Listing {
         yield exported;
       }
       if (scan.gap !== undefined) throw scan.gap;
+    } catch (thrown) {
+      this.node.store.reportDamage(thrown);
+      throw thrown;
+    }
+  }
+
+  /** Throws where none was found and a part of the bucket could not be read. */
+  async firstKeyWhere(
+    bucket: Bucket,
+    isWanted: (record: Record) => boolean,
+  ): Promise<Uint8Array | undefined> {
+    using scan = this.scan(bucket, { lower: EMPTY_BYTES, upper: undefined }, false, Infinity);
+    try {
+      for (const turn = new ScanTurn(); ; scan.next()) {
+        await scan.settle();
+        if (!scan.isValid) break;
+        if (isWanted(decodeStored(scan.value))) return scan.key.slice();
+        if (turn.add(scan.value.length)) await this.node.clock.sleep(0);
+      }
+      if (scan.gap !== undefined) throw scan.gap;
+      return undefined;
     } catch (thrown) {
       this.node.store.reportDamage(thrown);
       throw thrown;

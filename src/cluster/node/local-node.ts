@@ -23,6 +23,7 @@ import {
   bucketNameOf,
   partitionBitsOf,
 } from "../../ring/partition.ts";
+import { BucketFences } from "../buckets/bucket-fences.ts";
 import { BucketFloors } from "../buckets/bucket-floors.ts";
 import { type Bucket, Buckets, type KeyPlace } from "../buckets/bucket-properties.ts";
 import { HintStore } from "../hints/hint-store.ts";
@@ -86,6 +87,7 @@ export class LocalNode {
   readonly answers: KeyAnswers;
   readonly stamps = new WriteStamps();
   readonly buckets: Buckets;
+  readonly fences: BucketFences;
   readonly floors: BucketFloors;
   readonly copies: BucketCopies;
   readonly replica: Replica;
@@ -128,6 +130,7 @@ export class LocalNode {
     this.answers = new KeyAnswers(this.tokens, this.trusted);
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new Buckets(store, newStamp, () => this.bucketsChanged());
+    this.fences = new BucketFences(store);
     this.floors = new BucketFloors(store);
     this.copies = new BucketCopies(this.buckets, views);
     const writer = new RecordWriter(store, this.buckets, views, this.stamps, logger);

@@ -135,7 +135,7 @@ export const TOPIC_KINDS = {
   floors: BODY,
   /** Where does the receiver's bucket table differ from the sender's (`node/bucket-exchange.ts`)? */
   table: BODY,
-  /** A step in the change of a bucket's kind. */
+  /** A step in the change of a bucket's kind (`coordinator/kind-change.ts`). */
   fence: BODY,
 };
 

@@ -2,6 +2,7 @@
  * What refuses a write before anything of it is sent: input that can never work, and durability that nobody promises.
  */
 import { HutchError } from "../../base/errors.ts";
+import { isManifest } from "../../causality/large-value.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
 import { expectRoomFor } from "../../quorum/whole-value.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
@@ -11,12 +12,18 @@ const TTL_MS_MAX = 10 * 366 * 86_400_000;
 /** @param isDurable does an acknowledged write survive a power loss? */
 export function refuseImpossibleWrite(
   properties: BucketProperties,
-  { value, expiry, consistency, condition }: WriteRequest,
+  { value, meta, expiry, consistency, condition }: WriteRequest,
   isDurable: boolean,
 ): void {
   const kind = kindOf(properties);
   // What a command makes is measured where it runs.
   if (condition.kind !== "command") expectRoomFor(value.length, properties);
+  // The properties may have changed while the chunks were uploaded.
+  if (isManifest({ meta }) && (!kind.isDurable || properties.links.length > 0))
+    throw new HutchError(
+      "value-too-large",
+      "Cannot store the large value: its bucket is a cache or linked by now, want another bucket",
+    );
   if (properties.readOnly) throw isReadOnly();
   if (kind.name === "strong" && consistency.level !== "STRONG")
     throw new HutchError(

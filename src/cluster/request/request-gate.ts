@@ -1,6 +1,9 @@
 /** Admits requests, and counts those in flight: a shutdown and a layout change wait for them. */
 import { HutchError } from "../../base/errors.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
+import type { BucketKindName } from "../../quorum/bucket-kind.ts";
+import { kindIsChanging } from "../buckets/bucket-fences.ts";
+import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Epoch } from "../node/operation-epochs.ts";
 import { refuseImpossibleWrite } from "./impossible-write.ts";
@@ -57,6 +60,19 @@ export class RequestGate {
     }
   }
 
+  /**
+   * The place for a write that does not go through `pending`. It must be called between `enter` and `leave`.
+   *
+   * @param kind that the write was prepared for; the write is refused if the bucket has another one by now
+   */
+  placeForWrite(bucketName: string, key: Uint8Array, kind: BucketKindName): KeyPlace {
+    const node = this.#node;
+    node.fences.expectWritable(bucketName);
+    const bucket = node.bucket(bucketName);
+    if (bucket.kind.name !== kind) throw kindIsChanging(bucketName);
+    return node.placeOf(bucket, key);
+  }
+
   /** Throws for a write that can never succeed. */
   pending(
     bucketName: string,
@@ -65,6 +81,7 @@ export class RequestGate {
     mintWithinMs: number,
   ): PendingWrite {
     const node = this.#node;
+    node.fences.expectWritable(bucketName);
     const bucket = node.bucket(bucketName);
     refuseImpossibleWrite(bucket.properties, request, node.config.isDurable);
     return pendingWrite(node.clock, node.placeOf(bucket, key), key, request, mintWithinMs);

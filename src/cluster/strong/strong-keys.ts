@@ -214,7 +214,7 @@ export class StrongKeys implements KeyProtocol {
     const { node } = this;
     const { bucket, key, request } = question;
     if (question.kind === "write") return this.gate.pending(bucket, key, request, budgetMs);
-    const place = node.placeOf(node.bucket(bucket), key);
+    const place = this.gate.placeForWrite(bucket, key, "strong");
     return {
       ...pendingWrite(node.clock, place, key, request, budgetMs),
       savedHlc: question.savedHlc,

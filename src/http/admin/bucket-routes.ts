@@ -89,6 +89,7 @@ const SET = {
     "not-implemented",
     "too-many-buckets",
     "unavailable",
+    "write-indeterminate",
   ],
 } as const;
 
@@ -153,6 +154,7 @@ export const bucketRoutes: readonly Route[] = [
       "not-implemented",
       "too-many-buckets",
       "unavailable",
+      "write-indeterminate",
     ],
     handle: deleteBucket,
   },

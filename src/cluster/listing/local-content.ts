@@ -1,0 +1,62 @@
+/** What this node alone holds of a bucket, as a replica or as hints. A write at consistency ONE may be nowhere else. */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { HutchError } from "../../base/errors.ts";
+import { isLive } from "../../causality/restore-plan.ts";
+import { internalKeyOf } from "../../ring/partition.ts";
+import type { Bucket } from "../buckets/bucket-properties.ts";
+import { decodeHint, hintKey } from "../hints/hint-format.ts";
+import { ScanTurn } from "../keyspace/key-scan.ts";
+import { OwnTable } from "../keyspace/own-table.ts";
+import { decodeStored } from "../keyspace/replica-store.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { BucketScan } from "./bucket-scan.ts";
+
+type RecordTest = (record: Uint8Array) => boolean;
+
+/** Throws where damage may have taken a record. */
+export async function holdsRecords(
+  node: LocalNode,
+  bucket: Bucket,
+  which: "any" | "live",
+): Promise<boolean> {
+  const counts: RecordTest = (record) =>
+    which === "any" || isLive(decodeStored(record), node.nowMs());
+  return hasHint(node, bucket, counts) || (await hasReplica(node, bucket, counts));
+}
+
+function hasHint(node: LocalNode, { name, prefix }: Bucket, counts: RecordTest): boolean {
+  let isFound = false;
+  const visit = (_: Uint8Array, value: Uint8Array): boolean =>
+    !(isFound = counts(decodeHint(value).record));
+  for (const target of node.hints.targets())
+    for (let partition = 0; partition < node.identity.q; partition++) {
+      const range = new OwnTable(hintKey(target, internalKeyOf(partition, prefix, EMPTY_BYTES)));
+      const isWhole = range.read(node.store, visit);
+      if (isFound) return true;
+      if (!isWhole)
+        throw new HutchError(
+          "unavailable",
+          `Cannot tell whether bucket "${name}" is empty: hints are damaged, want them healed first`,
+        );
+    }
+  return false;
+}
+
+async function hasReplica(node: LocalNode, bucket: Bucket, counts: RecordTest): Promise<boolean> {
+  const { store, clock, identity } = node;
+  const range = { lower: EMPTY_BYTES, upper: undefined };
+  try {
+    using scan = new BucketScan(store, clock, bucket.prefix, identity.q, range, false);
+    for (const turn = new ScanTurn(); ; scan.next()) {
+      await scan.settle();
+      if (!scan.isValid) break;
+      if (counts(scan.value)) return true;
+      if (turn.add(scan.value.length)) await clock.sleep(0);
+    }
+    if (scan.gap !== undefined) throw scan.gap;
+    return false;
+  } catch (thrown) {
+    store.reportDamage(thrown);
+    throw thrown;
+  }
+}

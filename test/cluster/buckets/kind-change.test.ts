@@ -1,0 +1,116 @@
+/** Either a change of kind is refused and nothing changes, or no acknowledged write is hidden. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
+import type { HutchError } from "../../../src/base/errors.ts";
+import { emptyWrite } from "../../../src/quorum/operation.ts";
+import { levelConsistency } from "../../../src/quorum/parse-consistency.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { CHANGES, KindChangeRun, runKindChanges } from "../../support/kind-change-run.ts";
+import { setBucket } from "../../support/many-buckets-run.ts";
+import { codeOf, get, put } from "../../support/sim-requests.ts";
+
+setDefaultTimeout(60_000);
+
+const STRONG = { strong: true };
+const CACHE = { cache: { bytesMax: 64 * 1024 } };
+const formed = (seed: string): SimCluster => new SimCluster(seed, { nodes: 3 }).form();
+const setting = (body: object): RequestInit => ({ method: "PUT", body: JSON.stringify(body) });
+
+test("kind change: every change under concurrent writes keeps what was acknowledged", () => {
+  const run = new KindChangeRun("every change");
+  for (const change of [...CHANGES, ...CHANGES]) run.round(change, "none");
+  expect(run.cluster.failures).toEqual([]);
+});
+
+test.each([1, 2, 3])("kind change: nodes are cut off or die during the change, seed %d", (seed) => {
+  expect(runKindChanges(seed)).toBe("");
+});
+
+test("kind change: every interface writes to an open bucket, and none through a fence", () => {
+  const run = new KindChangeRun("interfaces");
+  const { cluster } = run;
+  const { local, coordinator } = cluster.clusterOf(0);
+  const acknowledged = (bucket: string): boolean[] =>
+    run.writes(bucket, "k").map((_, at) => {
+      const { path, init, isAcknowledged = () => true } = run.writes(bucket, `k${at}`)[at]!;
+      const answer = cluster.request(0, path, init);
+      return answer.status < 300 && isAcknowledged(answer);
+    });
+  expect(acknowledged("open")).not.toContain(false);
+  expect(setBucket(cluster, 0, "strong", STRONG).status).toBe(200);
+  expect(setBucket(cluster, 0, "cache", CACHE).status).toBe(200);
+  for (const bucket of ["plain", "strong", "cache"]) {
+    local.fences.raise({ bucket, proposer: local.id, attempt: 1 });
+    expect(acknowledged(bucket)).not.toContain(true);
+  }
+  const state = cluster.world.runUntil(coordinator.stateOf("open", utf8("k0"), 1000))!;
+  const linked = coordinator.mergeLinked("plain", utf8("k"), state, Infinity);
+  expect(cluster.world.runUntil(linked.catch(String))).toContain("its kind is being changed");
+});
+
+test("kind change: servers that start together all get their strong bucket", () => {
+  const cluster = formed("together");
+  const start = async (node: number): Promise<unknown> => {
+    const answer = await cluster.send(node, "/v1/buckets/b", setting(STRONG));
+    await cluster.send(node, `/v1/kv/b/k${node}`, { method: "PUT", body: "x" });
+    return answer;
+  };
+  for (const answer of cluster.world.runUntil(Promise.all(cluster.present.map(start))))
+    expect(answer).toMatchObject({ status: 200 });
+  expect(cluster.json(2, "/v1/buckets/b")).toMatchObject(STRONG);
+});
+
+test("kind change: it is refused while a node is down, and the bucket takes writes at once", () => {
+  const cluster = formed("down");
+  cluster.crash(2);
+  const refused = setBucket(cluster, 0, "b", STRONG);
+  expect(codeOf(refused)).toBe("503 unavailable");
+  expect(refused.text).toContain("n3");
+  expect(put(cluster, 1, "k", "x").status).toBe(204);
+  expect(cluster.json(1, "/v1/buckets/b")).toMatchObject({ strong: false });
+});
+
+test("kind change: a write that exists only as a hint makes the bucket not empty", () => {
+  const cluster = formed("hint");
+  put(cluster, 0, "k", "x");
+  const { local, coordinator } = cluster.clusterOf(1);
+  const record = cluster.world.runUntil(coordinator.stateOf("b", utf8("k"), 1000))!;
+  const { internalKey } = local.placeOf(local.bucket("hinted"), utf8("k"));
+  // The target is no member, so the hint stays where it is.
+  cluster.world.runUntil(local.hints.add("ee".repeat(8), internalKey, record, undefined));
+  for (const kind of [STRONG, CACHE])
+    expect(codeOf(setBucket(cluster, 0, "hinted", kind))).toBe("409 bucket-not-empty");
+});
+
+test("kind change: a bucket that was used gets strong and another n at once, and keeps the next write", () => {
+  const cluster = formed("n");
+  expect(setBucket(cluster, 0, "b", { ttl: 3600 }).status).toBe(200);
+  expect(setBucket(cluster, 0, "b", { strong: true, n: 2 }).status).toBe(200);
+  expect(put(cluster, 1, "k", "x").status).toBe(204);
+  cluster.quiesce();
+  expect(get(cluster, 2, "k").text).toBe("x");
+
+  setBucket(cluster, 0, "moved", { ttl: 3600 });
+  expect(setBucket(cluster, 0, "moved", { n: 2 }).status).toBe(200);
+  cluster.quiesce();
+  expect(codeOf(setBucket(cluster, 0, "moved", STRONG))).toBe("400 bad-property");
+  expect(setBucket(cluster, 0, "moved", { strong: true, n: 2 }).status).toBe(200);
+});
+
+test.each([
+  ["a cache", { cache: { ...CACHE.cache, policy: "lru" as const } }],
+  ["linked", { links: ["http://elsewhere:7001"] }],
+])("kind change: a large upload is refused if its bucket is %s when it ends", (_, properties) => {
+  const cluster = formed("upload");
+  const { coordinator } = cluster.clusterOf(1);
+  setBucket(cluster, 0, "b", { valueBytesMax: 32 * 1024 * 1024 });
+  async function* body(): AsyncGenerator<Uint8Array> {
+    yield new Uint8Array(200);
+    await coordinator.setBucket("b", "put", properties);
+    yield new Uint8Array(200);
+  }
+  const request = emptyWrite("put", levelConsistency("ONE", 1, true), 2000);
+  const upload = coordinator.writeLarge("b", utf8("k"), request, body(), 64);
+  const outcome = cluster.world.runUntil(upload.catch((thrown: HutchError) => thrown.code));
+  expect(outcome).toBe("value-too-large");
+});
