@@ -169,6 +169,14 @@ groups:
           summary: "{{ $labels.instance }} has not reached {{ $labels.link }} for an hour"
           description: Bucket {{ $labels.bucket }} is not copied there, and its deletions are kept.
           runbook_url: docs/operations.md#link-down
+      - alert: HutchLinkIncomplete
+        expr: hutch_link_refused_keys > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.link }} refuses keys of bucket {{ $labels.bucket }}"
+          description: These keys exist in this cluster only. `hutch links` at {{ $labels.instance }} names one.
+          runbook_url: docs/operations.md#link-incomplete
       - alert: HutchPeersRefused
         expr: increase(hutch_peer_links_unauthenticated_total[5m]) > 10 or increase(hutch_peer_handshakes_refused_total[5m]) > 10 or increase(hutch_peer_server_refused_links_total[5m]) > 10
         for: 5m

@@ -57,8 +57,11 @@ export interface LinkSummary {
   /** Its name; its addresses until it was met. */
   readonly cluster: string;
   readonly addresses: readonly string[];
-  /** `waiting`: it does not name this cluster in turn. `copying`: the first check has not come to its end. */
-  readonly state: "waiting" | "copying" | "up" | "down" | "refused" | "restored";
+  /**
+   * `waiting`: it does not name this cluster in turn. `copying`: the first check has not come to its end.
+   * `incomplete`: it is up, and refuses some keys.
+   */
+  readonly state: "waiting" | "copying" | "up" | "incomplete" | "down" | "refused" | "restored";
   /** What is wrong; "" for nothing. */
   readonly why: string;
   /** Since when something that this node has may be missing there; 0 where nothing is. */

@@ -103,6 +103,7 @@ const STYLES: Readonly<Record<LinkSummary["state"], Style>> = {
   up: "green",
   copying: "cyan",
   waiting: "yellow",
+  incomplete: "red",
   down: "red",
   refused: "red",
   restored: "red",

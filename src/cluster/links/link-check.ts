@@ -11,8 +11,11 @@
  * Each node checks often what it is the first owner of, so that a change is offered once; and seldom all that it owns,
  * because the first owner may be lost with what only it had to offer, or hand it over. That waits while the ring
  * changes.
+ *
+ * A key that the other cluster refuses holds up no other key. It is offered again at every check, and the cursor of the
+ * seldom check stays before it, so that the node finds it again after a restart.
  */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
 import { newestDot } from "../../causality/provenance.ts";
@@ -25,7 +28,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { ChangeScan } from "../watching/change-scan.ts";
 import { type FarCluster, FarFailure } from "./far-cluster.ts";
 import type { CheckKind, LinkCursors } from "./link-cursors.ts";
-import { type LinkOutcome, type Offered, STATES_MAX } from "./link-messages.ts";
+import { type LinkOutcome, type LinkedState, type Offered, STATES_MAX } from "./link-messages.ts";
 import type { LinkStream } from "./link-stream.ts";
 
 /** Checks of what the node is the first owner of, for each one of all that it owns. */
@@ -39,6 +42,8 @@ const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 const AGAIN_MS = 1000;
 /** Behind so many the cursor moves, even where no key of the bucket is among them. */
 const OWN_ENTRIES_MAX = 4096;
+/** Refused keys that are remembered. Further ones are found again when these have been taken or deleted. */
+const REFUSED_KEYS_MAX = 100;
 
 export class LinkCheck {
   readonly counters = { offered: 0, sent: 0, refused: 0, checks: 0, failed: 0 };
@@ -48,6 +53,7 @@ export class LinkCheck {
   readonly #far: FarCluster;
   readonly #cursors: LinkCursors;
   readonly #stream: LinkStream;
+  readonly #refused = new Map<string, Uint8Array>();
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   /** Checks that did not come to their end, one after the other; Infinity where the last one did. */
@@ -61,6 +67,11 @@ export class LinkCheck {
     this.#far = far;
     this.#cursors = cursors;
     this.#stream = stream;
+  }
+
+  /** Live keys of this node that the other cluster has refused. */
+  get refusedKeys(): readonly Uint8Array[] {
+    return [...this.#refused.values()];
   }
 
   stop(): void {
@@ -88,8 +99,11 @@ export class LinkCheck {
     if (this.#failures === Infinity) this.#failures = 0;
     else this.#failures++;
     try {
+      const hadRefused = this.#refused.size > 0;
       if (!(await this.#check("first"))) return;
       this.#failures = Infinity;
+      if (hadRefused) await this.#offerRefused();
+      if (hadRefused && this.#refused.size === 0) this.#checksLeft = 0;
       // What a node gets before it owns it would be passed over for good, and its old owners are gone then.
       if (--this.#checksLeft > 0 || this.#node.view.isChanging) return;
       if (await this.#check("all")) this.#checksLeft = CHECKS_PER_WHOLE;
@@ -133,11 +147,26 @@ export class LinkCheck {
     this.counters.checks++;
     this.checkedMs = beganMs;
     this.#stream.checked(beganMs);
+    if (kind === "all" && this.#refused.size > 0) return true;
     // Where nothing has changed but entries of the node itself, it costs little to pass them again.
     const isNews = since === 0 || this.counters.offered > offeredBefore;
     if (isNews || reached - since > OWN_ENTRIES_MAX)
       await this.#cursors.move(kind, reached, cluster);
     return true;
+  }
+
+  async #offerRefused(): Promise<void> {
+    const offered: Offered[] = [];
+    for (const [name, key] of this.#refused) {
+      const [state] = this.#read([key], 0).states;
+      if (state === undefined || this.#isDead(state.record)) this.#refused.delete(name);
+      else offered.push(this.#offerOf(key, state.record));
+    }
+    if (offered.length > 0) await this.#offer(offered);
+  }
+
+  #isDead(record: Uint8Array): boolean {
+    return deathOf(record) <= this.#node.nowMs();
   }
 
   /** One turn of the walk. `after` is where the next one begins; empty at the end. */
@@ -177,8 +206,7 @@ export class LinkCheck {
   }
 
   #offerOf(key: Uint8Array, value: Uint8Array): Offered {
-    const isDead = deathOf(value) <= this.#node.nowMs();
-    const newest = isDead ? newestDot(decodeStored(value)) : 0;
+    const newest = this.#isDead(value) ? newestDot(decodeStored(value)) : 0;
     return { key, newest, digest: stateDigest(value).slice() };
   }
 
@@ -188,6 +216,9 @@ export class LinkCheck {
     this.counters.offered += offered.length;
     const words = await this.#far.offer(offered, linkTimeoutMs);
     const lacking = offered.filter((_, at) => words[at] === "other").map(({ key }) => key);
+    if (this.#refused.size > 0)
+      for (const [at, { key }] of offered.entries())
+        if (words[at] === "same") this.#refused.delete(hex(key));
     let isWhole = !words.includes("later");
     for (let next = 0; next < lacking.length;) {
       const readAtMs = this.#node.nowMs();
@@ -196,7 +227,7 @@ export class LinkCheck {
       if (batch.states.length === 0) continue;
       await store.whenDurable(store.lastSequence);
       const outcomes = await this.#far.store(batch.states, readAtMs, linkTimeoutMs);
-      isWhole = this.#count(outcomes) && isWhole;
+      isWhole = this.#count(batch.states, outcomes) && isWhole;
     }
     return isWhole;
   }
@@ -219,10 +250,17 @@ export class LinkCheck {
     return { states, count };
   }
 
-  /** What can never be taken holds up nothing: it is counted, and passed over. */
-  #count(outcomes: readonly LinkOutcome[]): boolean {
-    const refused = outcomes.filter((outcome) => outcome === "refused").length;
-    this.counters.sent += outcomes.length - refused;
+  /** False where a state has to be sent again. A refused key is counted when it is new. */
+  #count(states: readonly LinkedState[], outcomes: readonly LinkOutcome[]): boolean {
+    let refused = 0;
+    for (const [at, { key, record }] of states.entries()) {
+      if (outcomes[at] !== "refused") this.counters.sent++;
+      else if (!this.#refused.has(hex(key))) {
+        refused++;
+        if (this.#refused.size < REFUSED_KEYS_MAX && !this.#isDead(record))
+          this.#refused.set(hex(key), key);
+      }
+    }
     this.counters.refused += refused;
     if (refused > 0)
       this.#node.logger.warn("link_states_refused", { bucket: this.#far.bucket, refused });

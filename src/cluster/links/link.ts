@@ -1,4 +1,5 @@
 /** One bucket and one other cluster: what goes there at once, and what finds the rest. */
+import { hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
 import type { LinkSummary } from "../../quorum/administration.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
@@ -45,15 +46,26 @@ export class Link {
     const nowMs = this.#node.nowMs();
     const ageSeconds = (ms: number): number => Math.max(0, Math.round((nowMs - ms) / 100) / 10);
     const isCopying = far.isUp && !this.#cursors.hasBegun;
+    const { refusedKeys } = check;
+    const isIncomplete = far.isUp && refusedKeys.length > 0;
     return {
       bucket: far.bucket,
       cluster: far.name,
       addresses: far.link.split(","),
-      state: isCopying ? "copying" : far.state,
-      why: far.why,
+      state: isIncomplete ? "incomplete" : isCopying ? "copying" : far.state,
+      why: isIncomplete ? whyIncomplete(refusedKeys) : far.why,
       lagSeconds: stream.behindSinceMs === 0 ? 0 : ageSeconds(stream.behindSinceMs),
       checkedSeconds: check.checkedMs === 0 ? null : ageSeconds(check.checkedMs),
       refused: check.counters.refused,
     };
   }
+}
+
+function whyIncomplete(keys: readonly Uint8Array[]): string {
+  const first = JSON.stringify(utf8Text(keys[0]!) ?? hex(keys[0]!)); // The caller has some.
+  const more = keys.length > 1 ? ` and at least ${keys.length - 1} more` : "";
+  return (
+    `the other cluster refuses the key ${first}${more}, and its log says why; ` +
+    "a large value from before the link has to be written again or deleted"
+  );
 }

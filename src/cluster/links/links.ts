@@ -225,6 +225,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     const refused = "States that a linked cluster can never take";
     define("gauges", "up", up, ({ far }) => (far.isUp ? 1 : 0));
     define("gauges", "lag_seconds", lag, ({ summary }) => summary.lagSeconds);
+    const lacking = "Keys of this node that a linked cluster refuses now, up to 100";
+    define("gauges", "refused_keys", lacking, ({ check }) => check.refusedKeys.length);
     define("counts", "sent_bytes", "Sent to linked clusters", ({ far }) => far.sentBytes);
     define("counts", "dropped", dropped, ({ stream }) => stream.counters.dropped);
     define("counts", "refused", refused, ({ check }) => check.counters.refused);

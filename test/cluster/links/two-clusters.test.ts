@@ -62,20 +62,6 @@ describe("two clusters with a bucket in common", () => {
   });
 });
 
-test("a film from before the bucket was linked stays where its chunks are, and holds up nothing", () => {
-  const both = new LinkedClusters("film");
-  const [eu, us] = both.sides as [never, never];
-  both.patch(eu, { valueBytesMax: 2 ** 30 });
-  both.put(eu, "a-film", "x".repeat(1_200_000));
-  both.put(eu, "tea", "green");
-  both.patch(eu, { valueBytesMax: 2 ** 20 });
-  both.link();
-  both.world.run(3000);
-  expect(both.get(us, "tea").text).toBe("green");
-  expect(both.get(us, "a-film").status).toBe(404);
-  expect(both.get(eu, "a-film").text).toHaveLength(1_200_000);
-}, 30_000);
-
 const codeOf = ({ status, text }: { status: number; text: string }): string =>
   `${status} ${text === "" ? "" : (JSON.parse(text).code ?? "")}`.trim();
 

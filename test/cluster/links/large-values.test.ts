@@ -1,0 +1,6 @@
+import { expect, test } from "bun:test";
+import { runLargeLink } from "../../support/large-link-run.ts";
+
+test("links: a large value refuses a new link, and makes an existing one incomplete until it is deleted", () => {
+  expect(runLargeLink("large")).toBe("");
+}, 60_000);
