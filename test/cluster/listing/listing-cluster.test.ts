@@ -13,7 +13,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { recordFromJson } from "../../../src/causality/record-json.ts";
 import type { Record } from "../../../src/causality/record.ts";
 import { merge } from "../../../src/causality/siblings.ts";
-import { isProvenEmpty } from "../../../src/cluster/coordinator/bucket-admin.ts";
+import { isProvenEmpty } from "../../../src/cluster/listing/proven-empty.ts";
 import { encodeCursor } from "../../../src/cluster/listing/list-cursor.ts";
 import { PeerError, type PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
 import type { NodeId } from "../../../src/gossip/member.ts";
