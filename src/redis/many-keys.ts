@@ -50,6 +50,9 @@ function rename(bucket: BucketCommands, words: Words, mayReplace: boolean): Prom
 /** The member is in both for a moment rather than in none. */
 async function moveMember(bucket: BucketCommands, words: Words): Promise<Reply> {
   const [source, target, member] = [words.text(0), words.text(1), words.text(2)];
+  if ((await bucket.run(["SCARD", source])) === 0) return 0;
+  // Refuses a target of another type, also where there is nothing to move.
+  await bucket.run(["SCARD", target]);
   if ((await bucket.run(["SISMEMBER", source, member])) === 0) return 0;
   if (source === target) return 1;
   bucket.expectAllowed(source, undefined, []);
@@ -67,6 +70,7 @@ async function moveItem(
   const [source, target] = [words.text(0), words.text(1)];
   if (![from, to].every((side) => side === "LEFT" || side === "RIGHT"))
     throw new CommandError(SYNTAX_ERROR);
+  if ((await bucket.run(["LLEN", source])) === 0) return null;
   // Refuses a target of another kind before anything is taken.
   await bucket.run(["LLEN", target]);
   const item = await bucket.run([from === "LEFT" ? "LPOP" : "RPOP", source]);

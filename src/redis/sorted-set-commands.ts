@@ -1,7 +1,7 @@
 /** Sorted sets: members with scores. */
 import { type Command, MANY, popCount, reads, writes } from "./command.ts";
 import { counts, picks, removes, scans } from "./collections.ts";
-import { CommandError, type Reply, Rows, Score } from "./reply.ts";
+import { CommandError, type Reply, Rows, Score, scoreText } from "./reply.ts";
 import type { Room } from "./room.ts";
 import {
   type Limit,
@@ -195,7 +195,10 @@ export const SORTED_SET_COMMANDS: readonly Command[] = [
   pop("ZPOPMIN", false),
   pop("ZPOPMAX", true),
   picks("ZRANDMEMBER", (room, words) => rowsOf([...scoresOf(room, words)]), "WITHSCORES"),
-  scans("ZSCAN", (room, words) => rowsOf(inOrder(scoresOf(room, words)))),
+  // The scores of a scan are texts in RESP3, too.
+  scans("ZSCAN", (room, words) =>
+    inOrder(scoresOf(room, words)).map(([member, score]) => [member, scoreText(score)]),
+  ),
 ];
 
 function scoreReply(score: number | undefined): Reply {

@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parse } from "../support/resp-text.ts";
 
 const DEADLINE_MS = 5000;
 
@@ -39,7 +40,7 @@ export class RedisServer {
 
   #take(chunk) {
     this.#text += chunk.toString("latin1");
-    for (let end = endOf(this.#text, 0); end > 0; end = endOf(this.#text, 0)) {
+    for (let end = parse(this.#text)?.[1] ?? 0; end > 0; end = parse(this.#text)?.[1] ?? 0) {
       this.#answers.shift()(this.#text.slice(0, end));
       this.#text = this.#text.slice(end);
     }
@@ -51,22 +52,4 @@ export class RedisServer {
     await this.child.exited;
     fs.rmSync(this.folder, { recursive: true });
   }
-}
-
-/** Where the answer that begins at `start` ends; -1 where it is not complete. */
-function endOf(text, start) {
-  const line = text.indexOf("\r\n", start);
-  if (line < 0) return -1;
-  const count = Number(text.slice(start + 1, line));
-  if (text[start] === "$") {
-    const end = count < 0 ? line + 2 : line + 4 + count;
-    return end <= text.length ? end : -1;
-  }
-  let end = line + 2;
-  if (text[start] === "*")
-    for (let i = 0; i < count; i++) {
-      end = endOf(text, end);
-      if (end < 0) return -1;
-    }
-  return end;
 }

@@ -2,9 +2,9 @@
 import { byteText, bytesOfText } from "../../src/redis/byte-text.ts";
 import { RespConnection } from "../../src/redis/resp-connection.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
+import { type Command, type Parsed, encoded, parse } from "./resp-text.ts";
 
-export type Parsed = null | number | string | Error | Parsed[];
-type Command = string | readonly string[];
+export type { Parsed };
 
 export class SimRedis {
   readonly #cluster: SimCluster;
@@ -12,6 +12,8 @@ export class SimRedis {
   readonly #connection: RespConnection;
   readonly #waiting: ((reply: Parsed) => void)[] = [];
   #text = "";
+  /** The replies as they came. */
+  readonly raw: string[] = [];
 
   constructor(cluster: SimCluster, index: number) {
     this.#cluster = cluster;
@@ -21,7 +23,7 @@ export class SimRedis {
     this.#connection = new RespConnection(cluster.node(index).redis, outlet);
   }
 
-  /** All in one piece, as a pipeline. The words of a text are separated by spaces. */
+  /** All in one piece, as a pipeline. */
   send(...commands: readonly Command[]): Promise<Parsed[]> {
     const bytes = bytesOfText(commands.map(encoded).join(""));
     this.#cluster.machines[this.#index]!.clock.after(0.2, () => this.#connection.receive(bytes));
@@ -41,38 +43,9 @@ export class SimRedis {
   #take(text: string): void {
     this.#text += text;
     for (let next = parse(this.#text, 0); next; next = parse(this.#text, 0)) {
+      this.raw.push(this.#text.slice(0, next[1]));
       this.#text = this.#text.slice(next[1]);
       this.#waiting.shift()!(next[0]);
     }
   }
-}
-
-function encoded(command: Command): string {
-  const words = typeof command === "string" ? command.split(" ") : command;
-  return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
-}
-
-/** The reply at `start`, and its end; `undefined` where it is not complete. */
-function parse(text: string, start: number): [Parsed, number] | undefined {
-  const lineEnd = text.indexOf("\r\n", start);
-  if (lineEnd < 0) return undefined;
-  const [type, line] = [text[start]!, text.slice(start + 1, lineEnd)];
-  let end = lineEnd + 2;
-  if (type === "+") return [line, end];
-  if (type === "-") return [new Error(line), end];
-  if (type === ":" || type === ",") return [Number(line), end];
-  const count = Number(line);
-  if (type === "_" || count < 0) return [null, end];
-  if (type === "$")
-    return end + count + 2 > text.length
-      ? undefined
-      : [text.slice(end, end + count), end + count + 2];
-  const items: Parsed[] = [];
-  while (items.length < (type === "%" ? 2 * count : count)) {
-    const item = parse(text, end);
-    if (item === undefined) return undefined;
-    items.push(item[0]);
-    end = item[1];
-  }
-  return [items, end];
 }

@@ -1,0 +1,115 @@
+/**
+ * The same seeded commands, pipelines, transactions and scripts go to a real redis-server and to the port of three
+ * simulated nodes, in both protocols. Every reply must be the same, with its RESP types.
+ */
+import { afterAll, describe, expect, test } from "bun:test";
+import { Prng } from "../../src/base/prng.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { freshSeeds } from "../support/fresh-seeds.ts";
+import { SimRedis } from "../support/sim-redis.ts";
+import { randomCommand } from "./random-command.ts";
+import { RedisServer } from "./redis-server.ts";
+
+type Words = readonly string[];
+
+const ROUNDS = Number(process.env["HUTCH_REDIS_ROUNDS"] ?? 150);
+const KEYS = ["a", "b", "c", "d"];
+const CALL = "return redis.pcall(unpack(ARGV))";
+/** Their order is not promised, and neither is it in a transaction or a script that has one. */
+const UNORDERED = /^(SMEMBERS|SINTER|SUNION|SDIFF|[HSZ]SCAN|HGETALL|HKEYS|HVALS)$/;
+/** These depend on the real clock, or on the long double of the machine; `answers.test.ts` has them. */
+const LEFT_OUT = /^(TTL|EXPIRE|H?INCRBYFLOAT)$/;
+
+function severalKeys(prng: Prng): Words {
+  const [one, other] = [prng.pick(KEYS), prng.pick(KEYS)];
+  return prng.pick([
+    ["RENAME", one, other],
+    ["RENAMENX", one, other],
+    ["LMOVE", one, other, "LEFT", "RIGHT"],
+    ["SMOVE", one, other, "x"],
+    ["MSET", one, "1", other, "2"],
+    ["DEL", one, other],
+  ]);
+}
+
+function command(prng: Prng): Words {
+  if (prng.chance(0.1)) return severalKeys(prng);
+  const words: Words = randomCommand(prng);
+  if (LEFT_OUT.test(words[0]!)) return command(prng);
+  const keys = [...new Set(words.filter((word) => KEYS.includes(word)))];
+  return prng.chance(0.15) ? ["EVAL", CALL, `${keys.length}`, ...keys, ...words] : words;
+}
+
+/** What one client sends in one piece. */
+function batch(prng: Prng): readonly Words[] {
+  const some = (most: number) => Array.from({ length: prng.between(1, most) }, () => command(prng));
+  const key = prng.pick(KEYS);
+  switch (prng.pick(["one", "pipeline", "transaction", "transaction", "watch", "discard"])) {
+    case "one":
+      return some(1);
+    case "pipeline":
+      return some(12);
+    case "transaction":
+      return [...some(2), ["MULTI"], ...some(8), ["EXEC"], ...some(2)];
+    case "watch":
+      return [
+        ["WATCH", key],
+        prng.pick([["SET", key, "5"], ["GET", key], ["UNWATCH"]]),
+        ["MULTI"],
+        ["APPEND", key, "1"],
+        ...some(3),
+        ["EXEC"],
+      ];
+    default:
+      return [["MULTI"], ...some(3), ["DISCARD"], ["EXEC"]];
+  }
+}
+
+/** Of several mistakes in one command either may be named, and Redis 7.0 prints a double with 17 digits. */
+function comparable(reply: string, isOrdered: boolean): string {
+  const lines = reply.split("\r\n").map((line) => {
+    if (/^-[A-Z]/.test(line)) return line.startsWith("-EXECABORT") ? "aborted" : "a mistake";
+    return /^,-?\d/.test(line) ? `,${Number(line.slice(1))}` : line;
+  });
+  return (isOrdered ? lines : lines.toSorted()).join(" ");
+}
+
+const server = await RedisServer.start();
+afterAll(() => server?.stop());
+const missing = server === undefined ? " (skipped: apt-get install redis-server)" : "";
+
+describe.skipIf(server === undefined)(`beside redis-server${missing}`, () => {
+  const BUCKETS = [{}, { strong: true }, { cache: { bytesMax: "4MiB" } }];
+  const cases = freshSeeds(6).map((seed, at) => [2 + (at % 2), BUCKETS[at % 3]!, seed] as const);
+
+  test.each(cases)(
+    "RESP%d, bucket %j, seed %d",
+    async (protocol, properties, seed) => {
+      const prng = new Prng(`differential ${seed}`);
+      const cluster = new SimCluster(`differential ${seed}`, {
+        nodes: 3,
+        flags: { redisBuckets: "app" },
+      }).form();
+      cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
+      cluster.world.run(10_000);
+      const clients = [0, 1, 2].map((node) => new SimRedis(cluster, node));
+      for (const client of clients) client.ask(`HELLO ${protocol}`);
+      await Promise.all([server!.ask(["HELLO", `${protocol}`]), server!.ask(["FLUSHALL"])]);
+      for (let round = 0; round < ROUNDS; round++) {
+        const commands = batch(prng);
+        const client = prng.pick(clients);
+        client.ask(...commands);
+        const theirs = await Promise.all(commands.map((words) => server!.ask(words)));
+        const hasUnordered = (words: Words) => words.some((word) => UNORDERED.test(word));
+        const shown = (replies: readonly string[]) =>
+          commands.map((words, at) => {
+            const isUnordered =
+              words[0] === "EXEC" ? commands.some(hasUnordered) : hasUnordered(words);
+            return `${words.join(" ")} -> ${comparable(replies[at]!, !isUnordered)}`;
+          });
+        expect(shown(client.raw.slice(-commands.length))).toEqual(shown(theirs));
+      }
+    },
+    600_000,
+  );
+});
