@@ -8,19 +8,29 @@ import type { RespNode } from "./redis/resp-connection.ts";
 import { OpenRuns } from "./redis/open-runs.ts";
 import { TurnEnd } from "./redis/turn-end.ts";
 import { wholeBytesMax } from "./quorum/whole-value.ts";
+import { Channels } from "./redis/channels.ts";
+import { NumberedCursors } from "./redis/scan-cursors.ts";
+import { Scripts } from "./redis/scripts.ts";
 
 /** The name of the command and its other words, beside the largest value. */
 const WORDS_BYTES_MAX = 1024 * 1024;
+
+type Shared = Pick<CommandWorld, "cursors" | "scripts" | "channels">;
+
+/** What the nodes of a cluster share, for a node that has no others. */
+export function sharedAlone(): Shared {
+  return { cursors: new NumberedCursors(), scripts: new Scripts(), channels: new Channels() };
+}
 
 export function respNodeOf(
   config: Config,
   { clock, random, logger, access }: NodePorts,
   store: CommandStore,
-  { cursors, scripts }: Pick<CommandWorld, "cursors" | "scripts">,
+  { cursors, scripts, channels }: Shared,
 ): RespNode {
   const { requestTimeoutMs: timeoutMs, keyBytesMax, valueBytesMax, redisBuckets } = config;
   return {
-    world: { store, clock, random, cursors, scripts, timeoutMs, keyBytesMax },
+    world: { store, clock, random, cursors, scripts, channels, timeoutMs, keyBytesMax },
     openRuns: new OpenRuns(),
     turnEnd: new TurnEnd(clock),
     buckets: redisBuckets.split(","),

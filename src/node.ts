@@ -29,7 +29,7 @@ import { ViewHolder } from "./cluster/view/view-holder.ts";
 import type { Config } from "./config.ts";
 import { observationOf } from "./node-metrics.ts";
 import type { NodePorts } from "./node-ports.ts";
-import { respNodeOf } from "./node-redis.ts";
+import { respNodeOf, sharedAlone } from "./node-redis.ts";
 import type { AppOptions } from "./http/exchange/services.ts";
 import { type App, createApp } from "./http/app.ts";
 import { DiskError, type DiskErrorKind } from "./ports/disk.ts";
@@ -37,8 +37,6 @@ import type { Logger } from "./ports/logger.ts";
 import type { MemoryPressure } from "./ports/memory.ts";
 import { nodeConfigOf } from "./node-config.ts";
 import type { RespNode } from "./redis/resp-connection.ts";
-import { NumberedCursors } from "./redis/scan-cursors.ts";
-import { Scripts } from "./redis/scripts.ts";
 import type { LayoutState } from "./ring/layout-state.ts";
 import { ALIVE_EVERY_MS, AliveMark, lastAliveMs } from "./storage/alive-mark.ts";
 import { DataDirectory } from "./storage/data-directory.ts";
@@ -240,14 +238,21 @@ async function assemble(
   local.events.gone.on(ending.resolve);
   retention.nowMs = () => local.nowMs();
   if (cluster !== undefined) retention.mayScrub = () => local.pace.share >= SCRUB_SHARE_MIN;
-  const { cursors, scripts } = cluster ?? {
-    cursors: new NumberedCursors(),
-    scripts: new Scripts(),
-  };
+  const { cursors, scripts, channels } = cluster ?? sharedAlone();
+  channels.defineMetrics(metrics);
   const others = cluster?.others;
   const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];
   const app = createApp(
-    appOptionsOf(parts, { kv: coordinator, links, admin, metrics, others, neighbours, scripts }),
+    appOptionsOf(parts, {
+      kv: coordinator,
+      links,
+      admin,
+      metrics,
+      others,
+      neighbours,
+      scripts,
+      channels,
+    }),
   );
   begin(parts, local, cluster);
   mechanisms.start();
@@ -255,10 +260,11 @@ async function assemble(
   return {
     app,
     id: coordinator.nodeId,
-    redis: respNodeOf(config, ports, coordinator, { cursors, scripts }),
+    redis: respNodeOf(config, ports, coordinator, { cursors, scripts, channels }),
     inside: { store, cluster },
     drain: async () => {
       admin.drain();
+      channels.stop();
       await mechanisms.stop();
     },
     close: async () => {
@@ -304,7 +310,10 @@ function begin(
 
 function appOptionsOf(
   { config, ports, directory }: NodeParts,
-  node: Pick<AppOptions, "kv" | "links" | "admin" | "others" | "neighbours" | "scripts"> & {
+  node: Pick<
+    AppOptions,
+    "kv" | "links" | "admin" | "others" | "neighbours" | "scripts" | "channels"
+  > & {
     readonly metrics: Metrics;
   },
 ): AppOptions {

@@ -78,6 +78,10 @@ class Outlet implements SocketOutlet {
     if (this.#waiting.length === 0) this.#socket.end();
   }
 
+  terminate(): void {
+    this.#socket.terminate();
+  }
+
   pause(): void {
     this.#socket.pause();
   }
@@ -116,7 +120,10 @@ export class RedisListener {
             data.outlet?.drain();
             data.client?.drained();
           },
-          close: (socket) => void this.#sockets.delete(socket),
+          close: (socket) => {
+            this.#sockets.delete(socket);
+            socket.data.client?.closed();
+          },
           error: (socket) => socket.terminate(),
           timeout: (socket) => socket.terminate(),
         },

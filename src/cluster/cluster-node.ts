@@ -26,6 +26,7 @@ import type { PeerReply, PeerRequest } from "./peers/peer-messages.ts";
 import type { OwnLoad } from "./scale/own-load.ts";
 import { Tombstones } from "./tombstones/tombstones.ts";
 import type { ClusterView } from "./view/cluster-view.ts";
+import { SharedChannels } from "./coordinator/shared-channels.ts";
 
 export class ClusterNode {
   readonly local: LocalNode;
@@ -40,6 +41,7 @@ export class ClusterNode {
   readonly others: OtherNodes;
   readonly cursors: SharedCursors;
   readonly scripts: SharedScripts;
+  readonly channels: SharedChannels;
   readonly mechanisms: MechanismList;
   private readonly peers: PeerClient;
   private readonly handler: NodePeerHandler;
@@ -62,6 +64,7 @@ export class ClusterNode {
     this.others = new OtherNodes(node);
     this.cursors = new SharedCursors(node);
     this.scripts = new SharedScripts(node);
+    this.channels = new SharedChannels(node);
     this.antiEntropy = antiEntropy;
     this.membership = membership;
     this.coordinator = coordinator;
@@ -79,6 +82,8 @@ export class ClusterNode {
       this.others,
       this.cursors,
       this.scripts,
+      // `node.ts` stops the channels and defines their metrics, also for a lone node.
+      { topics: this.channels.topics },
     ]);
     const { topics } = this.mechanisms;
     this.handler = new NodePeerHandler(node, coordinator, handoff, membership, topics);

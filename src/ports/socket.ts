@@ -6,6 +6,8 @@ export interface SocketOutlet {
   write(bytes: Uint8Array, length: number): void;
   /** Once all that was written has left. */
   end(): void;
+  /** At once, whatever has not left. */
+  terminate(): void;
   /** Nothing more is handed over until `resume`. */
   pause(): void;
   resume(): void;
@@ -16,4 +18,6 @@ export interface SocketClient {
   receive(chunk: Uint8Array): void;
   /** The outlet has taken what it was given. */
   drained(): void;
+  /** The connection is gone. */
+  closed(): void;
 }

@@ -40,6 +40,8 @@ import { type StoredEntry, entryOf, visibleOf } from "./stored-entry.ts";
 import type { Words } from "./words.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
+import type { ChannelScope } from "./channel-commands.ts";
+import type { Channels } from "./channels.ts";
 
 /** What the commands need of a node. */
 export interface CommandStore {
@@ -66,6 +68,7 @@ export interface CommandWorld {
   readonly random: Random;
   readonly cursors: ScanCursors;
   readonly scripts: Scripts;
+  readonly channels: Channels;
   readonly timeoutMs: number;
   /** Of keys that commands may write. */
   readonly keyBytesMax: number;
@@ -86,9 +89,12 @@ export class BucketCommands {
   readonly bucket: string;
   readonly world: CommandWorld;
   readonly caller: CommandCaller;
+  readonly channels: ChannelScope;
   #made: ReadRequest | undefined;
 
-  constructor(world: CommandWorld, bucket: string, caller: CommandCaller) {
+  /** @param channels where they are not those of the bucket itself */
+  constructor(world: CommandWorld, bucket: string, caller: CommandCaller, channels?: ChannelScope) {
+    this.channels = channels ?? { world, bucket, caller };
     this.world = world;
     this.bucket = bucket;
     this.caller = caller;

@@ -36,7 +36,7 @@ export interface OtherKey {
 }
 
 /** A byte text (`byte-text.ts`). */
-const word: Field<string> = {
+export const byteTextField: Field<string> = {
   bytesMin: 1,
   write: (writer, text) => writer.bytes(bytesOfText(text)),
   read: (reader) => byteText(reader.view()),
@@ -63,9 +63,9 @@ const traits = optional(
   }),
 );
 const bareCall = struct<Call>({
-  key: word,
-  commands: list(list(word, MANY), MANY),
-  others: list(struct<OtherKey>({ key: word, entry: optional(entry) }), MANY),
+  key: byteTextField,
+  commands: list(list(byteTextField, MANY), MANY),
+  others: list(struct<OtherKey>({ key: byteTextField, entry: optional(entry) }), MANY),
 });
 const hasTraits = ({ entry }: OtherKey): boolean => entry?.traits !== undefined;
 

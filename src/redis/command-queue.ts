@@ -13,6 +13,7 @@ import { OpenRuns } from "./open-runs.ts";
 import { CommandError, Failure, type Reply } from "./reply.ts";
 import { runStep } from "./run-words.ts";
 import { Abandoned } from "./work.ts";
+import type { ChannelScope } from "./channel-commands.ts";
 
 /** The last that is under way on a key: a run, which the next command may join, or something else. */
 interface Lane {
@@ -45,6 +46,10 @@ export class CommandQueue {
   constructor(bucket: BucketCommands, openRuns = new OpenRuns()) {
     this.#bucket = bucket;
     this.#openRuns = openRuns;
+  }
+
+  get channels(): ChannelScope {
+    return this.#bucket.channels;
   }
 
   get bucket(): string {
@@ -134,7 +139,18 @@ export class CommandQueue {
     const keys = parsed === undefined ? keysOfMany(words) : keysOf(parsed);
     const isOnKeys = parsed !== undefined || words[0] === "EVAL";
     if (isOnKeys && keys?.length === 1) return this.#onKey(keys[0]!, parsed, words);
+    if (words[0]!.toUpperCase() === "PUBLISH") return this.#publish(words);
     return this.#after(keys, () => this.#now(words));
+  }
+
+  /**
+   * Begins after all earlier commands, so that a subscriber reads what it is told of. Later commands wait for its
+   * beginning, not for its reply.
+   */
+  #publish(words: readonly string[]): Promise<Reply> {
+    if (this.#lanes.size === 0 && this.#barrier === undefined) return this.#now(words);
+    const beginning = this.#after(undefined, async () => ({ reply: this.#now(words) }));
+    return beginning.then(({ reply }) => reply);
   }
 
   /** @param parsed left out for a script */

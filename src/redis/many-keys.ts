@@ -16,6 +16,7 @@ import { evaluateIn, scriptKeysOf } from "./run-words.ts";
 import { kindOf } from "./typed-value.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
 import { Rename } from "./rename.ts";
+import { aboutChannels, publish } from "./channel-commands.ts";
 
 type Run = (bucket: BucketCommands, words: Words) => Promise<Reply>;
 /** @param keys how many words at the start are its keys, or which are; left out where it may be about any */
@@ -220,6 +221,8 @@ const COMMANDS = new Map<string, Entry>(
     FLUSHDB: [0, 1, flush],
     FLUSHALL: [0, 1, flush],
     RANDOMKEY: [0, 0, randomKey],
+    PUBLISH: [2, 2, ({ channels }, words) => publish(channels, words)],
+    PUBSUB: [1, MANY, ({ channels }, words) => aboutChannels(channels, words), 0],
     PING: [0, 1, async (_, words) => (words.length === 0 ? new Status("PONG") : words.text(0)), 0],
     ECHO: [1, 1, async (_, words) => words.text(0), 0],
     TIME: [0, 0, async ({ world }) => timeReply(world.clock.wallMs()), 0],
@@ -228,7 +231,7 @@ const COMMANDS = new Map<string, Entry>(
 
 /** They change no key. */
 const READING: ReadonlySet<string> = new Set(
-  "EVAL_RO EVALSHA_RO KEYS DBSIZE SCAN RANDOMKEY PING ECHO TIME".split(" "),
+  "EVAL_RO EVALSHA_RO KEYS DBSIZE SCAN RANDOMKEY PUBSUB PING ECHO TIME".split(" "),
 );
 
 /** @param name in capitals, of a command that is not in `command-table.ts` */

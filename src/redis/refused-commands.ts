@@ -6,16 +6,16 @@ const NO_WAITING =
 /** Such as `JSON.SET`. */
 const OF_MODULE = /^[a-z]{1,16}\.[a-z._]{1,32}$/i;
 const NO_MODULES = "there are no modules, want a hash, or SET with the JSON as a text";
-const NO_CHANNELS = "there are no channels, want GET /v1/watch for changes";
 
 const REASONS: readonly (readonly [names: string, reason: string])[] = [
   ["MSETNX", `${ONE_KEY}, want SET with NX for each`],
   ["WATCH UNWATCH", "it needs a connection, want the Redis port, or a script"],
   ["BLPOP BRPOP BLMOVE BRPOPLPUSH BLMPOP BZPOPMIN BZPOPMAX BZMPOP WAIT WAITAOF", NO_WAITING],
   [
-    "SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE PUBLISH PUBSUB SPUBLISH SSUBSCRIBE SUNSUBSCRIBE",
-    NO_CHANNELS,
+    "SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE",
+    "it needs a connection of its own, want the Redis port outside MULTI, or /subscribe/CHANNEL",
   ],
+  ["SPUBLISH SSUBSCRIBE SUNSUBSCRIBE", "there are no sharded channels, want PUBLISH and SUBSCRIBE"],
   [
     "XADD XREAD XREADGROUP XRANGE XREVRANGE XLEN XDEL XTRIM XGROUP XACK XCLAIM XAUTOCLAIM XPENDING XINFO",
     "there are no streams",

@@ -21,8 +21,10 @@ import {
 import type { TurnEnd } from "./turn-end.ts";
 import { NO_INTEGER, SYNTAX_ERROR, Words } from "./words.ts";
 import { OpenTransaction } from "./open-transaction.ts";
-import { type RespReply, shaped } from "./resp-shapes.ts";
+import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS } from "./server-commands.ts";
+import { subscriberReply } from "./subscribe-commands.ts";
+import { Subscriber } from "./subscriber.ts";
 
 /** What all connections of a node share. */
 export interface RespNode {
@@ -45,6 +47,8 @@ interface Answer {
   /** That was spoken when the command came. */
   version: RespVersion;
   readonly places: number;
+  /** Of a message for a subscriber, as `Subscriber` counts it. */
+  readonly messageBytes?: number;
 }
 
 /** Places for commands of one client that are under way; more wait. */
@@ -86,10 +90,12 @@ export class RespConnection implements SocketClient {
     UNWATCH: (client) => client.#transaction.unwatch(),
     QUIT: (client) => {
       client.#isEnding = true;
+      client.#subscriber.close();
       return OK;
     },
     RESET: (client) => {
       client.#transaction.reset();
+      client.#subscriber.close();
       client.#version = 2;
       client.#token = "";
       client.#setAdmitted(!client.#node.wantsToken);
@@ -107,6 +113,7 @@ export class RespConnection implements SocketClient {
   /** One for each database that was selected: its commands go on while others are. */
   readonly #queues = new Map<number, CommandQueue>();
   #queue: CommandQueue;
+  readonly #subscriber: Subscriber;
   readonly #transaction = new OpenTransaction();
   #isPaused = false;
   #isAdvancing = false;
@@ -121,6 +128,28 @@ export class RespConnection implements SocketClient {
     this.#reader = new CommandReader(STRANGER_LIMITS);
     this.#setAdmitted(!node.wantsToken);
     this.#queue = this.#queueOf(0);
+    this.#subscriber = new Subscriber(this.#queue.channels, {
+      get isFull() {
+        return outlet.isFull;
+      },
+      push: (message, messageBytes) => {
+        this.#answers.push({
+          reply: new Pushes([message]),
+          version: this.#version,
+          places: 0,
+          messageBytes,
+        });
+        this.#advanceSoon();
+      },
+      cutOff: () => {
+        this.closed();
+        outlet.terminate();
+      },
+    });
+  }
+
+  closed(): void {
+    this.#subscriber.close();
   }
 
   receive(chunk: Uint8Array): void {
@@ -203,7 +232,11 @@ export class RespConnection implements SocketClient {
       throw new ProtocolError("ERR Protocol error: this is HTTP, want the port of --listen");
     if (!this.#isAdmitted && !OPEN_COMMANDS.includes(name)) return NO_AUTH;
     try {
-      const control = this.#control(name, words);
+      const control =
+        (this.#transaction.isOpen
+          ? undefined
+          : subscriberReply(this.#subscriber, this.#version, name, words)) ??
+        this.#control(name, words);
       if (control !== undefined) return control;
       if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
         return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
@@ -306,7 +339,10 @@ export class RespConnection implements SocketClient {
       requirePrefix: (prefix, isWrite) =>
         this.#node.callerOf(this.#token, bucket).requirePrefix(prefix, isWrite),
     };
-    const queue = new CommandQueue(new BucketCommands(world, bucket, caller), openRuns);
+    const queue = new CommandQueue(
+      new BucketCommands(world, bucket, caller, this.#queues.get(0)?.channels),
+      openRuns,
+    );
     this.#queues.set(database, queue);
     return queue;
   }
@@ -317,10 +353,11 @@ export class RespConnection implements SocketClient {
     if (scratch.buffer.length > 4 * PIECE_BYTES) scratch = new ByteWriter(PIECE_BYTES);
     scratch.reset();
     let count = 0;
-    for (const { reply, version, places } of this.#answers) {
+    for (const { reply, version, places, messageBytes } of this.#answers) {
       if (reply === undefined || scratch.length > PIECE_BYTES) break;
       writeResp(scratch, reply, version);
       this.#places -= places;
+      if (messageBytes !== undefined) this.#subscriber.sent(messageBytes);
       count++;
     }
     if (count === 0) return false;

@@ -10,10 +10,19 @@ export class Members {
   }
 }
 
+/** Messages and confirmations of pub/sub: each a push in RESP3, a list in RESP2. */
+export class Pushes {
+  readonly frames: readonly (readonly Reply[])[];
+
+  constructor(frames: readonly (readonly Reply[])[]) {
+    this.frames = frames;
+  }
+}
+
 /** `*-1` in RESP2. */
 export const NO_LIST: unique symbol = Symbol("no list");
 
-export type RespReply = Reply | Members | typeof NO_LIST | readonly RespReply[];
+export type RespReply = Reply | Members | Pushes | typeof NO_LIST | readonly RespReply[];
 
 const SETS: ReadonlySet<string> = new Set(["SMEMBERS", "SINTER", "SUNION", "SDIFF", "SPOP"]);
 

@@ -8,7 +8,7 @@ import type { ByteWriter } from "../base/byte-writer.ts";
 import { concatBytes } from "../base/bytes.ts";
 import { byteText, writeByteText } from "./byte-text.ts";
 import { Failure, Pairs, Rows, Score, Status, scoreText } from "./reply.ts";
-import { Members, NO_LIST, type RespReply } from "./resp-shapes.ts";
+import { Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
 
 export type RespVersion = 2 | 3;
 
@@ -180,10 +180,18 @@ export function writeResp(writer: ByteWriter, reply: RespReply, version: RespVer
     const text = scoreText(reply.value);
     return version === 2 ? writeText(writer, text) : writeLine(writer, `,${text}`);
   }
+  if (reply instanceof Pushes) return writePushes(writer, reply, version);
   const items = itemsOf(reply, version);
   if (version === 3 && reply instanceof Pairs) writeLine(writer, `%${items.length / 2}`);
   else writeLine(writer, `${version === 3 && reply instanceof Members ? "~" : "*"}${items.length}`);
   for (const item of items) writeResp(writer, item, version);
+}
+
+function writePushes(writer: ByteWriter, { frames }: Pushes, version: RespVersion): void {
+  for (const frame of frames) {
+    writeLine(writer, `${version === 3 ? ">" : "*"}${frame.length}`);
+    for (const item of frame) writeResp(writer, item, version);
+  }
 }
 
 function itemsOf(

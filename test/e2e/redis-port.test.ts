@@ -14,6 +14,8 @@ import Keyv from "keyv";
 import { RedisStore as RateLimitStore } from "rate-limit-redis";
 import { createClient } from "redis";
 import { NodeProcess, freePort, hutch } from "./node-process.ts";
+import { Redis as Upstash } from "@upstash/redis";
+import { until } from "../support/cluster-eyes.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(60_000);
@@ -229,3 +231,39 @@ function answerTo(request: string): Promise<string> {
     });
   });
 }
+
+test("pub/sub between ioredis, node-redis and the client of Upstash", async () => {
+  const heard: unknown[] = [];
+  const overHttp = new Upstash({ url: `${node.url}/redis/app`, token: passwords["app"]! });
+  const stream = overHttp.psubscribe("room:*");
+  stream.on("pmessage", ({ message }) => heard.push(["upstash", message]));
+  await new Promise((resolve) => stream.on("psubscribe", resolve));
+  const listener = await createClient({ url: urlOf("reader"), RESP: 3 }).connect();
+  await listener.subscribe("room:1", (message) => heard.push(["node-redis", message]));
+  await expect(listener.publish("room:1", "x")).rejects.toThrow("role write");
+  const publisher = new Redis(urlOf("app", 1));
+  const text = "two\nlines, é\n\ndata: message,room:1,forged";
+  expect(await publisher.publish("room:1", text)).toBe(2);
+  expect(await overHttp.publish("room:2", { n: 1 })).toBe(1);
+  await until(
+    "all have heard",
+    async () => heard.length,
+    (count) => count >= 3,
+  );
+  expect(heard).toHaveLength(3);
+  expect(heard).toEqual(
+    expect.arrayContaining([
+      ["upstash", text],
+      ["node-redis", text],
+      ["upstash", { n: 1 }],
+    ]),
+  );
+  listener.destroy();
+  await stream.unsubscribe();
+  await until(
+    "closed connections have unsubscribed",
+    () => publisher.publish("room:1", "x"),
+    (count) => count === 0,
+  );
+  await publisher.quit();
+});

@@ -21,6 +21,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "entries of a cache; whatever cannot be read is a miss; `adapters/next.test.ts`",
   "adapters/workers/kv-namespace.ts": "metadata, by `JSON.parse`; what is no JSON stays a text",
   "adapters/workers/kv-service.ts": "metadata that `workerd` has made, by `JSON.parse`",
+  "http/keys/redis-subscribe.ts": "asks `JSON.parse` whether a message is JSON",
   "base/byte-reader.ts": "every row reads through it",
   "base/line-reader.ts": "splits bytes at newlines; `test/base/line-reader.test.ts`",
   "cli/backup/manifest.ts readBackup": "a file, by `parseManifest`",

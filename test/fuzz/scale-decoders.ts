@@ -6,6 +6,7 @@ import { CURSOR_ANSWER, CURSOR_QUESTION } from "../../src/cluster/listing/shared
 import * as message from "../../src/cluster/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
+import { CHANNEL_ANSWER, CHANNEL_QUESTION } from "../../src/cluster/coordinator/shared-channels.ts";
 
 const part = fc.nat(1000).map((thousandths) => thousandths / 1000);
 const span = fc.record({ busy: part, requests: fc.nat(100_000), memory: part });
@@ -13,6 +14,8 @@ const span = fc.record({ busy: part, requests: fc.nat(100_000), memory: part });
 const word = fc.string({ maxLength: 80 });
 const headers = fc.array(fc.record({ name: word, value: word }), { maxLength: 32 });
 const body = fc.uint8Array({ maxLength: 80 });
+
+const channel = fc.constantFrom("", "news", "a*");
 
 export const SCALE_DECODERS: readonly Decoder[] = [
   decoder({
@@ -68,6 +71,46 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     valid: body.map(SCRIPT_NEWS.encode),
     decode: SCRIPT_NEWS.decode,
     encode: SCRIPT_NEWS.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "question about channels",
+    covers: ["cluster/coordinator/shared-channels.ts CHANNEL_QUESTION"],
+    valid: fc
+      .oneof(
+        fc.record({
+          kind: fc.constant("publish" as const),
+          sequence: fc.nat(),
+          publications: fc.array(fc.record({ bucket: channel, channel, text: channel }), {
+            maxLength: 3,
+          }),
+        }),
+        fc.record({
+          kind: fc.constant("count" as const),
+          bucket: channel,
+          channels: fc.array(channel, { maxLength: 3 }),
+        }),
+        fc.record({
+          kind: fc.constant("names" as const),
+          of: fc.constantFrom("channel", "pattern"),
+          bucket: channel,
+          prefix: channel,
+        }),
+      )
+      .map(CHANNEL_QUESTION.encode),
+    ...CHANNEL_QUESTION,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "answer about channels",
+    covers: ["cluster/coordinator/shared-channels.ts CHANNEL_ANSWER"],
+    valid: fc
+      .record({
+        counts: fc.array(fc.nat(), { maxLength: 3 }),
+        names: fc.array(channel, { maxLength: 3 }),
+      })
+      .map(CHANNEL_ANSWER.encode),
+    ...CHANNEL_ANSWER,
     refusals: ["decode"],
   }),
   decoder({

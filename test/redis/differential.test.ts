@@ -82,6 +82,23 @@ describe.skipIf(server === undefined)(`beside redis-server${missing}`, () => {
   const BUCKETS = [{}, { strong: true }, { cache: { bytesMax: "4MiB" } }];
   const cases = freshSeeds(6).map((seed, at) => [2 + (at % 2), BUCKETS[at % 3]!, seed] as const);
 
+  test.each([2, 3])("RESP%d: the replies of a subscribed client", async (protocol) => {
+    const own = (await RedisServer.start())!;
+    const client = new SimRedis(new SimCluster("subscribed", { nodes: 1 }).form(), 0);
+    const script = `HELLO ${protocol}|UNSUBSCRIBE|SUBSCRIBE a|SUBSCRIBE a|PSUBSCRIBE a*|PING|PING x|GET k|PUBSUB NUMSUB a
+      |SUBSCRIBE|UNSUBSCRIBE b|PUNSUBSCRIBE|UNSUBSCRIBE|PING|SUBSCRIBE b|RESET|GET k|PUBLISH b x`;
+    try {
+      for (const words of script.split("|").map((line) => line.trim().split(" "))) {
+        client.ask(words);
+        const [ours, theirs] = [client.raw.at(-1)!, await own.ask(words)];
+        if (words[0] !== "HELLO")
+          expect([words, comparable(ours, true)]).toEqual([words, comparable(theirs, true)]);
+      }
+    } finally {
+      await own.stop();
+    }
+  });
+
   test.each(cases)(
     "RESP%d, bucket %j, seed %d",
     async (protocol, properties, seed) => {

@@ -7,6 +7,7 @@ import { RespConnection } from "../../src/redis/resp-connection.ts";
 import { NumberedCursors } from "../../src/redis/scan-cursors.ts";
 import { Scripts } from "../../src/redis/scripts.ts";
 import { TurnEnd } from "../../src/redis/turn-end.ts";
+import { Channels } from "../../src/redis/channels.ts";
 
 const VALUE = new Uint8Array(1024 * 1024).fill(0x61);
 
@@ -43,6 +44,7 @@ class TestClient {
         random,
         cursors,
         scripts: new Scripts(),
+        channels: new Channels(),
         timeoutMs: 1000,
         keyBytesMax: 256,
       },

@@ -3,13 +3,18 @@ import { byteText, bytesOfText } from "../../src/redis/byte-text.ts";
 import { RespConnection } from "../../src/redis/resp-connection.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Command, type Parsed, encoded, parse } from "./resp-text.ts";
+import type { SocketOutlet } from "../../src/ports/socket.ts";
 
 export type { Parsed };
 
 export class SimRedis {
   readonly #cluster: SimCluster;
   readonly #index: number;
-  readonly #connection: RespConnection;
+  readonly connection: RespConnection;
+  readonly outlet: SocketOutlet & { isFull: boolean };
+  /** Messages of pub/sub, and what came while no command waited for a reply. */
+  readonly messages: Parsed[] = [];
+  isCutOff = false;
   readonly #waiting: ((reply: Parsed) => void)[] = [];
   #text = "";
   /** The replies as they came. */
@@ -19,14 +24,15 @@ export class SimRedis {
     this.#cluster = cluster;
     this.#index = index;
     const write = (bytes: Uint8Array, length: number) => this.#take(byteText(bytes, 0, length));
-    const outlet = { isFull: false, write, end() {}, pause() {}, resume() {} };
-    this.#connection = new RespConnection(cluster.node(index).redis, outlet);
+    const terminate = () => void (this.isCutOff = true);
+    this.outlet = { isFull: false, write, end() {}, terminate, pause() {}, resume() {} };
+    this.connection = new RespConnection(cluster.node(index).redis, this.outlet);
   }
 
   /** All in one piece, as a pipeline. */
   send(...commands: readonly Command[]): Promise<Parsed[]> {
     const bytes = bytesOfText(commands.map(encoded).join(""));
-    this.#cluster.machines[this.#index]!.clock.after(0.2, () => this.#connection.receive(bytes));
+    this.#cluster.machines[this.#index]!.clock.after(0.2, () => this.connection.receive(bytes));
     return Promise.all(commands.map(() => new Promise<Parsed>((take) => this.#waiting.push(take))));
   }
 
@@ -45,7 +51,10 @@ export class SimRedis {
     for (let next = parse(this.#text, 0); next; next = parse(this.#text, 0)) {
       this.raw.push(this.#text.slice(0, next[1]));
       this.#text = this.#text.slice(next[1]);
-      this.#waiting.shift()!(next[0]);
+      const isMessage = Array.isArray(next[0]) && /^p?message$/.test(String(next[0][0]));
+      const take = isMessage ? undefined : this.#waiting.shift();
+      if (take === undefined) this.messages.push(next[0]);
+      else take(next[0]);
     }
   }
 }

@@ -55,6 +55,7 @@ export const REPLY_CODES = {
   pass: 143,
   cursor: 144,
   script: 145,
+  channels: 150,
   inventory: 146,
   floors: 147,
   table: 148,

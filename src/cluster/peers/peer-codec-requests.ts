@@ -51,6 +51,7 @@ export const REQUEST_CODES = {
   pass: 15,
   cursor: 16,
   script: 17,
+  channels: 22,
   inventory: 18,
   floors: 19,
   table: 20,

@@ -129,6 +129,8 @@ export const TOPIC_KINDS = {
   cursor: BODY,
   /** A client of Redis has loaded a script (`coordinator/shared-scripts.ts`). */
   script: BODY,
+  /** Messages for the subscribers of the receiver, and questions about them (`coordinator/shared-channels.ts`). */
+  channels: BODY,
   /** Which buckets does the receiver have entries or keys of (`listing/bucket-inventory.ts`)? */
   inventory: BODY,
   /** How far has the receiver collected the tombstones of a bucket (`node/floor-exchange.ts`)? */

@@ -23,6 +23,7 @@ import { LargeAnswers } from "../request/large-answers.ts";
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../request/limits.ts";
 import { RequestIds } from "../request/request-context.ts";
 import { Turns } from "../request/turns.ts";
+import { Channels } from "../../redis/channels.ts";
 
 export interface AppOptions {
   readonly kv: KvApi;
@@ -35,6 +36,7 @@ export interface AppOptions {
   readonly neighbours?: () => readonly string[];
   /** Of commands, by their SHA-1; where it is left out only those that came here. */
   readonly scripts?: Scripts;
+  readonly channels?: Channels;
   readonly random: Random;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -114,5 +116,6 @@ export function httpServices(options: AppOptions) {
     slow,
     audit: new Audit(logger, clock, options.auditSink),
     scripts: options.scripts ?? new Scripts(),
+    channels: options.channels ?? new Channels(),
   } as const;
 }

@@ -34,10 +34,16 @@ import { parseJsonSteps, textOfJson } from "../text/json-text.ts";
 import { percentDecode } from "../text/percent.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
 import { Transaction } from "../../redis/transaction.ts";
+import type { SubscriptionKind } from "../../redis/channels.ts";
+import { subscribeAnswer } from "./redis-subscribe.ts";
 
 const PREFIX = "/redis/";
 const TRANSACTION = "multi-exec";
 const MANY: readonly string[] = ["pipeline", TRANSACTION];
+const SUBSCRIPTIONS = new Map<string, SubscriptionKind>([
+  ["subscribe", "channel"],
+  ["psubscribe", "pattern"],
+]);
 /** Clients of Upstash may say their token in the query, too. It is no word of the command, and lets nobody in here. */
 const TOKEN_PARAMETER = "_token";
 
@@ -98,10 +104,21 @@ async function runPath(exchange: Exchange): Promise<Response> {
   const name = path[0]!.toLowerCase();
   if (isPost && path.length === 1 && MANY.includes(name))
     return runMany(exchange, name === TRANSACTION);
+  const kind = SUBSCRIPTIONS.get(name);
+  if (kind !== undefined && path.length > 1) return subscribe(exchange, kind, path.slice(1));
   const { bodies, kv } = exchange.services;
   const body = isPost ? await bodies.read(exchange, wholeBytesMax(kv.bucket(bucket))) : undefined;
   const words = [...path, ...(body?.length ? [byteText(body)] : []), ...queryWords(exchange)];
   return answered(exchange, await settled(exchange, queueOf(exchange).run(words)));
+}
+
+function subscribe(exchange: Exchange, kind: SubscriptionKind, names: readonly string[]): Response {
+  try {
+    return subscribeAnswer(exchange, queueOf(exchange).channels, kind, names);
+  } catch (thrown) {
+    if (!(thrown instanceof CommandError)) throw thrown;
+    return answered(exchange, { status: 400, body: { error: thrown.message } });
+  }
 }
 
 async function runMany(exchange: Exchange, isTransaction: boolean): Promise<Response> {
@@ -161,10 +178,19 @@ class ReadingCaller extends TokenCaller {
 
 function queueOf(exchange: Exchange): CommandQueue {
   const { bucket, grant, head, request, services } = exchange;
-  const { kv, clock, random, scripts, limits } = services;
+  const { kv, clock, random, scripts, channels, limits } = services;
   const { keyBytesMax } = limits;
   const timeoutMs = timeoutOf(exchange);
-  const world = { store: kv, clock, random, cursors: KEY_CURSORS, scripts, timeoutMs, keyBytesMax };
+  const world = {
+    store: kv,
+    clock,
+    random,
+    cursors: KEY_CURSORS,
+    scripts,
+    channels,
+    timeoutMs,
+    keyBytesMax,
+  };
   const mayBePage = request.method !== "POST" && head.authorization === null;
   const caller = new (mayBePage ? ReadingCaller : TokenCaller)(grant, bucket);
   return new CommandQueue(new BucketCommands(world, bucket, caller));

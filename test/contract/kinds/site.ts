@@ -103,7 +103,7 @@ export class Site {
       replies.push(bytes.slice(0, length));
       replied.resolve();
     };
-    const outlet = { isFull: false, write, end() {}, pause() {}, resume() {} };
+    const outlet = { isFull: false, write, end() {}, terminate() {}, pause() {}, resume() {} };
     const connection = new RespConnection(cluster.node(index).redis, outlet);
     const exchange = async (chunk: Uint8Array) => {
       await this.run(() => {

@@ -1,0 +1,124 @@
+/** Pub/sub on three simulated nodes. */
+import { expect, test } from "bun:test";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { SimRedis } from "../support/sim-redis.ts";
+
+function three(name: string) {
+  const flags = { redisBuckets: "app,other" };
+  const cluster = new SimCluster(`channels ${name}`, { nodes: 3, flags }).form();
+  const client = (node: number, ...commands: string[]) => {
+    const made = new SimRedis(cluster, node);
+    if (commands.length > 0) made.ask(...commands);
+    return made;
+  };
+  return { cluster, world: cluster.world, client };
+}
+const textsOf = ({ messages }: SimRedis) => messages.map((message) => (message as string[]).at(-1));
+const numbers = (count: number) => Array.from({ length: count }, (_, at) => `${at}`);
+
+test("a message reaches the channels and patterns of every node and database, in its publisher's order", () => {
+  const { world, client } = three("order");
+  const listeners = [
+    client(0, "SUBSCRIBE news"),
+    client(1, "SELECT 1", "PSUBSCRIBE n*s"),
+    client(2, "HELLO 3", "SUBSCRIBE news"),
+  ];
+  const publisher = client(0);
+  // Writes between the messages hold some of them up.
+  const commands = numbers(3000).flatMap((at) => [
+    ...(at.endsWith("00") ? [`SET k${at} 1`] : []),
+    `PUBLISH news ${at}`,
+  ]);
+  expect(new Set(publisher.ask(...commands))).toEqual(new Set([3, "OK"]));
+  world.run(10);
+  for (const listener of listeners) expect(textsOf(listener)).toEqual(numbers(3000));
+  expect(listeners[1]!.messages[0]).toEqual(["pmessage", "n*s", "news", "0"]);
+  expect(listeners[2]!.raw.at(-1)).toStartWith(">3\r\n");
+  expect(
+    publisher.ask(
+      "PUBSUB NUMSUB news none",
+      "PUBSUB CHANNELS n*",
+      "PUBSUB NUMPAT",
+      "PUBLISH none x",
+    ),
+  ).toEqual([["news", 2, "none", 0], ["news"], 1, 0]);
+  listeners[0]!.ask("UNSUBSCRIBE");
+  listeners[1]!.connection.closed();
+  listeners[2]!.ask("RESET");
+  expect(publisher.ask("PUBLISH news x", "PUBSUB CHANNELS", "PUBSUB NUMPAT")).toEqual([0, [], 0]);
+});
+
+test("PUBLISH waits for the earlier writes of its connection, also in a transaction", () => {
+  const { cluster, world, client } = three("writes first");
+  for (const { disk } of cluster.machines) disk.faults.syncDelayMs = { min: 50, max: 50 };
+  const listener = client(1, "HELLO 3", "SUBSCRIBE done");
+  for (const commands of [
+    ["SET result 1", "PUBLISH done 1"],
+    ["MULTI", "SET result 2", "PUBLISH done 2", "EXEC"],
+  ]) {
+    const startMs = cluster.nowMs;
+    void client(0).send(...commands);
+    while (listener.messages.length === 0) world.run(1);
+    expect(cluster.nowMs - startMs).toBeGreaterThan(50);
+    const [text] = textsOf(listener);
+    listener.messages.length = 0;
+    expect(listener.ask("GET result")).toEqual([text!]);
+  }
+});
+
+test("a subscriber that does not read is cut off, and the others miss nothing", () => {
+  const { cluster, world, client } = three("stuck");
+  const [stuck, reading, publisher] = [
+    client(1, "SUBSCRIBE big"),
+    client(1, "SUBSCRIBE big"),
+    client(0),
+  ];
+  stuck.outlet.isFull = true;
+  const counts = numbers(40).flatMap(() =>
+    publisher.ask(["PUBLISH", "big", "x".repeat(256 * 1024)]),
+  );
+  world.run(10);
+  expect([counts[0], counts.at(-1), stuck.isCutOff, reading.messages.length]).toEqual([
+    2,
+    1,
+    true,
+    40,
+  ]);
+  expect(cluster.request(1, "/metrics").text).toContain("hutch_channels_cut_off_total 1");
+  expect(cluster.node(1).redis.world.channels.pendingBytes).toBe(0);
+});
+
+test("a silent node delays a publisher once, and gets no message twice or out of order", () => {
+  const { cluster, world, client } = three("silent");
+  const [near, far, publisher] = [
+    client(1, "SUBSCRIBE news"),
+    client(2, "SUBSCRIBE news"),
+    client(0),
+  ];
+  const heal = world.network.partition([cluster.names[0]!], [cluster.names[2]!]);
+  const startMs = cluster.nowMs;
+  for (const at of numbers(50)) expect(publisher.ask(`PUBLISH news ${at}`)).toEqual([1]);
+  expect(cluster.nowMs - startMs).toBeLessThan(250);
+  world.run(3000);
+  heal();
+  world.run(10_000);
+  expect(publisher.ask("PUBLISH news 50")).toEqual([2]);
+  world.run(10);
+  expect(textsOf(near)).toEqual(numbers(51));
+  const heard = textsOf(far).map(Number);
+  expect(heard).toEqual([...new Set(heard)].toSorted((a, b) => a - b));
+  expect(cluster.request(0, "/metrics").text).toMatch(/hutch_channels_dropped_total [1-9]/);
+});
+
+test("limits refuse a command and change nothing", () => {
+  const { client } = three("limits");
+  const [long, one] = ["x".repeat(1025), client(0)];
+  const patterns = numbers(10).map((at) => `${at}${"?".repeat(1000)}`);
+  for (const words of [
+    ["SUBSCRIBE", "fine", long],
+    ["PSUBSCRIBE", ...patterns],
+    ["PUBLISH", "a", "x".repeat(2 ** 20 + 1)],
+  ])
+    expect((one.ask(words)[0] as Error).message).toStartWith("ERR Cannot");
+  expect(one.ask("PUBSUB CHANNELS", "PUBSUB NUMPAT")).toEqual([[], 0]);
+});
