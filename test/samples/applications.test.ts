@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { ClusterProcess, freePort } from "../e2e/node-process.ts";
 import { until, untilAllUp } from "../support/cluster-eyes.ts";
 import { noNames, Samples } from "./application.ts";
+import { ChatUser } from "./chat.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(60_000);
@@ -17,7 +18,7 @@ const HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 
 const samples = new Samples(HOSTS);
 afterAll(() => samples.close());
-const missing = noNames || (await samples.install("nitro", "worker"));
+const missing = noNames || (await samples.install("nitro", "worker", "chat"));
 
 describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`, () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-samples-"));
@@ -28,13 +29,14 @@ describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`
   let login: string;
   let pages: readonly string[];
   let links: string;
+  let chat: readonly ChatUser[] = [];
 
   beforeAll(async () => {
     const args = ["--host-names", "hutch", "--redis-port", `${redisPort}`];
     cluster = await ClusterProcess.start(3, directory, { hosts: HOSTS, args });
     await untilAllUp(cluster);
     url = `http://hutch:${new URL(cluster.url(0)).port}`;
-    [api, login, pages, links] = await Promise.all([
+    [api, login, pages, links, chat] = await Promise.all([
       samples.start(".", () => [process.execPath, "hono-ratelimit.ts"], {
         UPSTASH_REDIS_REST_URL: `${url}/redis/app`,
         UPSTASH_REDIS_REST_TOKEN: "local",
@@ -44,9 +46,11 @@ describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`
       }),
       startPages(),
       startWorker("worker"),
+      startChat(),
     ]);
   });
   afterAll(async () => {
+    await Promise.all(chat.map((user) => user.leave()));
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
   });
@@ -68,6 +72,41 @@ describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`
       (port) => [program, "serve", "config.capnp", `--socket-addr=http=127.0.0.1:${port}`],
       { HUTCH_URL: cluster.urls.join() },
     );
+  }
+
+  /** The second server names the last node, so that messages cross nodes before and after the first is killed. */
+  async function startChat(): Promise<ChatUser[]> {
+    const start = (host: string) =>
+      samples.start("chat", () => ["node", "server.js"], {
+        REDIS_URL: `redis://${host}:${redisPort}`,
+      });
+    const [first, second] = await Promise.all([start("hutch"), start(HOSTS[2])]);
+    const client = samples.path("chat/client.js");
+    return [
+      new ChatUser(client, first, "Ann", "kitchen"),
+      new ChatUser(client, second, "Ben", "kitchen"),
+      new ChatUser(client, second, "Carl", "garden"),
+    ];
+  }
+
+  async function expectChatWorks(): Promise<void> {
+    const [ann, ben, carl] = chat;
+    const present = "In the kitchen: Ann, Ben";
+    const who = (user: ChatUser) => {
+      user.type("/who");
+      return user.lines(1);
+    };
+    // A server misses the messages that are published while it subscribes.
+    for (const user of [ben, ann])
+      await until(
+        "the servers hear each other",
+        () => who(user),
+        ([line]) => line === present,
+      );
+    ann.type("tea?");
+    expect([await ann.lines(1), await ben.lines(1)]).toEqual([["Ann: tea?"], ["Ann: tea?"]]);
+    carl.type("/all rain!");
+    for (const user of chat) expect(await user.lines(1)).toEqual(["Carl to all: rain!"]);
   }
 
   /** Of `count` requests at once, how many the API answered. */
@@ -93,6 +132,11 @@ describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`
   test("Express with connect-redis knows who has logged in", async () => {
     const cookie = await cookieOf("Ann");
     expect([await greeting(), await greeting(cookie)]).toEqual(["Hello stranger\n", "Hello Ann\n"]);
+  });
+
+  test("socket.io: two servers share rooms, broadcasts and fetchSockets", async () => {
+    for (const user of chat) expect((await user.lines(1))[0]).toStartWith("Welcome");
+    await expectChatWorks();
   });
 
   /** What the pages show once that is in their cache: Nitro answers before it has written it. */
@@ -189,5 +233,6 @@ describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`
     for (const page of pages) expect(await textOf(page)).toBe(text);
     expect((await fetch(link, { redirect: "manual" })).status).toBe(302);
     expect((await fetch(`${links}/new`, { method: "PUT", body: "x" })).status).toBe(201);
+    await expectChatWorks();
   });
 });
