@@ -26,18 +26,20 @@ import {
 } from "../quorum/operation.ts";
 import { levelConsistency } from "../quorum/parse-consistency.ts";
 import { bytesOfText } from "./byte-text.ts";
-import { type Parsed, keysOf, knownCommand, run } from "./command-table.ts";
+import { type Parsed, keysOf, knownCommand } from "./command-table.ts";
 import { readExpiryOption } from "./expiry.ts";
 import { ANY_VERSION, versionOf, wordsOfStep } from "./atomic-step.ts";
 import { type Call, type OtherKey, encodeCall } from "./call-message.ts";
 import { DecodedCollections } from "./decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
+import { Meter } from "./meter.ts";
 import { CommandError, Failure, OK, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
 import { type StoredEntry, entryOf, visibleOf } from "./stored-entry.ts";
 import type { Words } from "./words.ts";
+import { decodedOnDemand, runForClient } from "./work.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./channel-commands.ts";
@@ -109,14 +111,20 @@ export class BucketCommands {
   /** Without a promise where this node knows the answer. */
   read(parsed: Parsed): Reply | Promise<Reply> {
     const room = this.room(keysOf(parsed));
-    return room instanceof Promise ? room.then((read) => run(parsed, read)) : run(parsed, room);
+    return room instanceof Promise
+      ? room.then((read) => runForClient(parsed, read))
+      : runForClient(parsed, room);
   }
 
   /** The keys as a quorum shows them, to be read only. */
   room(keys: readonly string[]): Room | Promise<Room> {
     const [key = ""] = keys;
-    if (keys.length !== 1)
-      return this.#readAll(keys, this.#shown).then((entries) => this.#roomOf(entries));
+    if (keys.length !== 1) {
+      const meter = this.#meter();
+      const take: Take<Entry | undefined> = (stored, name, state) =>
+        decodedOnDemand(stored, meter, (kept) => this.#shown(kept, name, state));
+      return this.#readAll(keys, take).then((entries) => this.#roomOf(entries, meter));
+    }
     const entry = this.#read(key, this.#shown);
     if (!(entry instanceof Promise)) return this.#roomOf(new Map([[key, entry]]));
     return entry.then((later) => this.#roomOf(new Map([[key, later]])));
@@ -167,10 +175,14 @@ export class BucketCommands {
     return { reply, context };
   }
 
-  #roomOf(entries: Map<string, Entry | undefined>): Room {
+  #meter(): Meter {
+    return new Meter(wholeBytesMax(this.world.store.bucket(this.bucket)));
+  }
+
+  #roomOf(entries: Map<string, Entry | undefined>, meter = this.#meter()): Room {
     const { clock, random } = this.world;
     const setting = { nowMs: clock.wallMs(), seed: random.u32(), bytesMax: 0, ttlMs: 0 };
-    return new Room(entries, undefined, setting);
+    return new Room(entries, undefined, setting, meter);
   }
 
   write(parsed: Parsed, given: readonly string[]): Promise<Reply> {

@@ -8,11 +8,16 @@
  * In JSON a byte string is its own text where it is UTF-8. Where it is not, each byte above 0x7f is half a surrogate
  * pair, which no text has alone.
  */
+import type { ByteWriter } from "../base/byte-writer.ts";
 import { utf8, utf8Text } from "../base/bytes.ts";
 
 const ASCII = /^[\0-\x7f]*$/;
 const ESCAPED = /^[\0-\x7f\udc80-\udcff]*$/;
 const ESCAPE_BASE = 0xdc00;
+/** Up to this length a loop is quicker than a call of native code, and a collection has many such texts. */
+const SHORT_LENGTH_MAX = 24;
+/** Finds most texts that are not UTF-8, which is far quicker than the decoder's exception. */
+const NO_UTF8 = /[\xc0\xc1\xf5-\xff]|(?:^|[\0-\x7f])[\x80-\xbf]|[\xc2-\xf4](?![\x80-\xbf])/;
 
 /** Natively: a value has megabytes, and a loop over them would hold up everybody. Any `Uint8Array` will do. */
 const { toString: textIn, write: writeIn } = Buffer.prototype;
@@ -29,7 +34,15 @@ export function bytesOfText(text: string): Uint8Array {
 
 /** There has to be room for it behind `at`. */
 export function writeByteText(bytes: Uint8Array, at: number, text: string): void {
-  writeIn.call(bytes as Buffer, text, at, text.length, "latin1");
+  if (text.length > SHORT_LENGTH_MAX)
+    writeIn.call(bytes as Buffer, text, at, text.length, "latin1");
+  else for (let index = 0; index < text.length; index++) bytes[at + index] = text.charCodeAt(index);
+}
+
+export function appendByteText(writer: ByteWriter, text: string): void {
+  writer.reserve(text.length);
+  writeByteText(writer.buffer, writer.length, text);
+  writer.length += text.length;
 }
 
 /** What people typed, as bytes. */
@@ -39,17 +52,27 @@ export function byteTextOf(typed: string): string {
 
 export function jsonTextOf(text: string): string {
   if (ASCII.test(text)) return text;
-  return utf8Text(bytesOfText(text)) ?? text.replaceAll(/[\x80-\xff]/g, escaped);
+  const bytes = bytesOfText(text);
+  return (NO_UTF8.test(text) ? undefined : utf8Text(bytes)) ?? escaped(bytes);
 }
 
-function escaped(character: string): string {
-  return String.fromCharCode(ESCAPE_BASE + character.charCodeAt(0));
+function escaped(bytes: Uint8Array): string {
+  if (bytes.length <= SHORT_LENGTH_MAX) {
+    let text = "";
+    for (const byte of bytes) text += String.fromCharCode(byte > 0x7f ? ESCAPE_BASE + byte : byte);
+    return text;
+  }
+  // As UTF-16 with the low byte first.
+  const units = new Uint8Array(2 * bytes.length);
+  for (let at = 0; at < bytes.length; at++) {
+    units[2 * at] = bytes[at]!;
+    if (bytes[at]! > 0x7f) units[2 * at + 1] = ESCAPE_BASE >> 8;
+  }
+  return textIn.call(units as Buffer, "utf16le");
 }
 
 export function byteTextOfJson(json: string): string {
   if (ASCII.test(json)) return json;
-  if (!ESCAPED.test(json)) return byteText(utf8(json));
-  return json.replaceAll(/[\udc80-\udcff]/g, (half) =>
-    String.fromCharCode(half.charCodeAt(0) - ESCAPE_BASE),
-  );
+  // Writing a text as bytes keeps the low byte of each character, which undoes the escape.
+  return byteText(ESCAPED.test(json) ? bytesOfText(json) : utf8(json));
 }

@@ -12,6 +12,7 @@ type RowsOf = (room: Room, words: Words) => readonly Row[];
 
 /** As many as a client may ask for with repetitions, which nothing else bounds. */
 const REPEATED_MAX = 100_000;
+const PICK_WORK = 4;
 
 export function counts(name: string, kind: Kind): Command {
   return reads(name, 1, 1, (room, words) => room.value(words.text(0), kind)?.items.size ?? 0);
@@ -33,13 +34,14 @@ export function removes(name: string, kind: Kind): Command {
 export function scans(name: string, rowsOf: RowsOf): Command {
   return reads(name, 2, MANY, (room, words) => {
     const rows = rowsOf(room, words);
-    let matches = matcherOf("*");
+    let pattern = "*";
     for (let at = 2; at < words.length; at += 2) {
       const option = words.upper(at);
-      if (option === "MATCH") matches = matcherOf(words.text(at + 1));
+      if (option === "MATCH") pattern = words.text(at + 1);
       else if (option !== "COUNT" || words.integer(at + 1) < 1)
         throw new CommandError(SYNTAX_ERROR);
     }
+    const matches = matcherOf(pattern, room.meter);
     return ["0", rows.filter(([member]) => matches(member)).flat()];
   });
 }
@@ -49,7 +51,9 @@ export function picks(name: string, rowsOf: RowsOf, option?: string): Command {
   return reads(name, 1, option === undefined ? 2 : 3, (room, words) => {
     const rows = rowsOf(room, words);
     if (words.length === 1) return picked(rows, 1, room.chance)[0]?.[0] ?? null;
-    const found = picked(rows, words.integer(1), room.chance);
+    const count = words.integer(1);
+    if (count < 0) room.meter.pay(PICK_WORK * Math.min(-count, REPEATED_MAX));
+    const found = picked(rows, count, room.chance);
     return words.upper(2) === option ? new Rows(found) : found.map(([member]) => member);
   });
 }

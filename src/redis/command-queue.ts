@@ -12,7 +12,8 @@ import { keysOfMany, manyKeysCommand, mayWriteMany } from "./many-keys.ts";
 import { OpenRuns } from "./open-runs.ts";
 import { CommandError, Failure, type Reply } from "./reply.ts";
 import { runStep } from "./run-words.ts";
-import { Abandoned } from "./work.ts";
+import { maySweep } from "./sweeping-script.ts";
+import { Abandoned } from "./meter.ts";
 import type { ChannelScope } from "./channel-commands.ts";
 
 /** The last that is under way on a key: a run, which the next command may join, or something else. */
@@ -136,6 +137,7 @@ export class CommandQueue {
     const parsed = parseCommand(given);
     const { scripts } = this.#bucket.world;
     const words = parsed === undefined ? scripts.withSource(given) : given;
+    if (maySweep(words)) return this.#after(undefined, () => this.#now(words));
     const keys = parsed === undefined ? keysOfMany(words) : keysOf(parsed);
     const isOnKeys = parsed !== undefined || words[0] === "EVAL";
     if (isOnKeys && keys?.length === 1) return this.#onKey(keys[0]!, parsed, words);

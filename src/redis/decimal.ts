@@ -1,14 +1,20 @@
 /** Sums of decimal numbers as people write them: 0.1 and 0.2 are 0.3. */
+import type { Meter } from "./meter.ts";
 import { CommandError, scoreOf } from "./reply.ts";
 
-const DECIMAL = /^([+-]?)(\d*)\.?(\d*)$/;
+const DECIMAL = /^([+-]?)(\d*)(?:\.(\d*))?$/;
 /** Digits behind the point that Redis keeps. */
 const PLACES_MAX = 17;
 /** A sum of longer ones is made of doubles. */
 const DIGITS_MAX = 40;
+/** Redis reads no longer number. */
+const LENGTH_MAX = 5 * 1024 - 1;
+const SUM_WORK = 100;
 const NO_FLOAT = "ERR value is not a valid float";
 
-export function addDecimals(a: string, b: string): string {
+export function addDecimals(a: string, b: string, meter: Meter): string {
+  if (a.length > LENGTH_MAX || b.length > LENGTH_MAX) throw new CommandError(NO_FLOAT);
+  meter.pay(SUM_WORK + a.length + b.length);
   const x = scoreOf(a);
   const y = scoreOf(b);
   if (x === undefined || y === undefined) throw new CommandError(NO_FLOAT);
@@ -21,7 +27,8 @@ export function addDecimals(a: string, b: string): string {
 
 /** Infinity for a number with an exponent. */
 function placesOf(text: string): number {
-  return DECIMAL.exec(text)?.[3]!.length ?? Infinity;
+  const parts = DECIMAL.exec(text);
+  return parts === null ? Infinity : (parts[3]?.length ?? 0);
 }
 
 function scaled(text: string, places: number): bigint {

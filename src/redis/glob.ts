@@ -1,15 +1,22 @@
 /**
  * Patterns of `KEYS`, `SCAN` and their sisters: `*`, `?`, `[a-z]`, `[^a]`, and `\` before what stands for itself.
  *
- * Matching goes back to the last star only, so its time is at most the product of both lengths.
+ * Matching goes back to the last star only, so its time is at most the product of both lengths. That is too
+ * much for long ones, so each step pays a meter.
  */
+import type { Meter } from "./meter.ts";
+
+/** Units of work for each character of a pattern. */
+const COMPILING_WORK = 6;
 
 type Step = "star" | ((character: string) => boolean);
 
-export function matcherOf(pattern: string): (text: string) => boolean {
+/** @param meter left out where the caller bounds both lengths */
+export function matcherOf(pattern: string, meter?: Meter): (text: string) => boolean {
   if (pattern === "*") return () => true;
-  const steps = stepsOf(pattern);
-  return (text) => matches(steps, text);
+  meter?.pay(COMPILING_WORK * pattern.length);
+  const steps = stepsOf(pattern, meter);
+  return (text) => matches(steps, text, meter);
 }
 
 /** What every text that fits begins with. */
@@ -17,7 +24,7 @@ export function fixedPrefixOf(pattern: string): string {
   return /^[^*?[\\]*/.exec(pattern)![0];
 }
 
-function stepsOf(pattern: string): readonly Step[] {
+function stepsOf(pattern: string, meter: Meter | undefined): readonly Step[] {
   const steps: Step[] = [];
   for (let at = 0; at < pattern.length; at++) {
     const character = pattern[at]!;
@@ -26,7 +33,7 @@ function stepsOf(pattern: string): readonly Step[] {
     } else if (character === "?") steps.push(() => true);
     else if (character === "[") {
       const end = endOfClass(pattern, at);
-      steps.push(classOf(pattern.slice(at + 1, end)));
+      steps.push(classOf(pattern.slice(at + 1, end), meter));
       at = end;
     } else {
       const literal = character === "\\" && at + 1 < pattern.length ? pattern[++at]! : character;
@@ -45,7 +52,7 @@ function endOfClass(pattern: string, start: number): number {
   return pattern.length;
 }
 
-function classOf(source: string): (character: string) => boolean {
+function classOf(source: string, meter: Meter | undefined): (character: string) => boolean {
   const isNegated = source.startsWith("^");
   const ranges: (readonly [string, string])[] = [];
   for (let at = isNegated ? 1 : 0; at < source.length; at++) {
@@ -55,15 +62,19 @@ function classOf(source: string): (character: string) => boolean {
     if (last !== undefined) at += 2;
     ranges.push(last === undefined ? [first, first] : first < last ? [first, last] : [last, first]);
   }
-  return (given) => ranges.some(([first, last]) => first <= given && given <= last) !== isNegated;
+  return (given) => {
+    meter?.pay(ranges.length);
+    return ranges.some(([first, last]) => first <= given && given <= last) !== isNegated;
+  };
 }
 
-function matches(steps: readonly Step[], text: string): boolean {
+function matches(steps: readonly Step[], text: string, meter: Meter | undefined): boolean {
   let step = 0;
   let at = 0;
   let starStep = -1;
   let starAt = 0;
   while (at < text.length) {
+    meter?.pay(0.5);
     const wanted = steps[step];
     if (wanted === "star") {
       starStep = step++;

@@ -76,7 +76,7 @@ export const HASH_COMMANDS: readonly Command[] = [
   }),
   writes("HINCRBYFLOAT", 3, 3, (room, words) => {
     const hash = hashOf(room, words);
-    const sum = addDecimals(hash.items.get(words.text(1)) ?? "0", words.text(2));
+    const sum = addDecimals(hash.items.get(words.text(1)) ?? "0", words.text(2), room.meter);
     setField(room, words, hash, sum);
     return sum;
   }),

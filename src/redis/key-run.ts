@@ -12,6 +12,7 @@
 import { HutchError } from "../base/errors.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import type { Parsed } from "./command-table.ts";
+import { Abandoned } from "./meter.ts";
 import { CommandError, Failure, type Reply } from "./reply.ts";
 import { WritesElsewhere } from "./room.ts";
 import { repliesOfTurn } from "./run-words.ts";
@@ -111,7 +112,7 @@ export class KeyRun {
   async #read(steps: readonly Step[]): Promise<number> {
     const room = await steps[0]!.bucket.room([this.#key]);
     const commands = steps.map(({ given }) => given);
-    return settleFirst(steps, repliesOfTurn(commands, room, this.#key));
+    return settleFirst(steps, repliesOfTurn(commands, room));
   }
 
   /** Each client may do what its own commands need, so any that may write will do. */
@@ -133,6 +134,6 @@ function settleFirst(steps: readonly Step[], replies: Iterable<Reply>): number {
 }
 
 function mayBeOfOne(thrown: unknown): boolean {
-  if (thrown instanceof WritesElsewhere) return true;
+  if (thrown instanceof WritesElsewhere || thrown instanceof Abandoned) return true;
   return thrown instanceof HutchError && FAULTS_OF_ONE.has(thrown.code);
 }

@@ -11,8 +11,10 @@ import { byteText, bytesOfText } from "./byte-text.ts";
 import { MANY } from "./command.ts";
 import { expectWords } from "./command-table.ts";
 import { fixedPrefixOf, matcherOf } from "./glob.ts";
+import { Meter } from "./meter.ts";
 import { CommandError, OK, type Reply, Status, timeReply } from "./reply.ts";
 import { evaluateIn, scriptKeysOf } from "./run-words.ts";
+import { maySweep, planSweep } from "./sweeping-script.ts";
 import { kindOf } from "./typed-value.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
 import { Rename } from "./rename.ts";
@@ -108,7 +110,7 @@ async function pageOf(
   const start = after.length === 0 ? after : new Uint8Array([...after, 0]);
   const request = { ...FIRST_PAGE, prefix, start, limit: count, withValues: type !== "" };
   const { keys, cursor } = await wholePage(bucket.world.store, bucket.bucket, request);
-  const matches = matcherOf(pattern);
+  const matches = matcherOf(pattern, new Meter());
   const wanted = keys.filter((listed) => type === "" || typeOf(listed) === type);
   const names = wanted.map(({ key }) => byteText(key)).filter(matches);
   return { keys: names, last: cursor === "" ? NO_BYTES : (keys.at(-1)?.key ?? NO_BYTES) };
@@ -191,9 +193,23 @@ async function evaluateToRead(bucket: BucketCommands, words: Words): Promise<Rep
 /** Where one of its keys is minted. */
 async function evaluate(bucket: BucketCommands, words: Words): Promise<Reply> {
   const keys = scriptKeysOf(words);
+  const sweep = maySweep(["EVAL", words.text(0)])
+    ? await planSweep(bucket, words, (given) => listForScript(bucket, given))
+    : undefined;
+  if (sweep !== undefined) {
+    for (const key of sweep.deleted) bucket.expectAllowed(key, undefined, []);
+    await deleteEach(bucket, sweep.deleted);
+    return sweep.reply;
+  }
   return keys.length === 0
     ? evaluateToRead(bucket, words)
     : bucket.mint(["EVAL", ...words.from(0)], keys);
+}
+
+/** `COUNT` is a hint, and whole pages spare the script replays. */
+function listForScript(bucket: BucketCommands, given: readonly string[]): Promise<Reply> {
+  const hint = given[0] === "SCAN" ? ["COUNT", String(PAGE_KEYS)] : [];
+  return manyKeysCommand([...given, ...hint])!(bucket); // `SCAN` and `KEYS` are in the table
 }
 
 const EVAL: Entry = [0, MANY, evaluate, scriptKeysOf];

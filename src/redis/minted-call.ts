@@ -7,13 +7,16 @@
  */
 import { ByteReader, DecodeError } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
+import { expectRoomFor } from "../quorum/whole-value.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import type { Call } from "./call-message.ts";
+import { Abandoned, Meter } from "./meter.ts";
 import { Failure, type Reply, decodeReply, encodeReply } from "./reply.ts";
 import { Room, type RoomSetting, WritesElsewhere } from "./room.ts";
 import { repliesOfTurn } from "./run-words.ts";
 import { type StoredEntry, entryOf, storedOf } from "./stored-entry.ts";
-import { Abandoned } from "./work.ts";
+import { textLengthOf } from "./typed-value.ts";
+import { decodedOnDemand } from "./work.ts";
 
 /** What becomes of the key: it stays as it is, is deleted, or has a new value. */
 export type Change = "none" | "deleted" | StoredEntry;
@@ -39,12 +42,15 @@ export function runCall(
   setting: RoomSetting,
 ): CallOutcome {
   const { key, commands, others } = call;
-  const entries = new Map(others.map((other) => [other.key, entryOf(other.entry)] as const));
+  const meter = new Meter(setting.bytesMax);
+  const entries = new Map(
+    others.map((other) => [other.key, decodedOnDemand(other.entry, meter, entryOf)] as const),
+  );
   entries.set(key, entryOf(current));
-  const room = new Room(entries, key, setting);
+  const room = new Room(entries, key, setting, meter);
   const replies = new ReplyList();
   try {
-    for (const reply of repliesOfTurn(commands, room, key)) replies.add(reply);
+    for (const reply of repliesOfTurn(commands, room)) replies.add(reply);
   } catch (thrown) {
     if (thrown instanceof WritesElsewhere) return { change: "none", result: elsewhere(thrown.key) };
     if (!(thrown instanceof Abandoned)) throw thrown;
@@ -53,7 +59,7 @@ export function runCall(
     replies.add(new Failure(thrown.message));
     return { change: "none", result: replies.finish() };
   }
-  return { change: changeOf(room, key), result: replies.finish() };
+  return { change: changeOf(room, key, setting), result: replies.finish() };
 }
 
 /** Encodes each reply at once: the next command may change the collection that it shows. */
@@ -83,10 +89,14 @@ function elsewhere(key: string): Uint8Array {
   return writer.finish();
 }
 
-function changeOf(room: Room, key: string): Change {
+function changeOf(room: Room, key: string, { bytesMax }: RoomSetting): Change {
   if (!room.isChanged) return "none";
   const entry = room.entry(key);
-  return entry === undefined ? "deleted" : storedOf(entry);
+  if (entry === undefined) return "deleted";
+  // A script can put one long text into a list many times, and encoding would copy each.
+  const length = entry.value.kind === "string" ? 0 : textLengthOf(entry.value);
+  expectRoomFor(length, { valueBytesMax: bytesMax }, ", and a list, hash or set is one value");
+  return storedOf(entry);
 }
 
 /** @throws DecodeError */

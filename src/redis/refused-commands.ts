@@ -44,3 +44,32 @@ export function refusalOf(name: string): string {
   if (reason === undefined) return `ERR unknown command '${name.slice(0, 64)}'`;
   return `ERR Cannot run ${name.toUpperCase()}: ${reason}`;
 }
+
+/** They work outside of a script. */
+const OF_SEVERAL_KEYS = new Set("RENAME RENAMENX SMOVE LMOVE RPOPLPUSH".split(" "));
+const OF_ALL_KEYS = new Set("DBSIZE RANDOMKEY FLUSHDB FLUSHALL".split(" "));
+const OF_CLIENTS = new Set(
+  `EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT MULTI EXEC DISCARD WATCH UNWATCH SELECT AUTH HELLO QUIT RESET PING ECHO INFO
+   COMMAND CONFIG CLIENT READONLY READWRITE SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE PUBLISH PUBSUB`.split(
+    /\s+/,
+  ),
+);
+
+/** For a name that is not in the table of commands; `undefined` where no command has it. @param name in capitals */
+export function refusalInScript(name: string): string | undefined {
+  const refusal = (reason: string): string => `ERR Cannot run ${name} inside a script: ${reason}`;
+  if (name === "SCAN" || name === "KEYS") return scanRefusal(name);
+  if (OF_SEVERAL_KEYS.has(name)) return refusal(`${ONE_KEY}, want it sent by the client`);
+  if (OF_ALL_KEYS.has(name))
+    return refusal("a script sees only the keys that it is given, want it sent by the client");
+  if (OF_CLIENTS.has(name)) return refusal("it is no command on a key, want it sent by the client");
+  return REASON_OF.has(name) || OF_MODULE.test(name) ? refusalOf(name) : undefined;
+}
+
+export function scanRefusal(name: string): string {
+  return (
+    `ERR Cannot run ${name} inside this script: a script may list keys only outside of MULTI and EVAL_RO, and ` +
+    "only to delete listed keys with no other command; " +
+    "want SCAN from the client, then a command or a script for each key"
+  );
+}

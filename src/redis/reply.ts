@@ -8,7 +8,7 @@
 import { type ByteReader, DecodeError } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
 import { readCount } from "../base/message-fields.ts";
-import { byteText, bytesOfText } from "./byte-text.ts";
+import { appendByteText, byteText } from "./byte-text.ts";
 
 export type Reply =
   null | number | bigint | string | Status | Failure | Score | Pairs | Rows | readonly Reply[];
@@ -63,6 +63,9 @@ export class CommandError extends Error {
   override readonly name: string = "CommandError";
 }
 
+/** hutch does not do what Redis would. A script that ends with this error stores nothing. */
+export class Refused extends CommandError {}
+
 /** As older clients get it. */
 export function flatItems(reply: Pairs | Rows | readonly Reply[]): readonly Reply[] {
   if (reply instanceof Pairs) return reply.items;
@@ -82,12 +85,14 @@ export function scoreText(value: number): string {
   return value === -Infinity ? "-inf" : String(value);
 }
 
+/** No two parts can take the same digits, so the match is linear in the length. */
+const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/;
+const INFINITY = /^[+-]?inf(?:inity)?$/i;
+
 export function scoreOf(text: string): number | undefined {
-  const word = text.toLowerCase();
-  if (/^\+?inf(inity)?$/.test(word)) return Infinity;
-  if (/^-inf(inity)?$/.test(word)) return -Infinity;
-  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/.test(word)) return undefined;
-  return Number(word);
+  if (NUMBER.test(text)) return Number(text);
+  if (!INFINITY.test(text)) return undefined;
+  return text.startsWith("-") ? -Infinity : Infinity;
 }
 
 /** Of what leaves together; a short command can ask for the same long text many times. */
@@ -116,9 +121,10 @@ export function expectShort(reply: Reply): Reply {
 
 export function textBytesOf(reply: Reply): number {
   if (typeof reply === "string") return reply.length;
-  if (reply instanceof Pairs || reply instanceof Rows || Array.isArray(reply))
-    return flatItems(reply).reduce((sum: number, item) => sum + textBytesOf(item), 0);
-  return 0;
+  const items = reply instanceof Pairs ? reply.items : reply instanceof Rows ? reply.rows : reply;
+  let bytes = 0;
+  if (Array.isArray(items)) for (const item of items) bytes += textBytesOf(item);
+  return bytes;
 }
 
 type Read = (reader: ByteReader, depth: number) => Reply;
@@ -142,24 +148,27 @@ const READS: readonly Read[] = Object.values(KINDS);
 export const REPLY_DEPTH_MAX = 32;
 
 export function encodeReply(writer: ByteWriter, reply: Reply): void {
-  const text = (kind: keyof typeof KINDS, content: string): void => {
-    writer.u8(NAMES.indexOf(kind));
-    writer.bytes(bytesOfText(content));
-  };
-  const list = (kind: keyof typeof KINDS, items: readonly Reply[]): void => {
-    writer.u8(NAMES.indexOf(kind));
-    writer.varint(items.length);
-    for (const item of items) encodeReply(writer, item);
-  };
   if (reply === null) writer.u8(NAMES.indexOf("null"));
-  else if (typeof reply === "string") text("text", reply);
-  else if (typeof reply === "number" || typeof reply === "bigint") text("integer", String(reply));
-  else if (reply instanceof Status) text("status", reply.text);
-  else if (reply instanceof Failure) text("failure", reply.text);
-  else if (reply instanceof Score) text("score", scoreText(reply.value));
-  else if (reply instanceof Pairs) list("pairs", reply.items);
-  else if (reply instanceof Rows) list("rows", reply.rows);
-  else list("list", reply);
+  else if (typeof reply === "string") encodeText(writer, "text", reply);
+  else if (typeof reply !== "object") encodeText(writer, "integer", String(reply));
+  else if (reply instanceof Status) encodeText(writer, "status", reply.text);
+  else if (reply instanceof Failure) encodeText(writer, "failure", reply.text);
+  else if (reply instanceof Score) encodeText(writer, "score", scoreText(reply.value));
+  else if (reply instanceof Pairs) encodeItems(writer, "pairs", reply.items);
+  else if (reply instanceof Rows) encodeItems(writer, "rows", reply.rows);
+  else encodeItems(writer, "list", reply);
+}
+
+function encodeText(writer: ByteWriter, kind: keyof typeof KINDS, text: string): void {
+  writer.u8(NAMES.indexOf(kind));
+  writer.varint(text.length);
+  appendByteText(writer, text);
+}
+
+function encodeItems(writer: ByteWriter, kind: keyof typeof KINDS, items: readonly Reply[]): void {
+  writer.u8(NAMES.indexOf(kind));
+  writer.varint(items.length);
+  for (const item of items) encodeReply(writer, item);
 }
 
 export function decodeReply(reader: ByteReader, depth = 0): Reply {

@@ -6,7 +6,7 @@
  */
 import type { ByteWriter } from "../base/byte-writer.ts";
 import { concatBytes } from "../base/bytes.ts";
-import { byteText, writeByteText } from "./byte-text.ts";
+import { byteText, appendByteText } from "./byte-text.ts";
 import { Failure, Pairs, Rows, Score, Status, scoreText } from "./reply.ts";
 import { Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
 
@@ -208,19 +208,13 @@ function oneLine(text: string): string {
 }
 
 function writeLine(writer: ByteWriter, line: string): void {
-  writeRaw(writer, line);
-  writeRaw(writer, LINE_END);
+  appendByteText(writer, line);
+  appendByteText(writer, LINE_END);
 }
 
 function writeText(writer: ByteWriter, text: string): void {
   writeLine(writer, `$${text.length}`);
   writeLine(writer, text);
-}
-
-function writeRaw(writer: ByteWriter, text: string): void {
-  writer.reserve(text.length);
-  writeByteText(writer.buffer, writer.length, text);
-  writer.length += text.length;
 }
 
 const LINE_END = "\r\n";

@@ -6,7 +6,8 @@
  */
 import { Prng } from "../base/prng.ts";
 import type { Metadata } from "../quorum/operation.ts";
-import { CommandError } from "./reply.ts";
+import { Meter } from "./meter.ts";
+import { CommandError, Refused } from "./reply.ts";
 import type { Kind, Value, ValueOf } from "./typed-value.ts";
 
 /** Frozen: positions travel. Only a plain value can be copied without loss. */
@@ -56,12 +57,14 @@ export class WritesElsewhere extends Error {
 
 const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 
-/** About 10 ms (`work.ts`); further commands of the call wait for another turn. */
+/** About 10 ms (`meter.ts`); further commands of the call wait for another turn. */
 const TURN_WORK_MAX = 500_000;
+/** For decoding a member of the written collection before the call, and encoding it afterwards. */
+const CODING_WORK = 24;
 
 export class Room {
-  /** Of the commands and scripts that have run (`work.ts`). */
-  work = 0;
+  /** All commands and scripts of the call pay it. */
+  readonly meter: Meter;
   readonly #setting: RoomSetting;
   readonly #entries: Map<string, Entry | undefined>;
   readonly #writable: string | undefined;
@@ -73,10 +76,14 @@ export class Room {
     entries: Map<string, Entry | undefined>,
     writable: string | undefined,
     setting: RoomSetting,
+    meter = new Meter(setting.bytesMax),
   ) {
+    this.meter = meter;
     this.#setting = setting;
     this.#entries = entries;
     this.#writable = writable;
+    const value = writable === undefined ? undefined : this.heldValue(writable);
+    if (value?.kind !== "string") meter.reserve(CODING_WORK * sizeOf(value));
   }
 
   get nowMs(): number {
@@ -92,7 +99,7 @@ export class Room {
   }
 
   get isTurnOver(): boolean {
-    return this.work > TURN_WORK_MAX;
+    return this.meter.work > TURN_WORK_MAX;
   }
 
   /** Of the key that may be written. An earlier command of the same call may have changed it. */
@@ -107,8 +114,10 @@ export class Room {
     throw new CommandError("ERR Write commands are not allowed from read-only scripts.");
   }
 
-  kindOf(key: string): Kind | undefined {
-    return this.#entries.get(key)?.value.kind;
+  /** `undefined` also for a key that was not read, and for a value in chunks. */
+  heldValue(key: string): Value | undefined {
+    const entry = this.#entries.get(key);
+    return entry?.isLarge === true ? undefined : entry?.value;
   }
 
   /** Before a text of that length is made: a few words can ask for a very long one. */
@@ -116,20 +125,19 @@ export class Room {
     const { bytesMax } = this.#setting;
     if (bytes > bytesMax)
       throw new CommandError(`ERR string exceeds maximum allowed size (${bytesMax} bytes)`);
+    this.meter.copy(2 * bytes);
   }
 
   /** How much work it may be to look through what the keys hold. */
   sizeOf(keys: readonly string[]): number {
-    return keys.reduce((sum, key) => {
-      const entry = this.#entries.get(key);
-      return entry?.isLarge === true ? sum : sum + sizeOf(entry?.value);
-    }, 0);
+    return keys.reduce((sum, key) => sum + sizeOf(this.heldValue(key)), 0);
   }
 
   entry(key: string): Entry | undefined {
     if (!this.#entries.has(key))
-      throw new CommandError(
-        `ERR Cannot use key "${key.slice(0, 64)}": a script has to be given the names of its keys`,
+      throw new Refused(
+        `ERR Cannot use key "${key.slice(0, 64)}": a script has to be given the names of its keys, ` +
+          "and may write one of them",
       );
     return this.#entries.get(key);
   }

@@ -1,22 +1,22 @@
 /** Runs commands, scripts and atomic steps on the keys of a room. */
 import { ANY_VERSION, STEP, type Step, TAKE, stepIn } from "./atomic-step.ts";
-import { knownCommand, run } from "./command-table.ts";
+import { knownCommand, parseCommand } from "./command-table.ts";
 import { countedKeys } from "./command.ts";
 import { expectCopyable } from "./key-commands.ts";
 import { runScript } from "./lua/script.ts";
-import { CommandError, Failure, REPLY_BYTES_MAX, type Reply, textBytesOf } from "./reply.ts";
+import { Abandoned } from "./meter.ts";
+import { refusalInScript, refusalOf } from "./refused-commands.ts";
+import { CommandError, Failure, Refused, type Reply } from "./reply.ts";
 import type { Room } from "./room.ts";
 import { takenText } from "./taken-entry.ts";
 import { Words } from "./words.ts";
-import { Abandoned, workOf } from "./work.ts";
+import { runForClient, runPaid } from "./work.ts";
 
-/** What the commands of one turn may look through and answer, in members and characters; one always runs. */
-const TURN_MEMBERS = 1024 * 1024;
-/** What a script counts for besides: it may take a while whatever its key holds. */
-const SCRIPT_MEMBERS = TURN_MEMBERS / 32;
+/** Units of work for an exception. */
+const FAILURE_WORK = 200;
 
 /**
- * Runs the first of `commands` on `key`, as many as one turn of the loop takes. The next one may change the collection
+ * Runs the first of `commands`, as many as one turn of the loop takes. The next one may change the collection
  * that a reply shows, so a caller that keeps the reply copies it before.
  *
  * @throws Abandoned; the room may hold a part of that command's changes
@@ -24,15 +24,10 @@ const SCRIPT_MEMBERS = TURN_MEMBERS / 32;
 export function* repliesOfTurn(
   commands: readonly (readonly string[])[],
   room: Room,
-  key: string,
 ): Generator<Reply, void> {
-  let members = 0;
   for (const [at, words] of commands.entries()) {
-    members += room.sizeOf([key]) + (words[0] === "EVAL" ? SCRIPT_MEMBERS : 0);
-    if (at > 0 && (members > TURN_MEMBERS || room.isTurnOver)) return;
-    const reply = runWords(words, room);
-    members += textBytesOf(reply);
-    yield reply;
+    if (at > 0 && room.isTurnOver) return;
+    yield runWords(words, room);
   }
 }
 
@@ -42,38 +37,21 @@ export function runWords(given: readonly string[], room: Room): Reply {
     if (given[0] === STEP) return runStep(stepIn(given), room);
     if (given[0] === TAKE) return take(new Words(given.slice(1)), room);
     if (given[0] === "EVAL") return evaluateIn(new Words(given.slice(1)), room);
-    const parsed = knownCommand(given);
-    room.work += workOf(parsed, room);
-    return run(parsed, room);
+    return runForClient(knownCommand(given), room);
   } catch (thrown) {
-    if (thrown instanceof CommandError && !(thrown instanceof Abandoned))
-      return new Failure(thrown.message);
-    throw thrown;
+    if (!(thrown instanceof CommandError) || thrown instanceof Abandoned) throw thrown;
+    room.meter.pay(FAILURE_WORK);
+    return new Failure(thrown.message);
   }
 }
-
-/** About 40 ms. The command that passes it still runs, so a step may have one command of any cost. */
-const STEP_WORK_MAX = 2_000_000;
 
 /** The replies of its commands; null where the key has another version. @throws Abandoned */
 export function runStep({ version, commands }: Step, room: Room): Reply {
   if (version !== ANY_VERSION && !room.hasVersion(version)) return null;
-  const workMax = room.work + STEP_WORK_MAX;
-  let bytes = 0;
   return commands.map((words) => {
     if (words[0] === STEP) throw new CommandError("ERR MULTI calls can not be nested");
-    if (room.work > workMax) throw tooMuch("take too long");
-    const reply = runWords(words, room);
-    bytes += textBytesOf(reply);
-    if (bytes > REPLY_BYTES_MAX) throw tooMuch(`answer with more than ${REPLY_BYTES_MAX} bytes`);
-    return reply;
+    return runWords(words, room);
   });
-}
-
-function tooMuch(what: string): Abandoned {
-  return new Abandoned(
-    `ERR Cannot run the transaction: its commands on this key ${what}; the key is unchanged, want fewer at once`,
-  );
 }
 
 /** Null where there is no key, 1 where it had the version, else what it held. */
@@ -90,7 +68,22 @@ function take(words: Words, room: Room): Reply {
 /** @param words of `EVAL`, without its name */
 export function evaluateIn(words: Words, room: Room): Reply {
   const keys = scriptKeysOf(words);
-  return runScript(words.text(0), keys, words.from(2 + keys.length), room);
+  return runScript(words.text(0), keys, words.from(2 + keys.length), {
+    meter: room.meter,
+    nowMs: room.nowMs,
+    get chance() {
+      return room.chance;
+    },
+    call: (given) => callOfScript(given, room),
+  });
+}
+
+/** @param given with the name in capitals */
+function callOfScript(given: readonly string[], room: Room): Reply {
+  const parsed = parseCommand(given);
+  if (parsed !== undefined) return runPaid(parsed, room);
+  const refusal = refusalInScript(given[0]!);
+  throw refusal === undefined ? new CommandError(refusalOf(given[0]!)) : new Refused(refusal);
 }
 
 /** `script count key [key ...] argument [argument ...]` */

@@ -3,14 +3,10 @@
  * loaded are told to the other nodes (`cluster/coordinator/shared-scripts.ts`). One that has just started may not know
  * them; clients send the text when they hear `NOSCRIPT`.
  */
-import { createSHA1 } from "hash-wasm";
-import { bytesOfText } from "./byte-text.ts";
 import { compiledScript } from "./lua/script.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
+import { sha1Hex } from "./sha1.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
-
-/** Made while modules load: its creation does not settle by microtasks alone, as simulated time would have it. */
-const hasher = await createSHA1();
 
 /** With one more the oldest is forgotten, as if the node had been started again. */
 const SCRIPTS_MAX = 1000;
@@ -37,7 +33,7 @@ export class Scripts {
   /** Its SHA-1. @throws CommandError where it is no script */
   remember(source: string): string {
     compiledScript(source);
-    const hash = hasher.init().update(bytesOfText(source)).digest("hex");
+    const hash = sha1Hex(source);
     if (!this.#sources.has(hash) && this.#sources.size >= SCRIPTS_MAX)
       this.#sources.delete(this.#sources.keys().next().value!);
     this.#sources.set(hash, source);

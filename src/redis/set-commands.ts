@@ -5,6 +5,7 @@ import { CommandError, type Reply } from "./reply.ts";
 import type { Room } from "./room.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
+/** May change `a`. Its work grows with `b` only, so that many small sets do not each copy a large one. */
 type Combine = (a: Set<string>, b: Set<string>) => Set<string>;
 
 /** New where there is none; `room.put` makes a change one. */
@@ -18,11 +19,13 @@ function rowsOf(room: Room, words: Words): readonly [member: string][] {
 
 /** `SINTER key [key ...]` and `SINTERSTORE target key [key ...]` */
 function combinations(name: string, combine: Combine): readonly Command[] {
-  const of = (room: Room, keys: readonly string[]): Set<string> =>
-    keys.map((key) => membersOf(room, key)).reduce(combine);
+  const of = (room: Room, keys: readonly string[]): Set<string> => {
+    const [first, ...others] = keys.map((key) => membersOf(room, key));
+    return others.reduce(combine, new Set(first));
+  };
   const answer = reads(name, 1, MANY, (room, words) => [...of(room, words.from(0))]);
   const store = writes(`${name}STORE`, 2, MANY, (room, words) =>
-    room.replace(words.text(0), { kind: "set", items: new Set(of(room, words.from(1))) }),
+    room.replace(words.text(0), { kind: "set", items: of(room, words.from(1)) }),
   );
   return [answer, store].map((command) => ({ ...command, keys: allWords }));
 }
@@ -70,6 +73,12 @@ export const SET_COMMANDS: readonly Command[] = [
   removes("SREM", "set"),
   writes("SPOP", 1, 2, pop),
   ...combinations("SINTER", (a, b) => a.intersection(b)),
-  ...combinations("SUNION", (a, b) => a.union(b)),
-  ...combinations("SDIFF", (a, b) => a.difference(b)),
+  ...combinations("SUNION", (a, b) => {
+    for (const member of b) a.add(member);
+    return a;
+  }),
+  ...combinations("SDIFF", (a, b) => {
+    for (const member of b) a.delete(member);
+    return a;
+  }),
 ];

@@ -52,12 +52,18 @@ function combined(
   { weights, aggregate }: Options,
 ): Map<string, number> {
   const [first, ...others] = sets;
-  if (kind === "DIFF")
-    return new Map([...first!].filter(([member]) => !others.some((set) => set.has(member))));
+  if (kind === "DIFF") {
+    const left = new Map(first);
+    for (const set of others) for (const member of set.keys()) left.delete(member);
+    return left;
+  }
+  // A member is looked for until a set lacks it, so the lookups are no more than all members.
+  const isCommon = (member: string): boolean => others.every((set) => set.has(member));
+  const common = kind === "INTER" ? new Set(first!.keys().filter(isCommon)) : undefined;
   const result = new Map<string, number>();
   for (const [i, set] of sets.entries())
     for (const [member, score] of set) {
-      if (kind === "INTER" && !sets.every((other) => other.has(member))) continue;
+      if (common?.has(member) === false) continue;
       const weighted = score * weights[i]! || 0;
       const before = result.get(member);
       result.set(member, before === undefined ? weighted : aggregate(before, weighted));

@@ -22,7 +22,7 @@ export function inOrder(scores: Scores): readonly Scored[] {
 }
 
 function sorted(scores: Scores): Scored[] {
-  return [...scores].sort(([a, x], [b, y]) => (x === y ? (a < b ? -1 : 1) : x < y ? -1 : 1));
+  return [...scores].sort((a, b) => ((a[1] === b[1] ? a[0] < b[0] : a[1] < b[1]) ? -1 : 1));
 }
 
 export interface Limit {

@@ -179,7 +179,8 @@ function bitOperation(room: Room, words: Words): Reply {
   if (!["AND", "OR", "XOR", "NOT"].includes(operation)) throw new CommandError(SYNTAX_ERROR);
   if (operation === "NOT" && sources.length !== 1)
     throw new CommandError("ERR BITOP NOT must be called with a single source key.");
-  const length = Math.max(...sources.map((text) => text.length));
+  const length = sources.reduce((longest, text) => Math.max(longest, text.length), 0);
+  room.meter.scan(length * sources.length);
   const combined = new Uint8Array(length);
   combined.set(bytesOfText(sources[0]!));
   for (const source of sources.slice(1))
@@ -239,7 +240,7 @@ export const STRING_COMMANDS: readonly Command[] = [
     increment(room, words.text(0), -integerOf(words.text(1))),
   ),
   writes("INCRBYFLOAT", 2, 2, (room, words) => {
-    const sum = addDecimals(textOf(room, words.text(0)) ?? "0", words.text(1));
+    const sum = addDecimals(textOf(room, words.text(0)) ?? "0", words.text(1), room.meter);
     putText(room, words.text(0), sum);
     return sum;
   }),

@@ -13,7 +13,7 @@
 import { ANY_VERSION } from "./atomic-step.ts";
 import { CommandQueue, type Placed } from "./command-queue.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
-import { Abandoned } from "./work.ts";
+import { Abandoned } from "./meter.ts";
 
 export type Outcome = PromiseSettledResult<Reply>;
 

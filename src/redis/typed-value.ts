@@ -59,10 +59,21 @@ function objectOf<Member>(
   members: ReadonlyMap<string, Member>,
   write: (value: Member) => string,
 ): string {
-  const written = [...members].map(
-    ([name, value]) => `${JSON.stringify(jsonTextOf(name))}:${write(value)}`,
+  const written: string[] = [];
+  members.forEach((value, name) =>
+    written.push(`${JSON.stringify(jsonTextOf(name))}:${write(value)}`),
   );
   return `{${written.join(",")}}`;
+}
+
+/** Of all its texts; its encoding has at least as many bytes. */
+export function textLengthOf(value: Value): number {
+  if (value.kind === "string") return value.text.length;
+  let length = 0;
+  for (const name of value.kind === "list" ? value.items : value.items.keys())
+    length += name.length;
+  if (value.kind === "hash") for (const text of value.items.values()) length += text.length;
+  return length;
 }
 
 /** What the key may hold, where only that is asked. */
@@ -91,16 +102,20 @@ function collectionOf(kind: Exclude<Kind, "string">, json: unknown): Value | und
     const items = json.map(byteTextOfJson);
     return kind === "list" ? { kind, items } : { kind, items: new Set(items) };
   }
-  const entries = Object.entries(json);
+  // `JSON.parse` made it, so all its members are its own.
+  const members = json as Readonly<Record<string, unknown>>;
   if (kind === "hash") {
-    if (!entries.every(([, value]) => typeof value === "string")) return undefined;
-    const fields = entries.map(
-      ([name, value]) => [byteTextOfJson(name), byteTextOfJson(value as string)] as const,
-    );
-    return { kind, items: new Map(fields) };
+    const fields = new Map<string, string>();
+    for (const name of Object.keys(members)) {
+      const text = members[name];
+      if (typeof text !== "string") return undefined;
+      fields.set(byteTextOfJson(name), byteTextOfJson(text));
+    }
+    return { kind, items: fields };
   }
   const scores = new Map<string, number>();
-  for (const [member, given] of entries) {
+  for (const member of Object.keys(members)) {
+    const given = members[member];
     const score = typeof given === "string" ? scoreOf(given) : given;
     if (typeof score !== "number") return undefined;
     scores.set(byteTextOfJson(member), score);

@@ -2,6 +2,7 @@
 import { CommandError, scoreOf } from "./reply.ts";
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
+const KEYWORD_LENGTH_MAX = 64;
 const INT64_MAX = 2n ** 63n - 1n;
 
 export const SYNTAX_ERROR = "ERR syntax error";
@@ -26,7 +27,8 @@ export class Words {
 
   /** For the words of the language, which may have any case; "" behind the last one. */
   upper(at: number): string {
-    return this.#words[at]?.toUpperCase() ?? "";
+    const word = this.#words[at] ?? "";
+    return word.length > KEYWORD_LENGTH_MAX ? word : word.toUpperCase();
   }
 
   /** For places and counts: what lies beyond all of them stays there, rounded. */

@@ -210,7 +210,7 @@ for (const [kind, properties] of Object.entries(KINDS))
         "EXEC",
         "ZADD big 0 behind",
       );
-      expect(messageOf(list(replies.at(-2))[0])).toContain("the key is unchanged");
+      expect(messageOf(list(replies.at(-2))[0])).toContain("nothing of it is stored");
       expect(messageOf(list(world.runUntil(a.exec(...heavy))).at(-1))).toContain("has not run");
       expect(a.ask("ZMSCORE big before new behind", "GET after")).toEqual([["0", null, "0"], null]);
     });

@@ -203,12 +203,11 @@ test("an answer that would never end is refused", async () => {
   const client = new TestClient();
   const refusal = "-ERR Cannot answer with more than 67108864 bytes: want less at once\r\n";
   expect(await client.ask(`MGET${" a".repeat(1000)}\r\n`)).toBe(refusal);
+  const tooMuch = "units of work; nothing of it is stored, want less at once\r\n";
   const script =
     "local a, t = redis.call('GET', KEYS[1]), {} for i = 1, 1000 do t[i] = a end return t";
-  expect(await client.ask(`EVAL_RO "${script}" 1 a\r\n`)).toBe(refusal);
-  expect(await client.ask(`MULTI\r\n${"GET a\r\n".repeat(100)}EXEC\r\n`)).toEndWith(
-    "more than 67108864 bytes; the key is unchanged, want fewer at once\r\n",
-  );
+  expect(await client.ask(`EVAL_RO "${script}" 1 a\r\n`)).toEndWith(tooMuch);
+  expect(await client.ask(`MULTI\r\n${"GET a\r\n".repeat(100)}EXEC\r\n`)).toEndWith(tooMuch);
 });
 
 test("a command that is not here is refused with the reason", async () => {

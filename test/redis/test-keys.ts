@@ -43,7 +43,7 @@ export class TestKeys {
   }
 
   #runAt(key, commands, keys) {
-    const otherKeys = keys.filter((k) => k !== key);
+    const otherKeys = [...new Set(keys)].filter((k) => k !== key);
     const others = otherKeys.map((k) => ({ key: k, entry: this.#stored(k) }));
     const call = decodeCall(encodeCall({ key, commands, others }));
     const { change, result } = runCall(call, this.#stored(key), {

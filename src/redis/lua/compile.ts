@@ -1,20 +1,21 @@
 /**
  * Lua 5.1 from its syntax tree to closures, once; a run then only calls them.
  *
- * Every local has its place when the script is compiled: so many scopes up, and an index there. Each run has a `Meter`,
- * which each call and each turn of a loop pays.
+ * Every local has its place when the script is compiled: so many scopes up, and an index there. The compiler also adds
+ * up the work of each block's own statements and expressions, and the block pays that sum whenever it begins.
  */
 import { type Expression, type Statement, parse } from "luaparse";
-import { BINARY, concatenated, indexed, lengthOf, negated } from "./operators.ts";
+import { BINARY, assign, called, indexed, lengthOf, negated } from "./operators.ts";
 import {
   LuaError,
   type LuaFunction,
   LuaTable,
   type LuaValue,
-  type Meter,
+  type Run,
+  TABLE_WORK,
   isTrue,
   numberOf,
-  typeOf,
+  rawSet,
 } from "./values.ts";
 
 /** The locals of one block in one run. */
@@ -23,11 +24,6 @@ interface Scope {
   readonly up: Scope | undefined;
   readonly run: Run;
   readonly varargs: readonly LuaValue[];
-}
-
-export interface Run {
-  readonly meter: Meter;
-  readonly globals: ReadonlyMap<string, LuaValue>;
 }
 
 type Evaluate = (scope: Scope) => LuaValue;
@@ -43,18 +39,29 @@ const PARSING = {
   ranges: true,
 } as const;
 
+/** As in Lua. */
+const BLOCK_DEPTH_MAX = 200;
 const BREAK = "break";
 const NOTHING: readonly LuaValue[] = [];
 
-/** The names of a block while it is compiled. */
+/** Units of work (`meter.ts`) for the scope of a block, and for a closure. An expression or a statement is one. */
+const BLOCK_WORK = 2;
+const CLOSURE_WORK = 4;
+
+/** The names of a block while it is compiled, and its work so far. */
 class Names {
   readonly source: string;
-  readonly #names: string[] = [];
+  work = BLOCK_WORK;
+  readonly #indexes = new Map<string, number>();
   readonly #up: Names | undefined;
+  readonly #depth: number;
+  #count = 0;
 
   constructor(source: string, up?: Names) {
     this.source = source;
     this.#up = up;
+    this.#depth = up === undefined ? 0 : up.#depth + 1;
+    if (this.#depth > BLOCK_DEPTH_MAX) throw new LuaError("it is nested too deeply");
   }
 
   /** For a block inside of this one. */
@@ -63,15 +70,18 @@ class Names {
   }
 
   /** A later one of the same name hides the earlier. */
-  declare(name: string): number {
-    return this.#names.push(name) - 1;
+  declare(name: string): void {
+    this.work++;
+    this.#indexes.set(name, this.#count++);
   }
 
   find(name: string): { readonly hops: number; readonly index: number } | undefined {
-    const index = this.#names.lastIndexOf(name);
-    if (index >= 0) return { hops: 0, index };
-    const found = this.#up?.find(name);
-    return found && { hops: found.hops + 1, index: found.index };
+    let hops = 0;
+    let index = this.#indexes.get(name);
+    for (let up = this.#up; index === undefined && up !== undefined; up = up.#up, hops++)
+      index = up.#indexes.get(name);
+    this.work += hops >> 2;
+    return index === undefined ? undefined : { hops, index };
   }
 }
 
@@ -98,6 +108,7 @@ export function compile(source: string): (run: Run) => readonly LuaValue[] {
 function block(statements: readonly Statement[], names: Names): Execute {
   const steps = statements.map((given) => statement(given, names));
   return (scope) => {
+    scope.run.meter.pay(names.work);
     for (const step of steps) {
       const signal = step(scope);
       if (signal !== undefined) return signal;
@@ -113,6 +124,7 @@ function nested(statements: readonly Statement[], names: Names): Execute {
 }
 
 function statement(given: Statement, names: Names): Execute {
+  names.work++;
   switch (given.type) {
     case "LocalStatement":
     case "AssignmentStatement": {
@@ -123,7 +135,7 @@ function statement(given: Statement, names: Names): Execute {
       const targets = given.variables.map((variable) => assignment(variable, names));
       return (scope) => {
         const found = values(scope);
-        for (const [at, assign] of targets.entries()) assign(scope, found[at]);
+        for (let at = 0; at < targets.length; at++) targets[at]!(scope, found[at]);
         return undefined;
       };
     }
@@ -164,6 +176,7 @@ function assignment(
   target: KindOf<"Identifier" | "MemberExpression" | "IndexExpression">,
   names: Names,
 ): (scope: Scope, value: LuaValue) => void {
+  names.work++;
   if (target.type === "Identifier") {
     const place = names.find(target.name);
     if (place === undefined)
@@ -174,13 +187,7 @@ function assignment(
   }
   const base = one(target.base, names);
   const key = memberKey(target, names);
-  return (scope, value) => {
-    const table = base(scope);
-    if (!(table instanceof LuaTable))
-      throw new LuaError(`attempt to index a ${typeOf(table)} value`);
-    scope.run.meter.make(16);
-    table.set(key(scope), value);
-  };
+  return (scope, value) => assign(base(scope), key(scope), value, scope.run);
 }
 
 /** Of `base[index]` and `base.name`. */
@@ -193,11 +200,11 @@ function functionStatement(given: KindOf<"FunctionDeclaration">, names: Names): 
   if (identifier === null) throw new LuaError("a function needs a name here");
   // A local one is known inside of itself, too.
   if (given.isLocal && identifier.type === "Identifier") names.declare(identifier.name);
-  const assign = assignment(identifier, names);
+  const store = assignment(identifier, names);
   const isMethod = identifier.type === "MemberExpression" && identifier.indexer === ":";
   const made = functionOf(given, names, isMethod);
   return (scope) => {
-    assign(scope, made(scope));
+    store(scope, made(scope));
     return undefined;
   };
 }
@@ -207,6 +214,7 @@ function functionOf(
   outer: Names,
   isMethod = false,
 ): (scope: Scope) => LuaFunction {
+  outer.work += CLOSURE_WORK;
   const names = outer.inner();
   if (isMethod) names.declare("self");
   let hasVarargs = false;
@@ -216,14 +224,10 @@ function functionOf(
   const count = given.parameters.length - Number(hasVarargs) + Number(isMethod);
   const body = block(given.body, names);
   return (scope) => (args) => {
-    const { meter } = scope.run;
-    meter.step();
     const varargs = hasVarargs ? args.slice(count) : NOTHING;
     const own: Scope = { slots: args.slice(0, count), up: scope, run: scope.run, varargs };
-    return meter.within(() => {
-      const signal = body(own);
-      return Array.isArray(signal) ? signal : NOTHING;
-    });
+    const signal = body(own);
+    return Array.isArray(signal) ? signal : NOTHING;
   };
 }
 
@@ -244,10 +248,12 @@ function loop(given: Kind<"WhileStatement" | "RepeatStatement">, names: Names): 
   const own = names.inner();
   const isWhile = given.type === "WhileStatement";
   const body = block(given.body, own);
+  const before = names.work;
   const condition = one(given.condition, isWhile ? names : own);
+  // Each turn evaluates the condition again.
+  own.work += names.work - before;
   return (scope) => {
     while (!isWhile || isTrue(condition(scope))) {
-      scope.run.meter.step();
       const turn = inner(scope);
       const signal = body(turn);
       if (signal !== undefined) return signal === BREAK ? undefined : signal;
@@ -259,18 +265,18 @@ function loop(given: Kind<"WhileStatement" | "RepeatStatement">, names: Names): 
 
 function countingLoop(given: Kind<"ForNumericStatement">, names: Names): Execute {
   const bounds = [given.start, given.end, ...(given.step === null ? [] : [given.step])];
+  names.work += BLOCK_WORK * bounds.length;
   const evaluated = bounds.map((bound) => one(bound, names));
   const own = names.inner();
   own.declare(given.variable.name);
   const body = block(given.body, own);
   return (scope) => {
     const [start, end, step = 1] = evaluated.map((bound) => {
-      const value = numberOf(bound(scope));
+      const value = numberOf(bound(scope), scope.run.meter);
       if (value === undefined) throw new LuaError("'for' needs numbers");
       return value;
     });
     for (let at = start!; step > 0 ? at <= end! : at >= end!; at += step) {
-      scope.run.meter.step();
       const turn = inner(scope);
       turn.slots[0] = at;
       const signal = body(turn);
@@ -281,6 +287,7 @@ function countingLoop(given: Kind<"ForNumericStatement">, names: Names): Execute
 }
 
 function iteratingLoop(given: Kind<"ForGenericStatement">, names: Names): Execute {
+  const count = given.variables.length;
   const iterators = all(given.iterators, names);
   const own = names.inner();
   for (const { name } of given.variables) own.declare(name);
@@ -289,21 +296,15 @@ function iteratingLoop(given: Kind<"ForGenericStatement">, names: Names): Execut
     const [next, state, first] = iterators(scope);
     let control = first;
     for (;;) {
-      scope.run.meter.step();
-      const values = called(next, [state, control]);
+      const values = called(next, [state, control], scope.run);
       control = values[0];
       if (control === undefined) return undefined;
       const turn = inner(scope);
-      turn.slots.push(...values.slice(0, given.variables.length));
+      for (let at = 0; at < count; at++) turn.slots[at] = values[at];
       const signal = body(turn);
       if (signal !== undefined) return signal === BREAK ? undefined : signal;
     }
   };
-}
-
-export function called(callee: LuaValue, args: readonly LuaValue[]): readonly LuaValue[] {
-  if (typeof callee === "function") return callee(args);
-  throw new LuaError(`attempt to call a ${typeOf(callee)} value`);
 }
 
 /**
@@ -319,7 +320,14 @@ function all(expressions: readonly Expression[], names: Names, ownPairs = 0): Ev
   const isSingle = pairsAround(names.source, last) > (isAlone ? ownPairs : 0);
   const rest = isSingle ? only(one(last, names)) : many(last, names);
   if (first.length === 0) return rest;
-  return (scope) => [...first.map((evaluate) => evaluate(scope)), ...rest(scope)];
+  return (scope) => {
+    const values: LuaValue[] = [];
+    for (const evaluate of first) values.push(evaluate(scope));
+    const others = rest(scope);
+    scope.run.meter.pay(others.length);
+    for (const value of others) values.push(value);
+    return values;
+  };
 }
 
 function only(evaluate: Evaluate): EvaluateAll {
@@ -355,27 +363,27 @@ function call(base: Expression, args: EvaluateAll, names: Names): EvaluateAll {
   if (base.type === "MemberExpression" && base.indexer === ":") {
     const object = one(base.base, names);
     const { name } = base.identifier;
+    names.work += 4;
     return (scope) => {
-      scope.run.meter.step();
       const self = object(scope);
-      return called(indexed(self, name, scope.run.globals), [self, ...args(scope)]);
+      return called(indexed(self, name, scope.run), [self, ...args(scope)], scope.run);
     };
   }
   const callee = one(base, names);
-  return (scope) => {
-    scope.run.meter.step();
-    return called(callee(scope), args(scope));
-  };
+  return (scope) => called(callee(scope), args(scope), scope.run);
 }
 
 function one(given: Expression, names: Names): Evaluate {
+  names.work++;
   switch (given.type) {
     case "Identifier":
       return variable(given.name, names);
     case "StringLiteral":
     case "NumericLiteral":
-    case "BooleanLiteral":
-      return () => given.value;
+    case "BooleanLiteral": {
+      const { value } = given;
+      return () => value;
+    }
     case "NilLiteral":
       return () => undefined;
     case "FunctionDeclaration":
@@ -386,7 +394,8 @@ function one(given: Expression, names: Names): Evaluate {
     case "IndexExpression": {
       const base = one(given.base, names);
       const key = memberKey(given, names);
-      return (scope) => indexed(base(scope), key(scope), scope.run.globals);
+      names.work++;
+      return (scope) => indexed(base(scope), key(scope), scope.run);
     }
     case "UnaryExpression":
       return unary(given, names);
@@ -410,11 +419,10 @@ function one(given: Expression, names: Names): Evaluate {
 
 function variable(name: string, names: Names): Evaluate {
   const place = names.find(name);
-  if (place === undefined)
-    return ({ run }) => {
-      if (run.globals.has(name)) return run.globals.get(name);
-      throw new LuaError(`Script attempted to access nonexistent global variable '${name}'`);
-    };
+  if (place === undefined) {
+    names.work += 1 + (name.length >> 4);
+    return ({ run }) => run.global(name);
+  }
   const { hops, index } = place;
   if (hops === 0) return (scope) => scope.slots[index];
   return (scope) => scopeAt(scope, hops).slots[index];
@@ -432,9 +440,11 @@ function tableOf(given: KindOf<"TableConstructorExpression">, names: Names): Eva
   }
   const values = all(listed, names);
   return (scope) => {
-    scope.run.meter.make(16 * (given.fields.length + 1));
-    const table = new LuaTable(values(scope));
-    for (const [key, value] of keyed) table.set(key(scope), value(scope));
+    const { meter } = scope.run;
+    const items = values(scope);
+    meter.pay(TABLE_WORK + items.length);
+    const table = new LuaTable(items);
+    for (const [key, value] of keyed) rawSet(table, key(scope), value(scope), meter);
     return table;
   };
 }
@@ -443,7 +453,11 @@ function unary({ operator, argument }: KindOf<"UnaryExpression">, names: Names):
   const value = one(argument, names);
   if (operator === "not") return (scope) => !isTrue(value(scope));
   if (operator === "#") return (scope) => lengthOf(value(scope));
-  if (operator === "-") return (scope) => negated(value(scope));
+  if (operator === "-")
+    return (scope) => {
+      const operand = value(scope);
+      return negated(operand, operand, scope.run);
+    };
   throw new LuaError(`the operator ${operator} is not a part of Lua 5.1`);
 }
 
@@ -451,14 +465,8 @@ function binary(given: KindOf<"BinaryExpression">, names: Names): Evaluate {
   const { operator } = given;
   const left = one(given.left, names);
   const right = one(given.right, names);
-  if (operator === "..")
-    return (scope) => {
-      const text = concatenated(left(scope), right(scope));
-      scope.run.meter.make(text.length);
-      return text;
-    };
   const compute = BINARY[operator];
   if (compute === undefined)
     throw new LuaError(`the operator ${operator} is not a part of Lua 5.1`);
-  return (scope) => compute(left(scope), right(scope));
+  return (scope) => compute(left(scope), right(scope), scope.run);
 }

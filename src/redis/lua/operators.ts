@@ -1,15 +1,81 @@
-/** What the operators of Lua do with values of each type. */
-import { LuaError, LuaTable, type LuaValue, numberOf, textOf, typeOf } from "./values.ts";
+/** What the operators of Lua do with values of each type, and with their metatables. Long strings pay by length. */
+import { Abandoned } from "../meter.ts";
+import {
+  LuaError,
+  LuaTable,
+  type LuaValue,
+  NULL,
+  type Run,
+  isText,
+  isTrue,
+  numberOf,
+  payForKey,
+  rawSet,
+  textOf,
+  typeOf,
+} from "./values.ts";
 
-export function indexed(
-  base: LuaValue,
-  key: LuaValue,
-  globals: ReadonlyMap<string, LuaValue>,
-): LuaValue {
-  if (base instanceof LuaTable) return base.get(key);
-  const strings = typeof base === "string" ? globals.get("string") : undefined;
-  if (strings instanceof LuaTable) return strings.get(key);
-  throw new LuaError(`attempt to index a ${typeOf(base)} value (field '${textOf(key)}')`);
+/** Of calls within calls. Each takes several frames of the node's own stack. */
+const DEPTH_MAX = 200;
+/** Of tables that `__index` or `__newindex` lead through, as in Lua. */
+const CHAIN_MAX = 100;
+const CALL_WORK = 3;
+
+/** An error leaves `run.depth` too high, and `pcall` restores it. */
+export function called(callee: LuaValue, args: readonly LuaValue[], run: Run): readonly LuaValue[] {
+  const target = typeof callee === "function" ? callee : metamethod(callee, "__call");
+  if (typeof target !== "function") throw new LuaError(`attempt to call a ${typeOf(callee)} value`);
+  run.meter.pay(CALL_WORK + (args.length >> 1));
+  if (++run.depth > DEPTH_MAX) throw stackOverflow();
+  const results = target(target === callee ? args : [callee, ...args], run);
+  run.depth--;
+  return results;
+}
+
+export function stackOverflow(): Abandoned {
+  return new Abandoned(
+    `ERR Cannot go on with the script: stack overflow, want at most ${DEPTH_MAX} nested calls; nothing of it is stored`,
+  );
+}
+
+export function metamethod(value: LuaValue, name: string): LuaValue {
+  return value instanceof LuaTable ? value.metatable?.get(name) : undefined;
+}
+
+export function indexed(start: LuaValue, key: LuaValue, run: Run): LuaValue {
+  let base = start;
+  for (let hops = 0; hops < CHAIN_MAX; hops++) {
+    payForKey(key, run.meter);
+    if (typeof base === "string") base = run.global("string");
+    if (!(base instanceof LuaTable)) throw notIndexable(base, key);
+    const value = base.get(key);
+    const handler = value === undefined ? metamethod(base, "__index") : undefined;
+    if (handler === undefined) return value;
+    if (typeof handler === "function") return called(handler, [base, key], run)[0];
+    run.meter.pay(3);
+    base = handler;
+  }
+  throw new LuaError("loop in gettable");
+}
+
+export function assign(start: LuaValue, key: LuaValue, value: LuaValue, run: Run): void {
+  let base = start;
+  for (let hops = 0; hops < CHAIN_MAX; hops++) {
+    if (!(base instanceof LuaTable)) throw notIndexable(base, key);
+    const handler = metamethod(base, "__newindex");
+    if (handler === undefined || base.get(key) !== undefined)
+      return rawSet(base, key, value, run.meter);
+    payForKey(key, run.meter);
+    if (typeof handler === "function") return void called(handler, [base, key, value], run);
+    run.meter.pay(3);
+    base = handler;
+  }
+  throw new LuaError("loop in settable");
+}
+
+function notIndexable(base: LuaValue, key: LuaValue): LuaError {
+  const field = isText(key) ? ` (field '${String(key).slice(0, 64)}')` : "";
+  return new LuaError(`attempt to index a ${typeOf(base)} value${field}`);
 }
 
 export function lengthOf(value: LuaValue): number {
@@ -17,54 +83,95 @@ export function lengthOf(value: LuaValue): number {
   throw new LuaError(`attempt to get length of a ${typeOf(value)} value`);
 }
 
-export function negated(value: LuaValue): number {
-  return -operand(value);
+/** `tostring` */
+export function shown(value: LuaValue, run: Run): LuaValue {
+  if (isText(value)) return textOf(value, run.meter);
+  if (value === undefined) return "nil";
+  if (typeof value === "boolean") return String(value);
+  if (value === NULL) return "userdata: (nil)";
+  const handler = metamethod(value, "__tostring");
+  if (handler !== undefined) return called(handler, [value], run)[0];
+  run.meter.pay(24);
+  return `${typeOf(value)}: 0x${run.addressOf(value).toString(16).padStart(8, "0")}`;
 }
 
-function operand(value: LuaValue): number {
-  const number = numberOf(value);
-  if (number !== undefined) return number;
-  throw new LuaError(`attempt to perform arithmetic on a ${typeOf(value)} value`);
+type Operator = (left: LuaValue, right: LuaValue, run: Run) => LuaValue;
+
+function arithmetic(name: string, compute: (a: number, b: number) => number): Operator {
+  return (left, right, run) => {
+    if (typeof left === "number" && typeof right === "number") return compute(left, right);
+    const a = numberOf(left, run.meter);
+    const b = numberOf(right, run.meter);
+    if (a !== undefined && b !== undefined) return compute(a, b);
+    const handler = metamethod(left, name) ?? metamethod(right, name);
+    if (handler !== undefined) return called(handler, [left, right], run)[0];
+    const type = typeOf(a === undefined ? left : right);
+    throw new LuaError(`attempt to perform arithmetic on a ${type} value`);
+  };
 }
 
-export function concatenated(left: LuaValue, right: LuaValue): string {
-  for (const value of [left, right])
-    if (typeof value !== "string" && typeof value !== "number")
-      throw new LuaError(`attempt to concatenate a ${typeOf(value)} value`);
-  return textOf(left) + textOf(right);
+/** Takes its operand twice, as `__unm` does. */
+export const negated = arithmetic("__unm", (a) => -a);
+
+function concatenated(left: LuaValue, right: LuaValue, run: Run): LuaValue {
+  if (isText(left) && isText(right)) {
+    const a = textOf(left, run.meter);
+    const b = textOf(right, run.meter);
+    run.meter.copy(64 + a.length + b.length);
+    return a + b;
+  }
+  const handler = metamethod(left, "__concat") ?? metamethod(right, "__concat");
+  if (handler !== undefined) return called(handler, [left, right], run)[0];
+  throw new LuaError(`attempt to concatenate a ${typeOf(isText(left) ? right : left)} value`);
 }
 
-/** What the operators between two values make of them, but for `..`, which costs more for more text. */
-export const BINARY: Readonly<Record<string, (left: LuaValue, right: LuaValue) => LuaValue>> = {
-  "==": (a, b) => a === b,
-  "~=": (a, b) => a !== b,
-  "<": (a, b) => orderOf(a, b) < 0,
-  "<=": (a, b) => orderOf(a, b) <= 0,
-  ">": (a, b) => orderOf(a, b) > 0,
-  ">=": (a, b) => orderOf(a, b) >= 0,
-  "+": (a, b) => operand(a) + operand(b),
-  "-": (a, b) => operand(a) - operand(b),
-  "*": (a, b) => operand(a) * operand(b),
-  "/": (a, b) => operand(a) / operand(b),
-  "%": (a, b) => remainder(operand(a), operand(b)),
-  "^": (a, b) => operand(a) ** operand(b),
+export function isRawEqual(left: LuaValue, right: LuaValue, { meter }: Run): boolean {
+  if (typeof left === "string" && typeof right === "string" && left.length === right.length)
+    meter.copy(left.length);
+  return left === right;
+}
+
+function isEqual(left: LuaValue, right: LuaValue, run: Run): boolean {
+  return isRawEqual(left, right, run) || compared("__eq", left, right, run) === true;
+}
+
+/** `undefined` unless both have the same metamethod. */
+function compared(name: string, left: LuaValue, right: LuaValue, run: Run): boolean | undefined {
+  const handler = metamethod(left, name);
+  if (handler === undefined || !isRawEqual(handler, metamethod(right, name), run)) return undefined;
+  return isTrue(called(handler, [left, right], run)[0]);
+}
+
+export function isLess(left: LuaValue, right: LuaValue, run: Run): boolean {
+  if (typeof left === "number" && typeof right === "number") return left < right;
+  if (typeof left === "string" && typeof right === "string") {
+    run.meter.scan(Math.min(left.length, right.length) >> 2);
+    return left < right;
+  }
+  const outcome = compared("__lt", left, right, run);
+  if (outcome !== undefined) return outcome;
+  const [a, b] = [typeOf(left), typeOf(right)];
+  throw new LuaError(`attempt to compare ${a === b ? `two ${a} values` : `${a} with ${b}`}`);
+}
+
+function isAtMost(left: LuaValue, right: LuaValue, run: Run): boolean {
+  if (typeof left === "number" && typeof right === "number") return left <= right;
+  return compared("__le", left, right, run) ?? !isLess(right, left, run);
+}
+
+export const BINARY: Readonly<Record<string, Operator>> = {
+  "==": isEqual,
+  "~=": (a, b, run) => !isEqual(a, b, run),
+  "<": isLess,
+  "<=": isAtMost,
+  ">": (a, b, run) => isLess(b, a, run),
+  ">=": (a, b, run) => isAtMost(b, a, run),
+  "..": concatenated,
+  "+": arithmetic("__add", (a, b) => a + b),
+  "-": arithmetic("__sub", (a, b) => a - b),
+  "*": arithmetic("__mul", (a, b) => a * b),
+  "/": arithmetic("__div", (a, b) => a / b),
+  // The remainder has the sign of the divisor, unlike ours.
+  "%": arithmetic("__mod", (a, b) => a - Math.floor(a / b) * b),
+  "^": arithmetic("__pow", (a, b) => a ** b),
 };
-
-/** Has the sign of the divisor, unlike ours. */
-function remainder(a: number, b: number): number {
-  return a - Math.floor(a / b) * b;
-}
-
-/** NaN where one of them is, so that nothing holds. */
-export function orderOf(left: LuaValue, right: LuaValue): number {
-  if (typeof left === "number" && typeof right === "number")
-    return left === right ? 0 : left - right;
-  if (typeof left === "string" && typeof right === "string")
-    return left === right ? 0 : left < right ? -1 : 1;
-  const types = [typeOf(left), typeOf(right)];
-  throw new LuaError(
-    types[0] === types[1]
-      ? `attempt to compare two ${types[0]} values`
-      : `attempt to compare ${types[0]} with ${types[1]}`,
-  );
-}

@@ -3,7 +3,8 @@
  *
  * Going back may take exponentially long, so each step is paid to the run's `Meter`.
  */
-import { LuaError, type LuaValue, type Meter } from "./values.ts";
+import type { Meter } from "../meter.ts";
+import { LuaError, type LuaValue } from "./values.ts";
 
 /** Where a group lies; `end` is -1 while it is open, and `POSITION` for `()`. */
 interface Group {
@@ -20,6 +21,10 @@ export interface Match {
 
 const POSITION = -2;
 const GROUPS_MAX = 32;
+/** Units of work for a search, for each capture, and for one step of the pattern. */
+const SEARCH_WORK = 12;
+const CAPTURE_WORK = 4;
+const STEP_WORK = 4;
 
 const CLASSES: Readonly<Record<string, RegExp>> = {
   a: /[a-z]/i,
@@ -34,6 +39,17 @@ const CLASSES: Readonly<Record<string, RegExp>> = {
   z: /\0/,
 };
 
+/** For each letter that names a class, which bytes are in it. `%D` is what `%d` is not. */
+const CLASS_BYTES: ReadonlyMap<string, readonly boolean[]> = new Map(
+  Object.entries(CLASSES).flatMap(([name, members]) => {
+    const bytes = Array.from({ length: 256 }, (_, byte) => members.test(String.fromCharCode(byte)));
+    return [
+      [name, bytes],
+      [name.toUpperCase(), bytes.map((isIn) => !isIn)],
+    ];
+  }),
+);
+
 /** The first match at or behind `from`. */
 export function findMatch(
   text: string,
@@ -41,6 +57,7 @@ export function findMatch(
   from: number,
   meter: Meter,
 ): Match | undefined {
+  meter.pay(SEARCH_WORK);
   const isAnchored = pattern.startsWith("^");
   const matcher = new Matcher(text, isAnchored ? pattern.slice(1) : pattern, meter);
   for (let start = from; start <= text.length; start++) {
@@ -54,7 +71,8 @@ class Matcher {
   readonly #text: string;
   readonly #pattern: string;
   readonly #meter: Meter;
-  #groups: Group[] = [];
+  /** Empty again after an attempt that fails. */
+  readonly #groups: Group[] = [];
 
   constructor(text: string, pattern: string, meter: Meter) {
     this.#text = text;
@@ -63,9 +81,9 @@ class Matcher {
   }
 
   matchAt(start: number): Match | undefined {
-    this.#groups = [];
     const end = this.#go(start, 0);
     if (end < 0) return undefined;
+    this.#meter.copy((end - start) * (1 + this.#groups.length));
     return { start, end, whole: this.#text.slice(start, end), captures: this.#captures() };
   }
 
@@ -78,7 +96,7 @@ class Matcher {
 
   /** Where the rest of the pattern, from `step` on, ends if it begins at `at`; -1 where it does not fit. */
   #go(at: number, step: number): number {
-    this.#meter.step();
+    this.#meter.pay(STEP_WORK);
     const pattern = this.#pattern;
     if (step >= pattern.length) return at;
     const character = pattern[step];
@@ -89,13 +107,14 @@ class Matcher {
       const next = pattern[step + 1] ?? "";
       if (next === "b") return this.#balanced(at, step);
       if (next === "f") return this.#frontier(at, step);
-      if (/\d/.test(next)) return this.#again(at, step);
+      if (next >= "0" && next <= "9") return this.#again(at, step);
     }
     return this.#repeated(at, step);
   }
 
   #open(at: number, step: number): number {
     if (this.#groups.length >= GROUPS_MAX) throw new LuaError("too many captures");
+    this.#meter.pay(CAPTURE_WORK);
     const isPosition = this.#pattern[step + 1] === ")";
     this.#groups.push({ start: at, end: isPosition ? POSITION : -1 });
     const end = this.#go(at, step + (isPosition ? 2 : 1));
@@ -104,6 +123,7 @@ class Matcher {
   }
 
   #close(at: number, step: number): number {
+    this.#meter.pay(this.#groups.length);
     const group = this.#groups.findLast(({ end }) => end === -1);
     if (group === undefined) throw new LuaError("invalid pattern capture");
     group.end = at;
@@ -118,7 +138,7 @@ class Matcher {
     if (this.#text[at] !== open) return -1;
     let depth = 1;
     for (let end = at + 1; end < this.#text.length; end++) {
-      this.#meter.step();
+      this.#meter.pay(1);
       if (this.#text[end] === close) depth--;
       else if (this.#text[end] === open) depth++;
       if (depth === 0) return this.#go(end + 1, step + 4);
@@ -138,6 +158,7 @@ class Matcher {
   #again(at: number, step: number): number {
     const group = this.#groups[Number(this.#pattern[step + 1]) - 1];
     if (group === undefined || group.end < 0) throw new LuaError("invalid capture index");
+    this.#meter.copy(64 + group.end - group.start);
     const text = this.#text.slice(group.start, group.end);
     return this.#text.startsWith(text, at) ? this.#go(at + text.length, step + 2) : -1;
   }
@@ -164,7 +185,6 @@ class Matcher {
   ): number {
     let count = 0;
     while (count < most && fits(at + count)) count++;
-    this.#meter.step(count);
     for (; count >= least; count--) {
       const end = this.#go(at + count, step);
       if (end >= 0) return end;
@@ -190,6 +210,7 @@ class Matcher {
     // A bracket right at the start is a member.
     let at = step + (this.#pattern[step + 1] === "^" ? 2 : 1);
     do {
+      this.#meter.pay(1);
       if (at >= this.#pattern.length) throw new LuaError("malformed pattern (missing ']')");
       at += this.#pattern[at] === "%" ? 2 : 1;
     } while (this.#pattern[at] !== "]");
@@ -197,6 +218,7 @@ class Matcher {
   }
 
   #isOf(character: string, start: number, end: number): boolean {
+    this.#meter.pay(1 + ((end - start) >> 2) * 2);
     const pattern = this.#pattern;
     if (pattern[start] === ".") return true;
     if (pattern[start] === "%") return isOfClass(character, pattern[start + 1]!);
@@ -214,9 +236,7 @@ class Matcher {
   }
 }
 
-/** `%D` is what `%d` is not; `%.` is a point. */
+/** `%.` is a point. */
 function isOfClass(character: string, name: string): boolean {
-  const members = CLASSES[name.toLowerCase()];
-  if (members === undefined) return character === name;
-  return members.test(character) === (name === name.toLowerCase());
+  return CLASS_BYTES.get(name)?.[character.charCodeAt(0)] ?? character === name;
 }

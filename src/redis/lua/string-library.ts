@@ -1,18 +1,24 @@
 /** `string.*` */
-import { called } from "./compile.ts";
+import { byteText, bytesOfText } from "../byte-text.ts";
+import type { Meter } from "../meter.ts";
+import { type Arguments, library, libraryFunction } from "./arguments.ts";
+import { DIGITS_WORK, exponentText, fixedText, generalText } from "./number-text.ts";
+import { called, indexed, shown } from "./operators.ts";
 import { type Match, findMatch } from "./patterns.ts";
 import {
   LuaError,
   type LuaFunction,
   LuaTable,
   type LuaValue,
-  type Meter,
-  generalText,
+  isText,
   isTrue,
   textOf,
+  typeOf,
 } from "./values.ts";
-import { type Arguments, library } from "./arguments.ts";
 
+/** Units of work for a buffer of bytes, and for one directive of a format. */
+const BUFFER_WORK = 24;
+const DIRECTIVE_WORK = 30;
 /** What a character stands for itself in a pattern without. */
 const SPECIAL = /[\^$*+?.([%-]/;
 
@@ -21,84 +27,114 @@ function placeOf(index: number, length: number): number {
   return index < 0 ? Math.max(1, length + index + 1) : Math.max(1, index);
 }
 
-function sub(args: Arguments): LuaValue {
-  const text = args.text(0);
-  const end = args.integer(2, -1);
-  const last = end < 0 ? text.length + end + 1 : end;
-  return text.slice(placeOf(args.integer(1), text.length) - 1, Math.max(0, last));
+/** From the first place to the last one, both included. */
+function partOf(text: string, first: number, last: number): string {
+  const end = last < 0 ? text.length + last + 1 : last;
+  return text.slice(placeOf(first, text.length) - 1, Math.max(0, end));
+}
+
+/** `indexOf` alone may take the product of both lengths. */
+function plainIndex(text: string, wanted: string, from: number, meter: Meter): number {
+  const head = wanted.slice(0, 1);
+  for (let start = from; ;) {
+    const at = text.indexOf(head, start);
+    meter.copy(64 + ((at < 0 ? text.length : at) - start) / 4 + wanted.length);
+    if (at < 0 || text.startsWith(wanted, at)) return at;
+    start = at + 1;
+  }
 }
 
 function shownCaptures({ captures, whole }: Match): readonly LuaValue[] {
   return captures.length === 0 ? [whole] : captures;
 }
 
-function find(args: Arguments, meter: Meter): readonly LuaValue[] {
-  const [text, pattern] = [args.text(0), args.text(1)];
+function find(args: Arguments): readonly LuaValue[] {
+  const [text, pattern] = [args.unreadText(0), args.text(1)];
   const from = placeOf(args.integer(2, 1), text.length) - 1;
   if (from > text.length) return [undefined];
   if (isTrue(args.value(3)) || !SPECIAL.test(pattern)) {
-    const at = text.indexOf(pattern, from);
+    const at = plainIndex(text, pattern, from, args.meter);
     return at < 0 ? [undefined] : [at + 1, at + pattern.length];
   }
-  const match = findMatch(text, pattern, from, meter);
+  const match = findMatch(text, pattern, from, args.meter);
   return match === undefined ? [undefined] : [match.start + 1, match.end, ...match.captures];
 }
 
-function match(args: Arguments, meter: Meter): readonly LuaValue[] {
-  const text = args.text(0);
+function match(args: Arguments): readonly LuaValue[] {
+  const text = args.unreadText(0);
   const from = placeOf(args.integer(2, 1), text.length) - 1;
-  const found = findMatch(text, args.text(1), from, meter);
+  const found = findMatch(text, args.text(1), from, args.meter);
   return found === undefined ? [undefined] : shownCaptures(found);
 }
 
-function gmatch(args: Arguments, meter: Meter): LuaFunction {
-  const [text, pattern] = [args.text(0), args.text(1)];
+function gmatch(args: Arguments): LuaFunction {
+  const [text, pattern] = [args.unreadText(0), args.text(1)];
   let from = 0;
-  return () => {
-    const found = from > text.length ? undefined : findMatch(text, pattern, from, meter);
+  return libraryFunction("gmatch", () => {
+    const found = from > text.length ? undefined : findMatch(text, pattern, from, args.meter);
     if (found === undefined) return [undefined];
     from = found.end > found.start ? found.end : found.end + 1;
     return shownCaptures(found);
-  };
+  });
 }
 
-function gsub(args: Arguments, meter: Meter): readonly LuaValue[] {
-  const [text, pattern] = [args.text(0), args.text(1)];
+function gsub(args: Arguments): readonly LuaValue[] {
+  const [text, pattern] = [args.unreadText(0), args.text(1)];
   const countMax = args.integer(3, Infinity);
+  args.meter.copy(text.length);
   let result = "";
   let at = 0;
   let count = 0;
   while (count < countMax && at <= text.length) {
-    const found = findMatch(text, pattern, at, meter);
+    const found = findMatch(text, pattern, at, args.meter);
     if (found === undefined) break;
     count++;
-    result += text.slice(at, found.start) + replacement(args.value(2), found);
+    result += text.slice(at, found.start) + replacement(args, found);
     // Behind an empty match the next character stays as it is.
     at = found.end;
     if (found.end === found.start) result += text[at++] ?? "";
-    meter.make(result.length - at);
     if (pattern.startsWith("^")) break;
   }
   return [result + text.slice(at), count];
 }
 
-function replacement(by: LuaValue, found: Match): string {
+function replacement({ all: [, , by], run, meter }: Arguments, found: Match): string {
   const captures = shownCaptures(found);
-  if (typeof by === "string" || typeof by === "number")
-    return textOf(by).replaceAll(/%(.)/gs, (_, name: string) => {
-      if (!/\d/.test(name)) return name;
-      return name === "0" ? found.whole : textOf(captures[Number(name) - 1]);
-    });
-  const value = by instanceof LuaTable ? by.get(captures[0]) : called(by, captures)[0];
-  return isTrue(value) ? textOf(value) : found.whole;
+  if (isText(by)) return expanded(textOf(by, meter), found, meter);
+  const value =
+    by instanceof LuaTable ? indexed(by, captures[0], run) : called(by, captures, run)[0];
+  if (!isTrue(value)) return found.whole;
+  if (!isText(value)) throw new LuaError(`invalid replacement value (a ${typeOf(value)})`);
+  const text = textOf(value, meter);
+  meter.copy(text.length);
+  return text;
+}
+
+/** With the captures in the place of `%0` to `%9`. */
+function expanded(template: string, found: Match, meter: Meter): string {
+  meter.scan(template.length);
+  if (!template.includes("%")) return template;
+  meter.pay(8 + 6 * template.length);
+  return template.replaceAll(/%(.)/gs, (_, name: string) => {
+    if (name < "0" || name > "9") return name;
+    const capture = name === "0" ? found.whole : shownCaptures(found)[Number(name) - 1];
+    if (!isText(capture)) throw new LuaError("invalid capture index");
+    const text = textOf(capture, meter);
+    meter.copy(text.length);
+    return text;
+  });
 }
 
 /** `%5.2f`: flags, width, digits, kind. */
-const DIRECTIVE = /%([-+ #0]*)(\d{0,2})(?:\.(\d{0,2}))?(.?)/gs;
+const DIRECTIVE = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.?)/gs;
 
 function format(args: Arguments): LuaValue {
   let at = 0;
-  return args.text(0).replaceAll(DIRECTIVE, (whole, flags, width, digits, kind) => {
+  const template = args.text(0);
+  // The engine may find all directives before it asks for the first replacement.
+  for (let next = template.indexOf("%"); next >= 0; next = template.indexOf("%", next + 1))
+    args.meter.pay(DIRECTIVE_WORK);
+  return template.replaceAll(DIRECTIVE, (whole, flags, width, digits, kind) => {
     if (kind === "%") return "%";
     at++;
     const write = KINDS[kind];
@@ -115,68 +151,106 @@ function format(args: Arguments): LuaValue {
 
 type Write = (args: Arguments, at: number, digits: number | undefined) => string;
 
-const integer: Write = (args, at, digits = 0) => {
+/** The integer of 64 bits that C makes of the argument. */
+function int64Of(args: Arguments, at: number): bigint {
   const value = Math.trunc(args.number(at));
-  const size = Number.isFinite(value) ? String(BigInt(Math.abs(value))) : "0";
-  return (value < 0 ? "-" : "") + size.padStart(digits, "0");
+  return value >= -(2 ** 63) && value < 2 ** 64 ? BigInt(value) : -(2n ** 63n);
+}
+
+const integer: Write = (args, at, digits = 0) => {
+  const value = int64Of(args, at);
+  return (value < 0 ? "-" : "") + String(value < 0 ? -value : value).padStart(digits, "0");
 };
-/** A number that has no digits is written as it is. */
+const unsigned =
+  (radix: number): Write =>
+  (args, at, digits = 0) =>
+    BigInt.asUintN(64, int64Of(args, at)).toString(radix).padStart(digits, "0");
 const real =
   (write: (value: number, digits: number) => string): Write =>
   (args, at, digits = 6) => {
-    const value = args.number(at);
-    return Number.isFinite(value) ? write(value, digits) : generalText(value, digits);
+    args.meter.pay(DIGITS_WORK + 16 * digits);
+    return write(args.number(at), digits);
   };
-const hexadecimal: Write = (args, at) => Math.trunc(args.number(at)).toString(16);
+const inCapitals =
+  (write: Write): Write =>
+  (args, at, digits) =>
+    write(args, at, digits).toUpperCase();
+const QUOTED: Readonly<Record<string, string>> = { "\0": "\\000", "\r": "\\r" };
 
 /** How each kind is written. */
 const KINDS: Readonly<Record<string, Write>> = {
   d: integer,
   i: integer,
-  u: integer,
-  x: hexadecimal,
-  X: (args, at) => hexadecimal(args, at, undefined).toUpperCase(),
-  o: (args, at) => Math.trunc(args.number(at)).toString(8),
+  u: unsigned(10),
+  x: unsigned(16),
+  X: inCapitals(unsigned(16)),
+  o: unsigned(8),
   c: (args, at) => String.fromCharCode(args.integer(at) & 0xff),
-  f: real((value, digits) => value.toFixed(digits)),
-  e: real((value, digits) => value.toExponential(digits).replace(/e([+-])(\d)$/, "e$10$2")),
+  f: real(fixedText),
+  e: real(exponentText),
+  E: inCapitals(real(exponentText)),
   g: real(generalText),
-  s: (args, at, digits) => textOf(args.value(at)).slice(0, digits),
+  G: inCapitals(real(generalText)),
+  s: (args, at, digits) => {
+    const text = shown(args.value(at), args.run);
+    if (typeof text !== "string") throw args.wrong(at, "string expected");
+    args.meter.copy(text.length);
+    return text.slice(0, digits);
+  },
   q: (args, at) => {
-    const text = args.text(at).replaceAll(/["\\\n]/g, "\\$&");
-    return `"${text.replaceAll("\0", "\\000")}"`;
+    const text = args.text(at);
+    args.meter.pay(6 * text.length);
+    return `"${text.replaceAll(/["\\\n\r\0]/g, (found) => QUOTED[found] ?? `\\${found}`)}"`;
   },
 };
 
-export function stringLibrary(meter: Meter): LuaTable {
-  return library({
-    len: (args) => [args.text(0).length],
-    lower: (args) => [args.text(0).replaceAll(/[A-Z]+/g, (part) => part.toLowerCase())],
-    upper: (args) => [args.text(0).replaceAll(/[a-z]+/g, (part) => part.toUpperCase())],
-    reverse: (args) => [[...args.text(0)].toReversed().join("")],
-    rep: (args) => {
-      const [text, count] = [args.text(0), Math.max(0, args.integer(1))];
-      meter.make(text.length * count);
-      return [text.repeat(count)];
-    },
-    sub: (args) => [sub(args)],
-    byte: (args) => {
-      const text = args.text(0);
-      const first = placeOf(args.integer(1, 1), text.length);
-      const last = Math.min(text.length, placeOf(args.integer(2, first), text.length));
-      return Array.from({ length: Math.max(0, last - first + 1) }, (_, i) =>
-        text.charCodeAt(first - 1 + i),
-      );
-    },
-    char: (args) => [String.fromCharCode(...args.all.map((_, at) => args.integer(at) & 0xff))],
-    find: (args) => find(args, meter),
-    match: (args) => match(args, meter),
-    gmatch: (args) => [gmatch(args, meter)],
-    gsub: (args) => gsub(args, meter),
-    format: (args) => {
-      const text = format(args);
-      meter.make(textOf(text).length);
-      return [text];
-    },
-  });
+function bytesOf(args: Arguments): Uint8Array {
+  args.meter.pay(BUFFER_WORK);
+  return bytesOfText(args.text(0));
 }
+
+/** Changes the case of the 26 letters from `first` on. */
+function recased(args: Arguments, first: "a" | "A"): string {
+  const bytes = bytesOf(args);
+  const least = first.charCodeAt(0);
+  for (let at = 0; at < bytes.length; at++)
+    if (bytes[at]! >= least && bytes[at]! < least + 26) bytes[at]! ^= 0x20;
+  return byteText(bytes);
+}
+
+export const STRING_LIBRARY = library({
+  len: (args) => [args.unreadText(0).length],
+  lower: (args) => [recased(args, "A")],
+  upper: (args) => [recased(args, "a")],
+  reverse: (args) => [byteText(bytesOf(args).reverse())],
+  rep: (args) => {
+    const [text, count] = [args.unreadText(0), Math.max(0, args.integer(1))];
+    args.meter.copy(256 + text.length * count);
+    return [text === "" ? "" : text.repeat(count)];
+  },
+  sub: (args) => {
+    // The part shares the bytes of the whole; the meter counts the copy that a later use may make.
+    const part = partOf(args.unreadText(0), args.integer(1), args.integer(2, -1));
+    args.meter.copy(part.length);
+    return [part];
+  },
+  byte: (args) => {
+    const first = args.integer(1, 1);
+    const part = partOf(args.unreadText(0), first, args.integer(2, first));
+    return args.results(part.length, (at) => part.charCodeAt(at));
+  },
+  char: (args) => {
+    args.meter.pay(BUFFER_WORK + args.all.length);
+    const bytes = new Uint8Array(args.all.length);
+    for (let at = 0; at < bytes.length; at++) {
+      bytes[at] = args.integer(at);
+      if (bytes[at] !== args.integer(at)) throw args.wrong(at, "invalid value");
+    }
+    return [byteText(bytes)];
+  },
+  find,
+  match,
+  gmatch: (args) => [gmatch(args)],
+  gsub,
+  format: (args) => [format(args)],
+});

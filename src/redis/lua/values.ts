@@ -1,8 +1,44 @@
-/** The values of Lua 5.1, as far as scripts have them: no threads, no metatables. Strings are byte texts. */
-import { CommandError, scoreOf, scoreText } from "../reply.ts";
+/**
+ * The values of Lua 5.1, without threads. Strings are byte texts. Scripts share functions and `NULL`, which cannot be
+ * changed; every table belongs to one run.
+ */
+import type { Prng } from "../../base/prng.ts";
+import type { Meter } from "../meter.ts";
+import { type Reply, scoreOf } from "../reply.ts";
+import { numberText } from "./number-text.ts";
 
-export type LuaValue = undefined | boolean | number | string | LuaTable | LuaFunction;
-export type LuaFunction = (args: readonly LuaValue[]) => readonly LuaValue[];
+/** `cjson.null`, of type `userdata`: nil would leave a hole in a table. */
+export const NULL: symbol = Symbol("null");
+
+export type LuaValue = undefined | boolean | number | string | symbol | LuaTable | LuaFunction;
+export type LuaFunction = (args: readonly LuaValue[], run: Run) => readonly LuaValue[];
+
+/** What a script runs on. */
+export interface Host {
+  readonly meter: Meter;
+  readonly nowMs: number;
+  readonly chance: Prng;
+  /** Runs a command and pays for it. @throws CommandError */
+  call(words: readonly string[]): Reply;
+}
+
+/** The state of one run of a script. */
+export interface Run {
+  readonly host: Host;
+  readonly meter: Meter;
+  /** Of calls that have not returned. */
+  depth: number;
+  /** How replies look in the script (`redis.setresp`). */
+  protocol: 2 | 3;
+  /** Set by `math.randomseed`. */
+  chance: Prng | undefined;
+  /** Whether hutch has refused something that Redis would have done. */
+  wasRefused: boolean;
+  /** @throws LuaError where there is none */
+  global(name: string): LuaValue;
+  /** Tells the tables and functions of this run apart. */
+  addressOf(value: LuaValue): number;
+}
 
 /** What `error` throws and `pcall` catches; the client sees it as a message. */
 export class LuaError extends Error {
@@ -15,15 +51,32 @@ export class LuaError extends Error {
   }
 }
 
-/** A list from 1 on, and everything else. */
+/** Units of work (`meter.ts`) for a new table, and for a new entry outside of its list. */
+export const TABLE_WORK = 12;
+export const ENTRY_WORK = 16;
+
+/**
+ * A list from 1 on, and other entries in the order of their insertion. An entry that is set to nil keeps its slot until
+ * a new key comes, so a traversal may clear the entry that it stands on.
+ */
 export class LuaTable {
-  /** Never ends with nil. */
+  metatable: LuaTable | undefined = undefined;
+  /** Never ends with nil, and the key behind its end has no value. */
   readonly #list: LuaValue[];
-  readonly #others = new Map<LuaValue, LuaValue>();
+  #slots: Map<LuaValue, number> | undefined = undefined;
+  /** Key and value of each slot. */
+  #entries: LuaValue[] = [];
+  #cleared = 0;
 
   constructor(list: readonly LuaValue[] = []) {
-    this.#list = [...list];
+    this.#list = list.slice();
     this.#trim();
+  }
+
+  static of(name: string, value: LuaValue): LuaTable {
+    const table = new LuaTable();
+    table.set(name, value);
+    return table;
   }
 
   get length(): number {
@@ -31,66 +84,125 @@ export class LuaTable {
   }
 
   get(key: LuaValue): LuaValue {
-    return typeof key === "number" && Number.isInteger(key) && key >= 1 && key <= this.#list.length
-      ? this.#list[key - 1]
-      : this.#others.get(key);
+    if (isPlace(key) && key <= this.#list.length) return this.#list[key - 1];
+    const slot = this.#slots?.get(key);
+    return slot === undefined ? undefined : this.#entries[slot + 1];
   }
 
   set(key: LuaValue, value: LuaValue): void {
     if (key === undefined) throw new LuaError("table index is nil");
     if (Number.isNaN(key)) throw new LuaError("table index is NaN");
-    const isPlace = typeof key === "number" && Number.isInteger(key) && key >= 1;
-    if (isPlace && key <= this.#list.length) {
+    if (!isPlace(key) || key > this.#list.length + 1) return this.#setOther(key, value);
+    if (key <= this.#list.length) {
       this.#list[key - 1] = value;
       this.#trim();
-    } else if (isPlace && key === this.#list.length + 1 && value !== undefined) {
-      this.#others.delete(key);
+    } else if (value !== undefined) {
       this.#list.push(value);
       this.#takeFollowers();
-    } else if (value === undefined) this.#others.delete(key);
-    else this.#others.set(key, value);
+    }
   }
 
-  /** What was set before the place in front of it. */
+  #setOther(key: LuaValue, value: LuaValue): void {
+    const slot = this.#slots?.get(key);
+    if (slot !== undefined) {
+      this.#cleared += Number(value === undefined) - Number(this.#entries[slot + 1] === undefined);
+      this.#entries[slot + 1] = value;
+    } else if (value !== undefined) {
+      if (this.#cleared > 8 + this.#entries.length / 4) this.#compact();
+      (this.#slots ??= new Map()).set(key, this.#entries.length);
+      this.#entries.push(key, value);
+    }
+  }
+
+  /** Runs when more than half of the slots are cleared, so the assignments that cleared them have paid for it. */
+  #compact(): void {
+    const entries = this.#entries;
+    [this.#slots, this.#entries, this.#cleared] = [undefined, [], 0];
+    for (let at = 0; at < entries.length; at += 2) this.#setOther(entries[at], entries[at + 1]);
+  }
+
+  /** After the list has grown by one: entries that now continue it move there. */
   #takeFollowers(): void {
+    if (this.#slots === undefined) return;
     for (;;) {
-      const next = this.#others.get(this.#list.length + 1);
+      this.#slots.delete(this.#list.length);
+      const next = this.get(this.#list.length + 1);
       if (next === undefined) return;
-      this.#others.delete(this.#list.length + 1);
+      this.#setOther(this.#list.length + 1, undefined);
       this.#list.push(next);
     }
   }
 
   #trim(): void {
-    while (this.#list.length > 0 && this.#list.at(-1) === undefined) this.#list.pop();
+    const list = this.#list;
+    while (list.length > 0 && list[list.length - 1] === undefined) list.pop();
   }
 
+  /** @param place from 1 to `length` */
   insert(place: number, value: LuaValue): void {
     this.#list.splice(place - 1, 0, value);
+    this.#takeFollowers();
   }
 
+  /** @param place from 1 to `length` */
   remove(place: number): LuaValue {
     const [removed] = this.#list.splice(place - 1, 1);
     this.#trim();
     return removed;
   }
 
-  sort(compare: (a: LuaValue, b: LuaValue) => number): void {
-    this.#list.sort(compare);
-  }
-
   values(): readonly LuaValue[] {
     return this.#list;
   }
 
-  keys(): LuaValue[] {
-    const places = this.#list.flatMap((value, at) => (value === undefined ? [] : [at + 1]));
-    return [...places, ...this.#others.keys()];
+  /** The entry behind that of `key`, or the first one for nil; `undefined` at the end. */
+  next(key: LuaValue, meter: Meter): readonly [key: LuaValue, value: LuaValue] | undefined {
+    payForKey(key, meter);
+    const slot = this.#slots?.get(key);
+    if (slot === undefined) {
+      if (key !== undefined && !isPlace(key)) throw new LuaError("invalid key to 'next'");
+      for (let at = key ?? 0; at < this.#list.length; at++) {
+        if (this.#list[at] !== undefined) return [at + 1, this.#list[at]];
+        if (at % 4 === 0) meter.pay(1);
+      }
+    }
+    for (let at = slot === undefined ? 0 : slot + 2; at < this.#entries.length; at += 2) {
+      if (this.#entries[at + 1] !== undefined) return [this.#entries[at], this.#entries[at + 1]];
+      if (at % 8 === 0) meter.pay(1);
+    }
+    return undefined;
   }
+
+  entries(meter: Meter): (readonly [key: LuaValue, value: LuaValue])[] {
+    const found = [];
+    for (let entry = this.next(undefined, meter); entry; entry = this.next(entry[0], meter)) {
+      meter.pay(6);
+      found.push(entry);
+    }
+    return found;
+  }
+}
+
+function isPlace(key: LuaValue): key is number {
+  return typeof key === "number" && Number.isInteger(key) && key >= 1;
+}
+
+/** A lookup hashes a string and compares it. */
+export function payForKey(key: LuaValue, meter: Meter): void {
+  if (typeof key === "string" && key.length > 32) meter.copy(2 * key.length);
+}
+
+/** `table[key] = value` without metamethods. */
+export function rawSet(table: LuaTable, key: LuaValue, value: LuaValue, meter: Meter): void {
+  payForKey(key, meter);
+  const isListed = isPlace(key) && key <= table.length + 1;
+  meter.pay(isListed || table.get(key) !== undefined ? 2 : ENTRY_WORK);
+  table.set(key, value);
 }
 
 export function typeOf(value: LuaValue): string {
   if (value === undefined) return "nil";
+  if (value === NULL) return "userdata";
   return value instanceof LuaTable ? "table" : typeof value;
 }
 
@@ -98,71 +210,23 @@ export function isTrue(value: LuaValue): boolean {
   return value !== undefined && value !== false;
 }
 
-/** `%.{digits}g` of C; `inf`, `-inf` and `nan` have no digits. */
-export function generalText(value: number, digits: number): string {
-  if (!Number.isFinite(value)) return scoreText(value).toLowerCase();
-  if (value === 0) return Object.is(value, -0) ? "-0" : "0";
-  const [mantissa = "", exponent = "0"] = value.toExponential(Math.max(1, digits) - 1).split("e");
-  const power = Number(exponent);
-  const short = (text: string): string => (text.includes(".") ? text.replace(/\.?0+$/, "") : text);
-  if (power >= -4 && power < digits) return short(value.toFixed(Math.max(0, digits - 1 - power)));
-  const size = String(Math.abs(power)).padStart(2, "0");
-  return `${short(mantissa)}e${power < 0 ? "-" : "+"}${size}`;
+/** Lua takes a number wherever it wants a string. */
+export function isText(value: LuaValue): value is string | number {
+  return typeof value === "string" || typeof value === "number";
 }
 
-export function textOf(value: LuaValue): string {
-  if (typeof value === "string") return value;
-  if (typeof value === "number") return generalText(value, 14);
-  if (value === undefined) return "nil";
-  return typeof value === "boolean" ? String(value) : `${typeOf(value)}: 0x0`;
+export function textOf(value: string | number, meter: Meter): string {
+  return typeof value === "string" ? value : numberText(value, meter);
 }
 
 /** `undefined` for what is no number, and no text of one. */
-export function numberOf(value: LuaValue): number | undefined {
+export function numberOf(value: LuaValue, meter: Meter): number | undefined {
   if (typeof value === "number") return value;
   if (typeof value !== "string") return undefined;
+  meter.pay(12);
+  meter.scan(2 * value.length);
   const text = value.trim();
-  if (/^[+-]?0x[\da-f]+$/i.test(text)) {
-    const size = Number(text.replace(/^[+-]/, ""));
-    return text.startsWith("-") ? -size : size;
-  }
-  return scoreOf(text);
-}
-
-const STEPS_MAX = 400_000;
-const BYTES_MAX = 64 * 1024 * 1024;
-const DEPTH_MAX = 180;
-
-/** What one run may cost. The node does nothing else meanwhile, so it ends before anybody notices: `CommandError`. */
-export class Meter {
-  #steps = 0;
-  #bytes = 0;
-  #depth = 0;
-
-  step(count = 1): void {
-    this.#steps += count;
-    if (this.#steps > STEPS_MAX)
-      throw new CommandError(
-        `ERR Cannot go on with the script: it takes more than ${STEPS_MAX} steps`,
-      );
-  }
-
-  /** Bytes that are made, whether they are kept or not. */
-  make(bytes: number): void {
-    this.#bytes += bytes;
-    if (this.#bytes > BYTES_MAX)
-      throw new CommandError(
-        `ERR Cannot go on with the script: it makes more than ${BYTES_MAX} bytes`,
-      );
-  }
-
-  within(run: () => readonly LuaValue[]): readonly LuaValue[] {
-    if (this.#depth >= DEPTH_MAX) throw new LuaError("stack overflow");
-    this.#depth++;
-    try {
-      return run();
-    } finally {
-      this.#depth--;
-    }
-  }
+  if (!/^[+-]?0x[\da-f]+$/i.test(text)) return scoreOf(text);
+  const size = Number(text.replace(/^[+-]/, ""));
+  return text.startsWith("-") ? -size : size;
 }

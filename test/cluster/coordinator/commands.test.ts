@@ -200,9 +200,9 @@ test("what is too much for one turn of the minter goes on in the next", async ()
   const length = 400_000;
   await cluster.run(client("SET", "k", "x".repeat(length)));
   const before = mintedIn(cluster);
-  const asked = Array.from({ length: 10 }, () => client("APPEND", "k", "x"));
+  const asked = Array.from({ length: 50 }, () => client("APPEND", "k", "x"));
   expect(await cluster.run(Promise.all(asked))).toEqual(asked.map((_, i) => length + i + 1));
-  expect(mintedIn(cluster) - before).toBe(5);
+  expect(mintedIn(cluster) - before).toBe(3);
 });
 
 test("where values end by themselves, those that are written together do as those written alone", async () => {
