@@ -47,6 +47,8 @@ import type { Channels } from "./channels.ts";
 
 /** What the commands need of a node. */
 export interface CommandStore {
+  /** Every node is known to run atomic steps (`atomic-step.ts`). Left out where nobody can tell. */
+  readonly knowsSteps?: boolean;
   /** min(bucket's n, nodes in the layout): what consistency counts are of. While n changes, the one that holds now. */
   effectiveN(bucket: string): number;
   /** Effective properties; any well-formed name works. */

@@ -53,6 +53,10 @@ export class CommandQueue {
     return this.#bucket.channels;
   }
 
+  get knowsSteps(): boolean {
+    return this.#bucket.world.store.knowsSteps === true;
+  }
+
   get bucket(): string {
     return this.#bucket.bucket;
   }

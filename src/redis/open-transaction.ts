@@ -91,6 +91,11 @@ export class OpenTransaction {
     this.reset();
     if (isSpoilt)
       throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
+    // `SELECT` takes effect at once, before anybody knows whether the transaction will run.
+    if (watched.length > 0 && queued.some(([name]) => name!.toUpperCase() === "SELECT"))
+      throw new CommandError(
+        "EXECABORT Transaction discarded: want SELECT before WATCH, not after MULTI",
+      );
     const outcomes = await transactionOf(queued, host).run(watched);
     if (outcomes === undefined) return NO_LIST;
     const room = new ReplyRoom();

@@ -44,7 +44,8 @@ export class Rename {
       if (copy === "exists") return 0;
       if (copy === "changed") continue;
       const taken = await this.#take(source.version);
-      if (taken === null) throw await this.#undo(target.entry, copy.version);
+      // A copy that was written regardless may have replaced more than what was read.
+      if (taken === null) throw await this.#undo(target.entry, version && copy.version);
       if (typeof taken === "string") await this.#rewrite(takenEntry(taken));
       return this.#mayReplace ? OK : 1;
     }
@@ -97,10 +98,16 @@ export class Rename {
   /** Puts back what the copy has replaced, unless somebody has written the target since. Returns the reply. */
   async #undo(before: StoredEntry | undefined, version: string): Promise<CommandError> {
     const isPlain = before?.large === undefined && (before?.traits?.form ?? "plain") === "plain";
-    if (version === ANY_VERSION || !isPlain)
-      return new CommandError(`${NO_SUCH_KEY} any more; its last value has replaced the target`);
-    if (before !== undefined) await this.#copy(before, version, true);
-    else await this.#bucket.step(this.#target, ["DEL", this.#target], version, []);
-    return new CommandError(NO_SUCH_KEY);
+    const isUndone = version !== ANY_VERSION && isPlain && (await this.#putBack(before, version));
+    return new CommandError(
+      isUndone ? NO_SUCH_KEY : `${NO_SUCH_KEY} any more; its last value has replaced the target`,
+    );
+  }
+
+  /** False where another client has written the target since, and what the copy replaced is lost. */
+  async #putBack(before: StoredEntry | undefined, version: string): Promise<boolean> {
+    if (before !== undefined) return (await this.#copy(before, version, true)) !== "changed";
+    await this.#bucket.step(this.#target, ["DEL", this.#target], version, []);
+    return true;
   }
 }

@@ -149,7 +149,7 @@ export class RespConnection implements SocketClient {
   }
 
   closed(): void {
-    this.#subscriber.close();
+    this.#subscriber.end();
   }
 
   receive(chunk: Uint8Array): void {

@@ -38,6 +38,7 @@ export class Subscriber implements Listener {
   };
   #pendingBytes = 0;
   #checkedMonoMs = 0;
+  #isGone = false;
 
   constructor(scope: ChannelScope, sink: MessageSink) {
     this.#scope = scope;
@@ -51,6 +52,8 @@ export class Subscriber implements Listener {
   /** One confirmation for each name. @throws CommandError, HutchError, and then nothing is subscribed */
   subscribe(kind: SubscriptionKind, names: readonly string[]): readonly Frame[] {
     const { bucket, world } = this.#scope;
+    // Commands that a client has sent are still taken after its connection has closed.
+    if (this.#isGone) return [];
     world.channels.expectRoom(kind, bucket, names);
     for (const name of names)
       expectChannel(this.#scope, name, kind === "pattern" ? fixedPrefixOf(name) : name, false);
@@ -118,6 +121,12 @@ export class Subscriber implements Listener {
   cutOff(): void {
     this.close();
     this.#sink.cutOff();
+  }
+
+  /** The connection has closed. */
+  end(): void {
+    this.#isGone = true;
+    this.close();
   }
 
   /** Ends all subscriptions, and forgets the messages that wait. */

@@ -95,7 +95,8 @@ export class Transaction {
     const { steps, others } = this.#segments.at(-1)!;
     if (key === undefined) {
       others.push({ queue, key, parts: [part] });
-      if (keys?.length !== 0) this.#segments.push({ steps: new Map(), others: [] });
+      const isDivider = keys?.length !== 0 && words[0]!.toUpperCase() !== "PUBLISH";
+      if (isDivider) this.#segments.push({ steps: new Map(), others: [] });
       return part;
     }
     const name = nameOf(queue, key);
@@ -116,8 +117,15 @@ export class Transaction {
     const isReadOnly = units.every(({ parts }) => parts.every(({ placed }) => !placed.mayWrite));
     const first = isReadOnly ? undefined : this.#watchedStep(watched);
     const results = (): readonly Outcome[] => this.#results.map((result) => result());
-    // One step needs no reservation, so it can share a write with the transactions around it.
-    if (units.length === 1 && units[0]!.key !== undefined && watched.length === 0)
+    // One step needs no reservation, so it can share a write with the transactions around it. An older node refuses a
+    // step, whose commands then run later; only a reservation keeps them before the client's next ones.
+    const [only] = units;
+    if (
+      units.length === 1 &&
+      only?.key !== undefined &&
+      watched.length === 0 &&
+      only.queue.knowsSteps
+    )
       return runUnit(units[0]!, units[0]!.queue, ANY_VERSION).then(results);
     return CommandQueue.reserve(keysByQueue(units, watched), async (inner) => {
       const versions = await Promise.all(watched.map(({ version }) => version));

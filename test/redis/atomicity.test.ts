@@ -64,7 +64,7 @@ for (const [kind, properties] of Object.entries(KINDS))
     });
 
     test("a transaction that drains a list loses and repeats no item", () => {
-      const commands = ["LRANGE drained 0 -1", "DEL drained"];
+      const commands = ["LRANGE drained 0 -1", "PUBLISH news x", "DEL drained"];
       const onPort = async () => list(list(await b.exec(...commands))[0]);
       const onHttp = async () => (await overHttp(2, ...commands))[0];
       expect(pushedAndDrained("drained", onPort, onHttp)).toEqual(times(60));
@@ -232,6 +232,12 @@ for (const [kind, properties] of Object.entries(KINDS))
       expect(messageOf(failed)).toContain("not an integer");
       expect(rest).toEqual([5, "OK", "OK", "OK", "PONG", "OK", "texts"]);
       expect(replies.slice(-4)).toEqual(["texts", "OK", "other", "OK"]);
+    });
+
+    test("SELECT in a transaction that does not run has no effect", () => {
+      a.ask("SET here 1", "WATCH here", "SET here 2");
+      expect(messageOf(world.runUntil(a.exec("SET here 3", "SELECT 1")))).toStartWith("EXECABORT");
+      expect(a.ask("GET here")).toEqual(["2"]);
     });
 
     test("a read-only script cannot change a collection that other clients read", () => {

@@ -122,3 +122,12 @@ test("limits refuse a command and change nothing", () => {
     expect((one.ask(words)[0] as Error).message).toStartWith("ERR Cannot");
   expect(one.ask("PUBSUB CHANNELS", "PUBSUB NUMPAT")).toEqual([[], 0]);
 });
+
+test("a SUBSCRIBE that is read after its connection has closed leaves nothing", () => {
+  const { world, client } = three("closed");
+  const gone = client(0);
+  gone.connection.closed();
+  void gone.send("SUBSCRIBE news");
+  world.run(10);
+  expect(client(1).ask("PUBSUB NUMSUB news")).toEqual([["news", 0]]);
+});

@@ -151,7 +151,7 @@ export class CacheKeys implements KeyProtocol {
    * @param patience how often also where it did not answer: the nodes may give it up meanwhile
    */
   private async atFirst<T>(
-    { partition }: KeyPlace,
+    { partition, bucket }: KeyPlace,
     deadlineMonoMs: number,
     patience: number,
     ask: (first: NodeId, leftMs: number) => Promise<T>,
@@ -168,7 +168,10 @@ export class CacheKeys implements KeyProtocol {
         asked = view.nameOf(first!);
         const isSilent = thrown instanceof PeerError;
         if (isSilent && ++silences > patience) throw noAnswer(asked);
-        const isOutOfTurn = thrown instanceof HutchError && thrown.code === "unavailable";
+        // A change of kind waits for this request, so the request must not wait for that change.
+        const isFenced = this.node.fences.has(bucket.name);
+        const isOutOfTurn =
+          thrown instanceof HutchError && thrown.code === "unavailable" && !isFenced;
         if (!isSilent && !isOutOfTurn) throw thrown;
       }
       if (deadlineMonoMs - clock.monoMs() <= AGAIN_MS) throw noAnswer(asked);

@@ -50,6 +50,9 @@ import { isProvenEmpty } from "../listing/proven-empty.ts";
 const STRONG_GC_DELAY_MS_MIN = 10_000;
 /** A request that other changes of the same bucket overtake this often fails with `unavailable`. */
 const ATTEMPTS_MAX = 8;
+/** For a layout version that changes n of an empty bucket. After that the request is `layout-conflict`. */
+const COPIES_WAIT_MS = 8000;
+const COPIES_POLL_MS = 50;
 
 /** A request to set properties. */
 interface Setting {
@@ -142,7 +145,9 @@ export class BucketAdmin {
     if (wanted.cache !== null && (properties.n ?? 1) !== 1)
       throw badProperty("n", "1, as a cache has one copy of each key");
     if (kindOf(wanted) !== kindOf(before) || (wanted.strong && wanted.n !== before.n))
-      return this.setKind(setting, before, wanted);
+      return (
+        (await this.hasCopiesFirst(name, before, wanted)) && this.setKind(setting, before, wanted)
+      );
     await this.node.fences.hold(name, async () => {
       await this.expectPossible(setting, before, wanted);
       const isAtOnce = wanted.cache === null && (await this.changeCopies(name, wanted.n));
@@ -150,6 +155,25 @@ export class BucketAdmin {
       await this.exchange.spread([await this.node.buckets.set(name, mode, rest, setting.stamp)]);
     });
     return true;
+  }
+
+  /**
+   * Where only a layout version can change n, an empty bucket gets its n before it becomes strong. Returns false after
+   * that change, since `before` is out of date then.
+   */
+  private async hasCopiesFirst(
+    name: string,
+    before: BucketProperties,
+    wanted: BucketProperties,
+  ): Promise<boolean> {
+    const isWanted = wanted.strong && kindOf(before).name === "replicated" && wanted.n !== before.n;
+    if (!isWanted || !this.hasLayoutN(name) || !(await this.isUntouched(name))) return true;
+    const { clock, fences } = this.node;
+    await fences.hold(name, async () => void (await this.changeCopies(name, wanted.n)));
+    const untilMs = clock.monoMs() + COPIES_WAIT_MS;
+    while (this.node.bucket(name).properties.n !== wanted.n && clock.monoMs() < untilMs)
+      await clock.sleep(COPIES_POLL_MS);
+    return false;
   }
 
   private async expectPossible(

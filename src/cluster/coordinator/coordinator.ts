@@ -60,6 +60,7 @@ import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import { ReplicatedKeys } from "../replicated/replicated-keys.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import { RequestGate } from "../request/request-gate.ts";
+import { STEP_VERSION } from "../peers/peer-protocol.ts";
 
 export class Coordinator implements Mechanism {
   /** As users see it. */
@@ -151,6 +152,11 @@ export class Coordinator implements Mechanism {
     const { view } = this.node;
     const bucket = this.node.bucket(bucketName);
     return bucket.kind.isDurable ? view.effectiveN(view.copiesOf(bucket)) : 1;
+  }
+
+  get knowsSteps(): boolean {
+    const { view, peers } = this.node;
+    return view.others.every((id) => (peers.versionsOf(id)?.max ?? 0) >= STEP_VERSION);
   }
 
   get counters(): Readonly<Replica["counters"]> {

@@ -107,11 +107,18 @@ export class KindVoter {
     // asked; the proposer may have heard its "no".
     const needed = voters.every((id) => members.includes(id)) ? voters : members;
     const isRefused = verdicts.values().some((verdict) => verdict !== "yes");
-    const isCommitted =
-      this.#isSuperseded(ballot) || (!isRefused && needed.every((id) => verdicts.has(id)));
+    if (this.#isSuperseded(ballot)) return this.#followLater(ballot, [...verdicts.keys()]);
+    const isCommitted = !isRefused && needed.every((id) => verdicts.has(id));
     if (!isCommitted && !isRefused) return "in-doubt";
     await this.announce([...verdicts.keys()], ballot, isCommitted ? entry : undefined);
     return isCommitted ? "committed" : "aborted";
+  }
+
+  /** The later entry may follow the commit, or come from a member that has refused and gone on with the old kind. */
+  async #followLater(ballot: Ballot, members: readonly NodeId[]): Promise<Outcome> {
+    const later = this.#node.buckets.entryOf(ballot.bucket)!; // it has superseded the ballot
+    await this.announce(members, ballot, later);
+    return isLater(later, ballot.entry) ? "aborted" : "committed";
   }
 
   /** Whether this node has the entry of the ballot, or a later one. */

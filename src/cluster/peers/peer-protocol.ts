@@ -44,7 +44,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 1, max: 5 };
+export const VERSIONS: VersionRange = { min: 1, max: 6 };
 /** The first version of programs that know values which merge by themselves; batches are as before. */
 export const MERGING_VERSION = 2;
 /** The first version of programs that run commands where their key is minted; batches are as before. */
@@ -57,6 +57,8 @@ export const CACHE_VERSION = 5;
 export const LARGE_VERSION = 5;
 /** The first version of programs that know buckets which are linked to other clusters; batches are as before. */
 export const LINK_VERSION = 5;
+/** The first version of programs that run the commands of a transaction as one step; batches are as before. */
+export const STEP_VERSION = 6;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

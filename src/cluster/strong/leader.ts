@@ -120,8 +120,13 @@ export class Leader {
       const isInTime = clock.monoMs() < deadlineMonoMs;
       if (shown !== undefined && isInTime && this.leadOf(group) === shown.lead) {
         const latest = later(shown.latest, this.copies.read(place).single);
-        if (latest !== undefined) inherit(shown.lead, latest);
-        return decide(shown.lead, latest);
+        const term = termOf(latest?.counter ?? 0);
+        if (term <= shown.lead.term) {
+          if (latest !== undefined) inherit(shown.lead, latest);
+          return decide(shown.lead, latest);
+        }
+        // A hint or a repair has brought a version of a later term, whose promise this node has missed.
+        this.leads.delete(group);
       }
       await clock.sleep(PAUSE_MS + (random.u32() % PAUSE_SPREAD_MS));
     }

@@ -93,8 +93,8 @@ test("kind change: a bucket that was used gets strong and another n at once, and
   setBucket(cluster, 0, "moved", { ttl: 3600 });
   expect(setBucket(cluster, 0, "moved", { n: 2 }).status).toBe(200);
   cluster.quiesce();
-  expect(codeOf(setBucket(cluster, 0, "moved", STRONG))).toBe("400 bad-property");
-  expect(setBucket(cluster, 0, "moved", { strong: true, n: 2 }).status).toBe(200);
+  expect(setBucket(cluster, 0, "moved", STRONG).text).toContain(`"n":3`);
+  expect(codeOf(setBucket(cluster, 0, "moved", { ...STRONG, n: 2 }))).toBe("400 bad-property");
 });
 
 test.each([
@@ -152,4 +152,27 @@ test("deletion: a write between the check and the deletion keeps the bucket list
   expect(cluster.request(0, "/v1/buckets/b", { method: "DELETE" }).status).toBe(204);
   expect(get(cluster, 2, "k").text).toBe("x");
   expect(cluster.clusterOf(2).local.buckets.names()).toEqual(["b"]);
+});
+
+test("a strong bucket with its own n is deleted and made again by the same request", () => {
+  const cluster = new SimCluster("made again", { nodes: 5 }).form();
+  const make = { method: "PUT", body: `{"strong":true,"n":5}` };
+  for (const round of [1, 2]) {
+    const made = cluster.request(0, "/v1/buckets/again", make);
+    expect([round, made.status, made.text]).toEqual([round, 200, expect.stringContaining(`"n":5`)]);
+    expect(cluster.request(1, "/v1/buckets/again", { method: "DELETE" }).status).toBe(204);
+    cluster.world.run(20_000);
+  }
+});
+
+test("a cache is deleted at once while it is written with long timeouts", () => {
+  const cluster = new SimCluster("busy cache", { nodes: 3 }).form();
+  cluster.request(0, "/v1/buckets/busy", { method: "PUT", body: `{"cache":{"bytesMax":"4MiB"}}` });
+  const startMs = cluster.nowMs;
+  const write = { method: "PUT", body: "x", headers: { "X-Timeout": "10s" } };
+  for (let at = 0; at < 300; at++)
+    cluster.after(at / 20, () => void cluster.send(at % 3, `/v1/kv/busy/k${at}`, write));
+  cluster.world.run(5);
+  expect(cluster.request(0, "/v1/buckets/busy", { method: "DELETE" }).status).toBe(204);
+  expect(cluster.nowMs - startMs).toBeLessThan(1000);
 });
