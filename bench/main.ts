@@ -9,6 +9,7 @@ const FILES = {
   pauses: "pauses",
   scale: "scale",
   cluster: "cluster",
+  overload: "overload",
   strong: "strong",
   large: "large",
   links: "links",

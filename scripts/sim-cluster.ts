@@ -16,6 +16,8 @@ const KIND_RUNS: readonly OwnRun[] = [
   "caches",
   "large",
   "linked",
+  "kind changes",
+  "flood",
 ];
 const SEEDS_END = 2 ** 31;
 

@@ -22,6 +22,7 @@ export interface Cluster {
   /** Where clients connect; of etcd the leader first, which is where one node serves best. */
   readonly targets: readonly Target[];
   protocol(valueBytes: number): Protocol;
+  pid(index: number): number;
   /** SIGKILL, as `kill -9`. */
   kill(index: number): Promise<void>;
   restart(index: number): void;
@@ -77,6 +78,10 @@ class Processes {
 
   #logFile(index: number): string {
     return join(this.directory, `node-${index}.log`);
+  }
+
+  pid(index: number): number {
+    return this.#children[index]!.pid;
   }
 
   async kill(index: number): Promise<void> {
@@ -164,6 +169,7 @@ export async function startHutchCluster(
     name: "hutch",
     targets,
     protocol: (valueBytes) => hutchProtocol("bench", valueBytes),
+    pid: (index) => processes.pid(index),
     kill: (index) => processes.kill(index),
     restart: (index) => processes.restart(index),
     isReady,
@@ -226,6 +232,7 @@ export async function startEtcdCluster(nodeCount: number): Promise<Cluster> {
     name: "etcd",
     targets,
     protocol: etcdProtocol,
+    pid: (index) => processes.pid(order[index]!),
     kill: (index) => processes.kill(order[index]!),
     restart: (index) => processes.restart(order[index]!),
     isReady: (index) => isHealthy(targets[index]!),

@@ -136,8 +136,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses writes because it cannot keep up"
-          description: Compaction or memory is behind.
+          summary: "{{ $labels.instance }} refuses requests because it cannot keep up"
+          description: Admission control sheds load, or compaction or memory is behind.
           runbook_url: docs/operations.md#overloaded
       - alert: HutchEventLoopBlocked
         expr: hutch:event_loop_lag_seconds:p99 > 0.25

@@ -29,6 +29,7 @@ import { ParameterNames } from "./text/parameter-names.ts";
 import { pathEndOf, pathStartOf } from "./text/query.ts";
 import { schemaError } from "./text/schema-error.ts";
 import type { AccessRule } from "./tokens/grant.ts";
+import { admissionOffsetOf, whenAdmitted } from "./exchange/admitted-request.ts";
 
 /** The server is handed over per request, as Hono's environment. */
 export type App = Hono<{ readonly Bindings: HttpServer }>;
@@ -83,6 +84,8 @@ interface HandlerRule extends AccessRule {
   readonly name: string;
   /** As the table of routes has it; "" where nothing is routed. */
   readonly path: string;
+  /** As `admissionOffsetOf` says. */
+  readonly bucketOffset: number;
   readonly parameters: ParameterNames;
   readonly handle: Handler;
 }
@@ -101,7 +104,15 @@ function plainRule(route: Route): HandlerRule {
   const { method, path, query, headers, handle } = route;
   const names = Object.keys({ ...query?.shape, ...route.parameters?.shape });
   const parameters = new ParameterNames(names, headers === undefined ? [] : twinsOf(headers));
-  return { ...accessRuleOf(route), name: `${method} ${path}`, path, parameters, handle };
+  const bucketOffset = admissionOffsetOf(path);
+  return {
+    ...accessRuleOf(route),
+    name: `${method} ${path}`,
+    path,
+    bucketOffset,
+    parameters,
+    handle,
+  };
 }
 
 function withoutConditions(handle: Handler): Handler {
@@ -184,11 +195,37 @@ function answerBy(
     guard.admit(exchange);
     exchange.services.access?.admit(exchange, rule);
     if (exchange.hasQuery && !rule.parameters.isEmpty) rule.parameters.check(exchange.query);
+    if (rule.bucketOffset < 0 || exchange.services.admission.isOpen)
+      return handled(rule, exchange, context);
+    return whenAdmitted(exchange, rule.bucketOffset, () => handled(rule, exchange, context));
+  } catch (thrown) {
+    return problemOf(exchange, rule, thrown);
+  }
+}
+
+/** A request that is not answered at once is in flight for admission control. */
+function handled(
+  rule: HandlerRule,
+  exchange: Exchange,
+  context: Context,
+): Response | Promise<Response> {
+  try {
     const response = rule.handle(exchange, context);
-    if (response instanceof Promise) {
+    if (!(response instanceof Promise)) return response;
+    if (rule.bucketOffset < 0)
       return response.catch((thrown: unknown) => problemOf(exchange, rule, thrown));
-    }
-    return response;
+    const { load } = exchange.services.admission;
+    const generation = load.begin(1);
+    return response.then(
+      (answer) => {
+        load.end(1, generation);
+        return answer;
+      },
+      (thrown: unknown) => {
+        load.end(1, generation);
+        return problemOf(exchange, rule, thrown);
+      },
+    );
   } catch (thrown) {
     return problemOf(exchange, rule, thrown);
   }
@@ -212,6 +249,7 @@ const PATHS = ROUTES.map((route) => ({ ...route, pattern: pathPattern(route.path
 const NO_ROUTE: HandlerRule = {
   name: "no route",
   path: "",
+  bucketOffset: -1,
   role: "none",
   checksScopes: true,
   parameters: new ParameterNames([], []),

@@ -22,6 +22,11 @@ export interface LoadOptions {
   readonly connections: number;
   /** Open loop at this rate; a closed loop without it. */
   readonly ratePerSecond?: number;
+  /**
+   * Clients of an open loop that do not wait for each other: an operation that finds no free connection is `not sent`,
+   * and one that is answered later than this is `given up`.
+   */
+  readonly patienceMs?: number;
 }
 
 const WAKE_MS = 1;
@@ -37,7 +42,7 @@ export class Load implements LaneOwner {
   readonly #lanes: Lane[];
   /** In the order in which they came free, so that no connection is idle for long. */
   readonly #idle: Lane[] = [];
-  readonly #intervalMs: number;
+  #intervalMs: number;
   #wake: ReturnType<typeof setInterval> | undefined;
   #startedMs = 0;
   #issued = 0;
@@ -62,6 +67,15 @@ export class Load implements LaneOwner {
     this.#isStarted = true;
     if (this.#intervalMs > 0) this.#wake = setInterval(() => this.#serveIdle(), WAKE_MS);
     this.#serveIdle();
+  }
+
+  /** Of an open loop, from now on. */
+  setRate(ratePerSecond: number): void {
+    [this.#intervalMs, this.#startedMs, this.#issued] = [
+      1000 / ratePerSecond,
+      performance.now(),
+      0,
+    ];
   }
 
   /** All operations of a workload that ends by itself are answered. */
@@ -112,7 +126,8 @@ export class Load implements LaneOwner {
     const nowMs = performance.now();
     const { operation, reader } = lane;
     this.tally.bytesReceived += reader.bytes.length;
-    const problem = this.#problemOf(lane);
+    const isLate = nowMs - lane.dueMs > (this.#options.patienceMs ?? Infinity);
+    const problem = isLate ? "given up" : this.#problemOf(lane);
     if (problem !== undefined) this.tally.problem(problem);
     else if (operation.kind === "modify" && !lane.isModifying) {
       lane.isModifying = true;
@@ -139,6 +154,9 @@ export class Load implements LaneOwner {
     const nowMs = performance.now();
     while (this.#idle.length > 0 && !this.#isOver && this.#dueMs(nowMs) <= nowMs)
       this.#serve(this.#idle.shift()!, nowMs);
+    const unsent = this.#options.patienceMs === undefined || this.#isOver ? 0 : this.overdue(nowMs);
+    if (unsent > 0) this.tally.problem("not sent", unsent);
+    this.#issued += unsent;
   }
 
   /** When the next operation is due: at once in a closed loop. */

@@ -175,6 +175,13 @@ export class SimNode implements SimMachine {
     this.life.owner.eventCostUs = Math.ceil(eventCostMs * 1000);
   }
 
+  /** The process is busy for so much longer: its next event waits. */
+  work(forMs: number): void {
+    const { owner } = this.life;
+    owner.pausedUntilUs =
+      Math.max(owner.pausedUntilUs, this.world.scheduler.nowUs()) + Math.ceil(forMs * 1000);
+  }
+
   /** The machine loses power. */
   powerLoss(profile: PowerLossProfile = "strict"): void {
     this.hasPower = false;

@@ -13,6 +13,7 @@ import { COPIES } from "./copy-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
+import { LOAD } from "./load-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
@@ -38,6 +39,7 @@ export type OwnRun =
   | "strong scenarios"
   | "strong commands"
   | "strong retries"
+  | "flood"
   | "large"
   | "linked"
   | "many buckets"
@@ -616,6 +618,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...MERGING,
   ...CACHES,
   ...STRONG,
+  ...LOAD,
   ...LARGE,
   ...LINKS,
   ...BUCKETS,

@@ -35,6 +35,7 @@ import { runUneven } from "../support/uneven-run.ts";
 import type { OwnRun } from "./bugs.ts";
 import type { HuntedRun } from "./hunt.ts";
 import { runStrongRetries } from "../support/strong-retries-run.ts";
+import { runFlood } from "../support/flood-run.ts";
 
 const { values } = parseArgs({
   options: {
@@ -95,6 +96,7 @@ const OWN_RUNS = {
   "strong scenarios": runStrongScenarios,
   "strong commands": runStrongCommands,
   "strong retries": runStrongRetries,
+  flood: runFlood,
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   "many buckets": runManyBuckets,

@@ -8,6 +8,9 @@
  * What has queued up meanwhile is old: links may carry requests whose askers have given up, and the others may have
  * taken this node for dead. So `check` comes before every inbound message, and the owner of the guard drops links and
  * goes `syncing` when it fires.
+ *
+ * Every check is a beat, too. A node that works through a long queue has late timers, but it has not stood still, and
+ * `peers/link-age.ts` drops the messages in that queue whose askers have given up.
  */
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -45,8 +48,8 @@ export class PauseGuard {
     const nowMs = this.#clock.monoMs();
     const sleptMs = this.#sleep.since(this.#clock.wallMs(), nowMs);
     const gapMs = nowMs - this.#lastBeatMs + sleptMs;
-    if (this.#timer === undefined || (gapMs <= PAUSE_MS && sleptMs < NAP_MS)) return;
     this.#lastBeatMs = nowMs;
+    if (this.#timer === undefined || (gapMs <= PAUSE_MS && sleptMs < NAP_MS)) return;
     this.#onPause(gapMs);
   }
 
@@ -58,7 +61,6 @@ export class PauseGuard {
   #schedule(): void {
     this.#timer = this.#clock.after(BEAT_MS, () => {
       this.check();
-      this.#lastBeatMs = this.#clock.monoMs();
       if (this.#timer !== undefined) this.#schedule();
     });
   }

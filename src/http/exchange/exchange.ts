@@ -22,6 +22,8 @@ export class Exchange extends RequestContext implements WaitObserver {
   preconditions: Preconditions | undefined = undefined;
   /** When the single-key operation that is under way began, monotonic; -1 before and after. */
   startMs = -1;
+  /** How long it has waited for admission. That counts against its timeout. */
+  queuedMs = 0;
   span: Span | undefined = undefined;
   /** Code of the problem that the answer is; "" for none. */
   problem = "";

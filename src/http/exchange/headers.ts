@@ -62,7 +62,7 @@ function optionsOf(exchange: Exchange, bucket: string): ReadRequest {
   if (exchange.head.isPlainRead && !exchange.hasQuery)
     return {
       consistency: consistencyFor(undefined, kv.bucket(bucket), kv.effectiveN(bucket)),
-      timeoutMs: withSilence(exchange, limits.requestTimeoutMs),
+      timeoutMs: leftOf(exchange, limits.requestTimeoutMs),
       session: "",
     };
   return {
@@ -127,13 +127,15 @@ export function timeoutOf(exchange: Exchange): number {
   const { requestTimeoutMs, requestTimeoutMsMax } = exchange.services.limits;
   const text = exchange.option("x-timeout", "timeout", "bad-timeout");
   const timeoutMs = text === undefined ? requestTimeoutMs : parseTimeout(text, requestTimeoutMsMax);
-  return withSilence(exchange, timeoutMs);
+  return leftOf(exchange, timeoutMs);
 }
 
-/** The server must not cut a connection whose operation may still be under way. */
-function withSilence(exchange: Exchange, timeoutMs: number): number {
+/** What waiting for admission has left of it. The server must not cut the connection meanwhile. */
+function leftOf(exchange: Exchange, timeoutMs: number): number {
   if (timeoutMs > SILENCE_MS) exchange.allowSilence(Math.ceil(timeoutMs / 1000) + 5);
-  return timeoutMs;
+  return exchange.queuedMs === 0
+    ? timeoutMs
+    : Math.max(1, Math.ceil(timeoutMs - exchange.queuedMs));
 }
 
 /** `undefined` where the request wants nothing of the stored version. */

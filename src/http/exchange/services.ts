@@ -24,6 +24,7 @@ import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../request/limits.ts";
 import { RequestIds } from "../request/request-context.ts";
 import { Turns } from "../request/turns.ts";
 import { Channels } from "../../redis/channels.ts";
+import { Admission } from "../gate/admission.ts";
 
 export interface AppOptions {
   readonly kv: KvApi;
@@ -95,6 +96,7 @@ export function httpServices(options: AppOptions) {
     bodies: new BodyReader(clock, limits, counters),
     room: new BodyRoom(clock, memory),
     largeAnswers: new LargeAnswers(clock, limits, memory),
+    admission: new Admission(clock, metrics),
     counters,
     requestIds,
     hotAnswers: new HotAnswers(kv, counters, requestIds, access),

@@ -54,6 +54,7 @@ import { listPieces } from "../text/json-pieces.ts";
 import { schemaError } from "../text/schema-error.ts";
 import { expectWhole } from "../../quorum/whole-value.ts";
 import { mayRead } from "../exchange/write-answer.ts";
+import { asOperations } from "../exchange/admitted-request.ts";
 
 const OPERATION = z.strictObject({
   op: z.enum(["get", "put", "patch", "delete"]),
@@ -98,7 +99,9 @@ async function answerBatch(exchange: Exchange): Promise<Response> {
   checkSession(exchange);
   const operations = await checkAll(exchange, inputs, idempotencyKey);
   const held = new HeldValues(exchange);
-  const results = await runAll(exchange, operations, held);
+  const results = await asOperations(exchange, operations.length, () =>
+    runAll(exchange, operations, held),
+  );
   const headers = typedHeaders(exchange, "application/json");
   return longAnswer(exchange, 200, headers, listPieces("results", results), held);
 }

@@ -47,6 +47,16 @@ function start(): { loop: StoppableLoop; guard: PauseGuard; gaps: number[] } {
 }
 
 describe("PauseGuard", () => {
+  test("a process that works through a long queue has not paused, though its timers are late", () => {
+    const { loop, guard, gaps } = start();
+    for (let message = 0; message < 300; message++) {
+      loop.stand(10);
+      guard.check();
+    }
+    loop.turn(100);
+    expect(gaps).toEqual([]);
+  });
+
   test("a loop that turns has no pauses", () => {
     const { loop, guard, gaps } = start();
     for (let i = 0; i < 1000; i++) {
@@ -103,7 +113,7 @@ describe("PauseGuard", () => {
     loop.stand(1000);
     guard.check();
     expect(gaps).toEqual([]);
-    loop.stand(1);
+    loop.stand(1001);
     guard.check();
     expect(gaps).toEqual([1001]);
   });

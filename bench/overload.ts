@@ -1,0 +1,165 @@
+/**
+ * Three nodes under three times the PUTs that they can take, beside three nodes of etcd:
+ *
+ *   bun run bench overload [--rounds 5] [--seconds 30] [--only hutch] [--checkout DIR]
+ *
+ * The capacity is the rate of a closed loop. Then an open loop sends three times that, from clients that give up after
+ * 3 s, and falls to half of it. A quiet client writes to another bucket all the time. The nodes share one core and the
+ * load generator has another, so that making the load takes nothing from them.
+ */
+import { availableParallelism } from "node:os";
+import { parseArgs } from "node:util";
+import { Prng } from "../src/base/prng.ts";
+import { uniform } from "../src/load/key-choice.ts";
+import { Load } from "../src/load/load-generator.ts";
+import { hutchProtocol } from "../src/load/protocol.ts";
+import { Tally } from "../src/load/tally.ts";
+import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
+import { only, runLoad } from "./support/run-load.ts";
+
+const { values } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "30" },
+    only: { type: "string" },
+    checkout: { type: "string" },
+  },
+});
+const VALUE_BYTES = 100;
+const KEYS = 100_000;
+const CAPACITY_CONNECTIONS = 64;
+const FLOOD_CONNECTIONS = 9000;
+const PATIENCE_MS = 3000;
+const QUIET_PER_SECOND = 50;
+const RECOVERY_MS = 3000;
+const AFTERWARDS_MS = 4000;
+
+interface Round {
+  readonly capacity: number;
+  /** The next four in per cent. */
+  readonly offered: number;
+  readonly goodput: number;
+  readonly inDoubt: number;
+  readonly quiet: number;
+  readonly p99Ms: number;
+  readonly quietP99Ms: number;
+  readonly failedAfterwards: number;
+  readonly leftService: number;
+}
+
+const ROWS: readonly (readonly [keyof Round, what: string, goal?: string])[] = [
+  ["capacity", "capacity, PUTs a second"],
+  ["offered", "sent, % of the capacity"],
+  ["goodput", "succeeded, % of the capacity", "80 or more"],
+  ["inDoubt", "in doubt, % of those sent", "below 1"],
+  ["p99Ms", "p99 of those that succeeded, ms"],
+  ["quiet", "a quiet bucket: succeeded, %", "99 or more"],
+  ["quietP99Ms", "a quiet bucket: p99, ms"],
+  ["failedAfterwards", "failed from 3 s afterwards on", "0"],
+  ["leftService", "nodes that were not ready at some time", "0"],
+];
+
+function pin(pid: number, core: number): void {
+  const { exitCode, stderr } = Bun.spawnSync(["taskset", "-a", "-cp", `${core}`, `${pid}`]);
+  if (exitCode !== 0) throw new Error(`Cannot give process ${pid} a core: ${stderr.toString()}`);
+}
+
+/** Writes whose outcome the client does not know. A 503 or 429 says that nothing was done. */
+function inDoubtOf({ problems }: Tally): number {
+  const doubts = [...problems].filter(
+    ([name]) => !/^(503 (overloaded|unavailable)|429|not sent)/.test(name),
+  );
+  return doubts.reduce((sum, [, count]) => sum + count, 0);
+}
+
+/** Asks each node once a second; the result has those that have said that they are not ready, or nothing. */
+function watchReadiness(cluster: Cluster): () => number {
+  const left = new Set<number>();
+  const look = (): void => {
+    for (const index of cluster.targets.keys())
+      void cluster.isReady(index).then((isReady) => isReady || left.add(index));
+  };
+  const timer = setInterval(look, 1000);
+  return () => {
+    clearInterval(timer);
+    return left.size;
+  };
+}
+
+async function flood(cluster: Cluster): Promise<Round> {
+  const { targets } = cluster;
+  const workload = only("write", uniform(new Prng("overload"), KEYS));
+  const common = { targets, protocol: cluster.protocol(VALUE_BYTES), workload };
+  const closed = { ...common, connections: CAPACITY_CONNECTIONS };
+  const capacity = (await runLoad(closed, { warmupSeconds: 6, seconds: 4 })).rate;
+  const open = { ...common, patienceMs: PATIENCE_MS };
+  const loud = new Load({ ...open, connections: FLOOD_CONNECTIONS, ratePerSecond: 1 });
+  // etcd has no buckets.
+  const protocol = cluster.name === "hutch" ? hutchProtocol("quiet", VALUE_BYTES) : common.protocol;
+  const quiet = new Load({ ...open, protocol, connections: 200, ratePerSecond: QUIET_PER_SECOND });
+  await loud.start();
+  await quiet.start();
+  const leftService = watchReadiness(cluster);
+  const during = (loud.tally = new Tally());
+  loud.setRate(3 * capacity);
+  await Bun.sleep(Number(values.seconds) * 1000);
+  const beside = quiet.tally;
+  [loud.tally, quiet.tally] = [new Tally(), new Tally()];
+  during.end();
+  loud.setRate(capacity / 2);
+  await Bun.sleep(RECOVERY_MS);
+  const afterwards = (loud.tally = new Tally());
+  await Bun.sleep(AFTERWARDS_MS);
+  await Promise.all([loud.stop(), quiet.stop()]);
+  console.log(
+    `  ${cluster.name}: ${during.succeeded} succeeded${during.problemText()}; afterwards ${afterwards.succeeded}${afterwards.problemText()}`,
+  );
+  return {
+    capacity,
+    offered: (100 * during.requests) / Number(values.seconds) / capacity,
+    goodput: (100 * during.rate) / capacity,
+    inDoubt: (100 * inDoubtOf(during)) / during.requests,
+    p99Ms: during.latency().quantileMs(0.99),
+    quiet: (100 * beside.succeeded) / (beside.succeeded + beside.failed),
+    quietP99Ms: beside.latency().quantileMs(0.99),
+    failedAfterwards: afterwards.failed,
+    leftService: leftService(),
+  };
+}
+
+async function measure(start: () => Promise<Cluster>): Promise<Round> {
+  const cluster = await start();
+  try {
+    for (const index of cluster.targets.keys()) pin(cluster.pid(index), 0);
+    return await flood(cluster);
+  } finally {
+    await cluster.stop();
+  }
+}
+
+function cellOf(figures: readonly number[]): string {
+  const sorted = figures
+    .toSorted((a, b) => a - b)
+    .map((one) => (one < 100 ? Number(one.toFixed(1)) : Math.round(one)));
+  return `${sorted[sorted.length >> 1]} (${sorted[0]} to ${sorted.at(-1)})`;
+}
+
+if (Bun.which("taskset") === null || availableParallelism() < 2) {
+  console.log("This bench needs taskset and two cores");
+  process.exit(0);
+}
+const stores = Object.entries({
+  hutch: () => startHutchCluster(3, [], values.checkout),
+  ...(HAS_ETCD && { etcd: () => startEtcdCluster(3) }),
+}).filter(([name]) => name === (values.only ?? name));
+if (!HAS_ETCD) console.log("etcd is not installed: there is nothing to measure beside");
+pin(process.pid, 1);
+const rounds = stores.map((): Round[] => []);
+for (let round = 0; round < Number(values.rounds); round++)
+  for (const [at, [, start]] of stores.entries()) rounds[at]!.push(await measure(start));
+console.log(`\n| | ${stores.map(([name]) => name).join(" | ")} | goal |`);
+console.log(`|${" --- |".repeat(stores.length + 2)}`);
+for (const [field, what, goal = ""] of ROWS) {
+  const cells = rounds.map((own) => cellOf(own.map((round) => round[field])));
+  console.log(`| ${what} | ${cells.join(" | ")} | ${goal} |`);
+}

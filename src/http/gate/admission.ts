@@ -1,0 +1,138 @@
+/**
+ * Admission control for the requests of clients, on every interface (docs/decisions/admission.md). Peers, gossip,
+ * health checks and administration do not pass here, so they go first.
+ *
+ *   below the limit (`concurrency-limit.ts`)   the request runs
+ *   above it                                   it waits for its turn (`fair-queue.ts`), which absorbs a burst
+ *   its lane has `WAIT_MS` of work waiting     it is refused at once
+ *
+ * Invariant: a request that is refused has had no effect.
+ */
+import type { Metrics } from "../../base/metrics.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
+import { FairQueue, type Lane } from "./fair-queue.ts";
+
+const WAIT_MS = 500;
+/** Of all lanes. Beyond them only a lane with fewer than `ROOM_MIN` takes more, up to twice as much. */
+const WAITING_MAX = 4096;
+const WAITING_BYTES_MAX = 32 * 1024 * 1024;
+const ROOM_MIN = 16;
+
+export interface Applicant {
+  /** "" without tokens, and for a request that has no one bucket. */
+  readonly token: string;
+  readonly bucket: string;
+  /** That the runtime may hold for it meanwhile. */
+  readonly bytes: number;
+  /** `Infinity` for a client that is held back instead of being refused. */
+  readonly patienceMs: number;
+  /** Its turn has come. It calls `load.begin` before it returns, unless it is answered at once. Does not throw. */
+  begin(waitedMs: number): void;
+  /** It has waited for `patienceMs`. */
+  refuse(): void;
+}
+
+interface Waiter {
+  readonly applicant: Applicant;
+  readonly sinceMs: number;
+  lane: Lane<Waiter> | undefined;
+  /** `lane.served` when it came. */
+  servedBefore: number;
+  timer: Timer | undefined;
+}
+
+export class Admission {
+  readonly load: ConcurrencyLimit;
+  readonly #clock: Clock;
+  readonly #queue = new FairQueue<Waiter>();
+  #waitingBytes = 0;
+  #refused = 0;
+  #isServing = false;
+
+  constructor(clock: Clock, metrics?: Metrics) {
+    this.#clock = clock;
+    this.load = new ConcurrencyLimit(clock, () => this.#serve());
+    metrics?.count(
+      "hutch_admission_refused",
+      "Requests refused because the node is overloaded",
+      () => this.#refused,
+    );
+    metrics?.gauge(
+      "hutch_admission_waiting",
+      "Requests and Redis connections that wait for admission",
+      () => this.#queue.size,
+    );
+    metrics?.gauge(
+      "hutch_admission_in_flight",
+      "Admitted operations of clients that have not ended",
+      () => this.load.inFlight,
+    );
+  }
+
+  /** A request may run at once. */
+  get isOpen(): boolean {
+    return this.load.inFlight < this.load.limit && this.#queue.size === 0;
+  }
+
+  /** To be asked where `isOpen` is false; counts the refusal. */
+  refuses(token: string, bucket: string): boolean {
+    const lane = this.#queue.find(token, bucket);
+    const waiting = lane?.waiters.size ?? 0;
+    const fullness = Math.max(
+      this.#queue.size / WAITING_MAX,
+      this.#waitingBytes / WAITING_BYTES_MAX,
+    );
+    const isRefused =
+      waiting >= (lane?.room ?? Infinity) || fullness >= (waiting < ROOM_MIN ? 2 : 1);
+    if (isRefused) this.#refused++;
+    return isRefused;
+  }
+
+  /** Calls `begin` or `refuse` of the applicant, once and later. */
+  wait(applicant: Applicant): void {
+    const sinceMs = this.#clock.monoMs();
+    const waiter: Waiter = {
+      applicant,
+      sinceMs,
+      lane: undefined,
+      servedBefore: 0,
+      timer: undefined,
+    };
+    waiter.lane = this.#queue.add(applicant.token, applicant.bucket, waiter);
+    waiter.servedBefore = waiter.lane.served;
+    this.#waitingBytes += applicant.bytes;
+    if (applicant.patienceMs === Infinity) return;
+    waiter.timer = this.#clock.after(applicant.patienceMs, () => {
+      this.#remove(waiter);
+      this.#refused++;
+      applicant.refuse();
+    });
+  }
+
+  #serve(): void {
+    if (this.#isServing) return;
+    this.#isServing = true;
+    try {
+      while (this.#queue.size > 0 && this.load.inFlight < this.load.limit) {
+        const waiter = this.#queue.next()!; // the queue is not empty
+        waiter.timer?.cancel();
+        waiter.lane!.served++;
+        waiter.applicant.begin(this.#remove(waiter));
+      }
+    } finally {
+      this.#isServing = false;
+    }
+  }
+
+  /** Returns how long it has waited. A long wait measures how many requests its lane gets through in `WAIT_MS`. */
+  #remove(waiter: Waiter): number {
+    const lane = waiter.lane!; // set by `wait`
+    const waitedMs = this.#clock.monoMs() - waiter.sinceMs;
+    const perMs = (lane.served - waiter.servedBefore) / waitedMs;
+    lane.room = waitedMs < WAIT_MS / 2 ? Infinity : Math.max(ROOM_MIN, perMs * WAIT_MS);
+    this.#waitingBytes -= waiter.applicant.bytes;
+    this.#queue.remove(lane, waiter);
+    return waitedMs;
+  }
+}

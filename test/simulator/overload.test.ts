@@ -1,0 +1,66 @@
+/** Overload in virtual time (docs/decisions/admission.md). */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import type { Answer, Heard } from "../../src/simulator/clients.ts";
+import { FloodRun, runFlood } from "../support/flood-run.ts";
+import { freshSeeds } from "../support/fresh-seeds.ts";
+
+setDefaultTimeout(120_000);
+
+test.each(freshSeeds(1))(
+  "at three times the capacity 80 %% of it succeeds, a quiet bucket is served, and all recovers: seed %d",
+  (seed) => expect(runFlood(seed)).toBe(""),
+);
+
+function busyCluster(name: string) {
+  const { cluster } = new FloodRun(name);
+  const put = (path: string, headers = {}) =>
+    cluster.send(0, `/v1/kv/${path}`, { method: "PUT", body: "x", headers });
+  const statusesOf = (sent: readonly Promise<Heard>[]) =>
+    cluster.world.runUntil(Promise.all(sent)).map((heard) => (heard as Answer).status);
+  return { cluster, put, statusesOf };
+}
+
+test("a burst that the node can work off in time waits, and nothing is refused", () => {
+  const { cluster, put, statusesOf } = busyCluster("burst");
+  const sent = Array.from({ length: 200 }, (_, at) =>
+    cluster.sleep(at / 2).then(() => put(`loud/k${at}`)),
+  );
+  expect(new Set(statusesOf(sent))).toEqual(new Set([204]));
+  cluster.world.run(1000);
+  expect(cluster.request(0, "/metrics").text).toMatch(
+    /hutch_admission_waiting 0\n[^]*hutch_admission_in_flight 0\n|hutch_admission_in_flight 0\n[^]*hutch_admission_waiting 0\n/,
+  );
+});
+
+test("every interface of keys is refused alike, and health and administration are not", () => {
+  const { cluster, put } = busyCluster("doors");
+  for (let at = 0; at < 8000; at++) cluster.after(at / 4, () => void put(`loud/k${at}`));
+  cluster.world.run(1200);
+  const doors = [
+    ["GET", "/v1/kv/loud/a"],
+    ["PUT", "/v1/kv64/loud/YQ", "x"],
+    ["GET", "/v1/kv/loud"],
+    ["POST", "/redis/loud", `["SET","a","x"]`],
+    ["PUT", "/unstorage/loud/a", "x"],
+    ["POST", "/v1/import/loud", `{"key":"a","value":"x"}`],
+  ] as const;
+  const tries = doors.map(([method, path, body]) =>
+    Promise.all(
+      [0, 1, 2, 3, 4, 5].map(() => cluster.send(0, path, { method, ...(body && { body }) })),
+    ),
+  );
+  const others = ["/healthz", "/readyz", "/metrics", "/v1/cluster/nodes"].map((path) =>
+    cluster.send(0, path),
+  );
+  for (const heard of cluster.world.runUntil(Promise.all(tries))) {
+    const refused = (heard as Answer[]).find(({ status }) => status === 503)!;
+    expect(refused.headers.get("retry-after")).toBe("1");
+    expect(JSON.parse(refused.text)).toMatchObject({
+      code: "overloaded",
+      retry: "safe",
+      requestId: refused.headers.get("x-request-id"),
+    });
+  }
+  for (const heard of cluster.world.runUntil(Promise.all(others)))
+    expect(heard).toMatchObject({ status: 200 });
+});
