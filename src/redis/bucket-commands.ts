@@ -38,8 +38,9 @@ import { type Entry, Room, WritesElsewhere } from "./room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
 import { type StoredEntry, entryOf, visibleOf } from "./stored-entry.ts";
+import { TurnWork } from "./turn-work.ts";
 import type { Words } from "./words.ts";
-import { decodedOnDemand, runForClient } from "./work.ts";
+import { decodedOnDemand, isLight, runForClient } from "./work.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./channel-commands.ts";
@@ -112,10 +113,24 @@ export class BucketCommands {
 
   /** Without a promise where this node knows the answer. */
   read(parsed: Parsed): Reply | Promise<Reply> {
+    // A command that has to wait does so before it holds any value.
+    const turn = TurnWork.of(this.world.clock);
+    if (turn.isOver && !isLight(parsed)) return turn.next().then(() => this.read(parsed));
     const room = this.room(keysOf(parsed));
     return room instanceof Promise
-      ? room.then((read) => runForClient(parsed, read))
-      : runForClient(parsed, room);
+      ? room.then((read) => this.#answer(parsed, read))
+      : this.#answer(parsed, room);
+  }
+
+  #answer(parsed: Parsed, room: Room): Reply | Promise<Reply> {
+    if (isLight(parsed)) return runForClient(parsed, room);
+    return TurnWork.of(this.world.clock).run(room.meter, () => runForClient(parsed, room));
+  }
+
+  /** Runs `work` on `room(keys)`, when other commands leave time for it. */
+  async inRoom<Result>(keys: readonly string[], work: (room: Room) => Result): Promise<Result> {
+    const room = await this.room(keys);
+    return TurnWork.of(this.world.clock).run(room.meter, () => work(room));
   }
 
   /** The keys as a quorum shows them, to be read only. */

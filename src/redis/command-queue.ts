@@ -97,7 +97,7 @@ export class CommandQueue {
     try {
       const replies = await (placed.some(({ mayWrite }) => mayWrite)
         ? this.#onKey(key, undefined, wordsOfStep(step))
-        : this.#after([key], async () => runStep(step, await this.#bucket.room([key]))));
+        : this.#after([key], () => this.#bucket.inRoom([key], (room) => runStep(step, room))));
       return Array.isArray(replies) ? replies.map(outcomeOf) : undefined;
     } catch (thrown) {
       // During a rolling upgrade the commands run as they did before it.

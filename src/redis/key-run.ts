@@ -110,9 +110,10 @@ export class KeyRun {
   }
 
   async #read(steps: readonly Step[]): Promise<number> {
-    const room = await steps[0]!.bucket.room([this.#key]);
     const commands = steps.map(({ given }) => given);
-    return settleFirst(steps, repliesOfTurn(commands, room));
+    return steps[0]!.bucket.inRoom([this.#key], (room) =>
+      settleFirst(steps, repliesOfTurn(commands, room)),
+    );
   }
 
   /** Each client may do what its own commands need, so any that may write will do. */

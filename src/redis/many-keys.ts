@@ -187,7 +187,7 @@ async function randomKey(bucket: BucketCommands): Promise<Reply> {
 }
 
 async function evaluateToRead(bucket: BucketCommands, words: Words): Promise<Reply> {
-  return evaluateIn(words, await bucket.room(scriptKeysOf(words)));
+  return bucket.inRoom(scriptKeysOf(words), (room) => evaluateIn(words, room));
 }
 
 /** Where one of its keys is minted. */

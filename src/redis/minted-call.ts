@@ -15,6 +15,7 @@ import { Failure, type Reply, decodeReply, encodeReply } from "./reply.ts";
 import { Room, type RoomSetting, WritesElsewhere } from "./room.ts";
 import { repliesOfTurn } from "./run-words.ts";
 import { type StoredEntry, entryOf, storedOf } from "./stored-entry.ts";
+import type { TurnWork } from "./turn-work.ts";
 import { textLengthOf } from "./typed-value.ts";
 import { decodedOnDemand } from "./work.ts";
 
@@ -40,6 +41,7 @@ export function runCall(
   call: Call,
   current: StoredEntry | undefined,
   setting: RoomSetting,
+  turn?: TurnWork,
 ): CallOutcome {
   const { key, commands, others } = call;
   const meter = new Meter(setting.bytesMax);
@@ -55,9 +57,16 @@ export function runCall(
     if (thrown instanceof WritesElsewhere) return { change: "none", result: elsewhere(thrown.key) };
     if (!(thrown instanceof Abandoned)) throw thrown;
     if (replies.count > 0)
-      return runCall({ ...call, commands: commands.slice(0, replies.count) }, current, setting);
+      return runCall(
+        { ...call, commands: commands.slice(0, replies.count) },
+        current,
+        setting,
+        turn,
+      );
     replies.add(new Failure(thrown.message));
     return { change: "none", result: replies.finish() };
+  } finally {
+    turn?.add(meter.spent);
   }
   return { change: changeOf(room, key, setting), result: replies.finish() };
 }

@@ -6,7 +6,7 @@
  */
 import { Prng } from "../base/prng.ts";
 import type { Metadata } from "../quorum/operation.ts";
-import { Meter } from "./meter.ts";
+import { Meter, TURN_WORK_MAX } from "./meter.ts";
 import { CommandError, Refused } from "./reply.ts";
 import type { Kind, Value, ValueOf } from "./typed-value.ts";
 
@@ -57,8 +57,6 @@ export class WritesElsewhere extends Error {
 
 const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 
-/** About 10 ms (`meter.ts`); further commands of the call wait for another turn. */
-const TURN_WORK_MAX = 500_000;
 /** For decoding a member of the written collection before the call, and encoding it afterwards. */
 const CODING_WORK = 24;
 

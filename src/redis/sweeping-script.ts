@@ -16,6 +16,7 @@ import { Abandoned, Meter } from "./meter.ts";
 import { scanRefusal } from "./refused-commands.ts";
 import type { Reply } from "./reply.ts";
 import { scriptKeysOf } from "./run-words.ts";
+import { TurnWork } from "./turn-work.ts";
 import type { Words } from "./words.ts";
 
 const LISTING_CALL = /call\s*\(\s*["'](?:scan|keys)["']/i;
@@ -63,7 +64,9 @@ export async function planSweep(
     const call = (given: readonly string[]): Reply => replay.call(given);
     const host = { meter, nowMs, chance: new Prng(seed), call };
     try {
-      const reply = runScript(words.text(0), keys, words.from(2 + keys.length), host);
+      const reply = await TurnWork.of(world.clock).run(meter, () =>
+        runScript(words.text(0), keys, words.from(2 + keys.length), host),
+      );
       return { reply, deleted: [...replay.deleted] };
     } catch (thrown) {
       if (!(thrown instanceof Interruption)) throw thrown;

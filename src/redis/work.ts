@@ -40,6 +40,11 @@ const REPLY_BYTES_A_UNIT = 8;
  */
 const ONE_KEY_SHARE = 0.8;
 
+/** Such a command takes about as long as reading its one value did. */
+export function isLight({ command }: Parsed): boolean {
+  return command.keys === undefined && CONSTANT.has(command.name);
+}
+
 /** For a script, which pays for the items of the reply when it converts them. @throws Abandoned */
 export function runPaid(parsed: Parsed, room: Room): Reply {
   const keys = keysOf(parsed);

@@ -66,6 +66,17 @@ test.each(Object.keys(LIMITERS))("@upstash/ratelimit: 10 of 30 pass, by %s", asy
   expect(await allowed(limiter, "ann")).toBe(10);
 });
 
+test.each(Object.keys(LIMITERS))(
+  "@upstash/ratelimit: a reset lifts one limit of %s",
+  async (limiter) => {
+    const options = { limiter: LIMITERS[limiter], prefix: limiter, ephemeralCache: false } as const;
+    const limit = new Ratelimit({ redis: clients[0]!, ...options });
+    expect(await allowed(limiter, "bob")).toBeGreaterThanOrEqual(10);
+    await limit.resetUsedTokens("bob");
+    expect((await limit.getRemaining("bob")).remaining).toBe(10);
+  },
+);
+
 test("unstorage: its http driver has a whole storage, with expiry, lists and clear", async () => {
   const base = `${cluster.url(0)}/unstorage/cache`;
   const storage = createStorage({ driver: httpDriver({ base }) });

@@ -100,4 +100,166 @@ export const SCRIPTS = [
     1,
     "bits",
   ],
+  ["local d=cjson.decode('{\"prefs\":null}') d.prefs=d.prefs or {} d.prefs.mail='a' return 1", 0],
+  ["return cjson.decode('{\"a\":null}').a.mail", 0],
+  ["return {type(cjson.null), cjson.decode('[null]')[1]==cjson.null and 1, cjson.null, 2}", 0],
+  [
+    "return cjson.encode({1,nil,3})..cjson.encode({})..cjson.encode({[2]='b'})..cjson.encode({[1.5]=1})",
+    0,
+  ],
+  ["return cjson.encode({[20]=1})", 0],
+  ["return cjson.encode({'a\"b\\\\c\\n', '\\195\\169', true})..cjson.decode('\"\\\\u00e9\"')", 0],
+  [
+    "local t,n={a=1,b=2,c=3,d=4},0 for k in next,t do t[k]=nil n=n+1 end return {n,next(t)==nil}",
+    0,
+  ],
+  ["local t,n={1,2,3,4,x=5,y=6},0 for k,v in pairs(t) do t[k]=nil n=n+v end return {n,#t}", 0],
+  [
+    "local t,n={1,2,3,x=5},0 for k,v in pairs(t) do t[3]=nil t[2]=nil t[k]=nil n=n+v end return n",
+    0,
+  ],
+  [
+    "local t,n={},0 for i=1,99 do t['k'..i]=i t['k'..(i-3)]=nil end for k,v in pairs(t) do n=n+v end return n",
+    0,
+  ],
+  [
+    "local t,n={},0 t[3]=3 t[2]=2 t[4]=4 t[4]=nil t[1]=1 t[4]=5 for k,v in pairs(t) do n=n+v end return {n,#t}",
+    0,
+  ],
+  ["return next({},'absent')", 0],
+  ["local t={1,2,3} table.insert(t,5,'x') return tostring(t[4])..t[5]", 0],
+  ["local t={1,2,3} table.insert(t,0,'x') return t[0]..tostring(t[1])..t[2]..t[4]", 0],
+  [
+    "local t={1,2,3} return select('#',table.remove(t,0))..select('#',table.remove(t,4))..select('#',table.remove({}))..table.concat(t)",
+    0,
+  ],
+  ["return table.insert({},1,2,3)", 0],
+  ["return table.maxn({1,2,[7]=1,x=9})", 0],
+  [
+    "return string.format('%.0f %.0f %.0f %.1f %.2f %.0e %.2g %.0f %.1f', 2.5, 3.5, -0.5, 0.25, 1.005, 2.5, 0.125, 1e22, 0.35)",
+    0,
+  ],
+  [
+    "return tostring(123456789012345)..' '..tostring(1e100)..' '..tostring(1/3)..' '..tostring(2^53)..' '..tostring(1e-5)..' '..1e14",
+    0,
+  ],
+  ["return string.format('%x %X %o %5.3d %q %G %c', -1, 255, 8, 7, 'a\\r\\n\\0\"', 1e-10, 65)", 0],
+  ["return string.gsub('abc','(a)','%2')", 0],
+  [
+    "return (string.gsub('a,b',',',{[',']='; '}))..(string.gsub('ab','%w',function(c) if c=='a' then return 1 end end))",
+    0,
+  ],
+  ["return #string.gsub(string.rep('ab,',16000),',',', ')", 0],
+  [
+    "return ('aZ\\233'):upper()..('aZ\\201'):lower()..select('#',('abc'):byte(0))..select('#',('abc'):byte(-9,2))",
+    0,
+  ],
+  ["return string.char(256)", 0],
+  [
+    "return table.concat({string.find('aaab','ab',1,true)},',')..string.find('abc','',4)..tostring(string.find('abc','bd'))",
+    0,
+  ],
+  ["return {1e300, -1e300, 2^62, 0/0}", 0],
+  [
+    "return table.concat({bit.tobit(2^32+5),bit.tobit(2.5),bit.band(255,60,15),bit.bor(1,2,2^31),bit.bxor(5,3),bit.bnot(0),bit.lshift(1,33),bit.rshift(-1,28),bit.rshift(-1,0),bit.arshift(-256,4)},' ')",
+    0,
+  ],
+  [
+    "return table.concat({bit.rol(0x12345678,12),bit.ror(0x12345678,0),bit.bswap(0x123456f8),bit.tohex(-1),bit.tohex(255,-4),bit.tohex('1',2)},' ')",
+    0,
+  ],
+  [
+    "return cmsgpack.pack(1,-1,-32,-33,127,128,255,256,65536,2^32,-128,-129,-32769,-2^31-1,1.5,0.1,1/0,true,false,nil,'a',string.rep('b',32))",
+    0,
+  ],
+  ["return cmsgpack.pack({},{1,{2}},{a=1},{[2]=1},cjson.null,string.rep('c',256))", 0],
+  ["local t={} for i=1,20 do t={t} end return cmsgpack.pack(t)", 0],
+  ["local t={} for i=1,20 do t[i]=i end return cmsgpack.pack(t)", 0],
+  [
+    "local a,b=cmsgpack.unpack(cmsgpack.pack({x={1,-200,70000,-2^40,0.1,1.5},y='z'},true)) return table.concat(a.x,' ')..a.y..tostring(b)",
+    0,
+  ],
+  [
+    "local s=cmsgpack.pack(1,'a',3) return table.concat({cmsgpack.unpack_one(s)},' ')..'|'..table.concat({cmsgpack.unpack_limit(s,2,1)},' ')",
+    0,
+  ],
+  ["return cmsgpack.unpack('\\146\\1')", 0],
+  ["return cmsgpack.unpack('\\196\\1a')", 0],
+  [
+    "return struct.pack('>bHi3l<hIdfx',-1,258,-2,2^40,-2,7,0.1,1.5)..struct.pack('!4bisc2c0',1,2,'ab','cde','fg')",
+    0,
+  ],
+  [
+    "return table.concat({struct.unpack('>bB<hi3Ld',struct.pack('>bB<hi3Ld',-1,255,-2,-70000,2^40,0.1))},' ')",
+    0,
+  ],
+  [
+    "return table.concat({struct.unpack('Bc0s','x\\2abcd\\0',2)},' ')..struct.size('!bdh')..struct.size('bi')",
+    0,
+  ],
+  ["return struct.unpack('i','ab')", 0],
+  ["return struct.pack('q',1)", 0],
+  ["return redis.sha1hex('')..redis.sha1hex('\\255a')..redis.sha1hex(1)", 0],
+  [
+    "redis.setresp(3) redis.call('HSET',KEYS[1],'a','1') return redis.call('HGETALL',KEYS[1]).map.a..tostring(redis.call('HGET',KEYS[1],'b'))",
+    1,
+    "h3",
+  ],
+  [
+    "redis.setresp(3) redis.call('SADD',KEYS[1],'a') return tostring(redis.call('SMEMBERS',KEYS[1]).set.a)",
+    1,
+    "s3",
+  ],
+  [
+    "redis.setresp(3) redis.call('ZADD',KEYS[1],1.5,'a') return {tostring(redis.call('ZRANGE',KEYS[1],0,-1,'WITHSCORES')[1][2].double),redis.call('ZSCORE',KEYS[1],'a'),false,true}",
+    1,
+    "z3",
+  ],
+  ["return redis.call('HGETALL',KEYS[1])", 1, "h3"],
+  [
+    "return {{map={a='b'}},{set={c=true}},{double=2.5},{big_number='12'},{verbatim_string={format='txt',string='v'}}}",
+    0,
+  ],
+  ["return redis.setresp(4)", 0],
+  [
+    "local C={} C.__index=C function C:twice() return 2*self.n end local o=setmetatable({n=4},C) return {o:twice(),getmetatable(o)==C,rawget(o,'twice')==nil}",
+    0,
+  ],
+  [
+    "local log={} local t=setmetatable({},{__index=function(_,k) return k..'!' end,__newindex=function(t,k,v) log[#log+1]=k rawset(t,k,v) end}) t.a=1 t.a=2 return t.b..t.a..#log",
+    0,
+  ],
+  [
+    "local m={__add=function() return 'add' end,__unm=function() return 'unm' end,__concat=function() return 'cat' end,__call=function(_,a) return a end,__tostring=function() return 'str' end} local t=setmetatable({},m) return (1+t)..(-t)..('x'..t)..t('call')..tostring(t)",
+    0,
+  ],
+  [
+    "local m={__eq=function() return true end,__lt=function(a,b) return a[1]<b[1] end} local a,b=setmetatable({1},m),setmetatable({2},m) return tostring(a==b)..tostring(a~=b)..tostring(a<b)..tostring(a>=b)..tostring(a=={})",
+    0,
+  ],
+  [
+    "local t=setmetatable({},{__metatable='mine'}) return getmetatable(t)..tostring(pcall(setmetatable,t,{}))..tostring(getmetatable('').__index==string)",
+    0,
+  ],
+  ["local t={} setmetatable(t,{__index=t}) return t.x", 0],
+  [
+    "local a,b=xpcall(function() error({code=7}) end,function(e) return e.code end) local c,d=xpcall(function() return 'fine' end,error) return tostring(a)..b..tostring(c)..d",
+    0,
+  ],
+  [
+    "return tostring(tostring({})~=tostring({}))..tostring(0/0<1)..tostring(0/0>=1)..select(-1,'a','b').._VERSION",
+    0,
+  ],
+  ["math.randomseed(5) local a=math.random(1e9) math.randomseed(5) return a==math.random(1e9)", 0],
+  ["#!lua flags=no-writes\nreturn redis.call('SET',KEYS[1],'x')", 1, "unwritten"],
+  ["#!lua flags=no-writes\nreturn redis.call('GET',KEYS[1])", 1, "unwritten"],
+  ["redis.call('SET',KEYS[1],'kept') error('own')", 1, "half"],
+  ["return redis.call('GET',KEYS[1])", 1, "half"],
+  [
+    "for i=1,3500 do redis.call('sadd',KEYS[1],i) end redis.call('EXPIRE',KEYS[1],60) return {redis.call('SCARD',KEYS[1]),redis.call('TTL',KEYS[1])>0}",
+    1,
+    "many",
+  ],
+  ["local t,n={},0 for i=1,10000 do t['k'..i]=i end for k in next,t do n=n+1 end return n", 0],
+  ["local n=0 for i=1,200000 do n=n+i end return n", 0],
 ].map(([source, ...rest]) => ["EVAL", source, ...rest.map(String)]);

@@ -203,7 +203,20 @@ export class CacheKeys implements KeyProtocol {
   }
 
   /** Decided and done in one turn, also for a write that this node has taken itself. */
-  writeForwarded(write: PendingWrite): CoordinatedWrite {
+  writeForwarded(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite> {
+    return this.node.mustYield(write.request) ? this.writeLater(write) : this.writeNow(write);
+  }
+
+  private async writeLater(write: PendingWrite): Promise<CoordinatedWrite> {
+    while (this.node.mustYield(write.request)) await this.node.turnWork.next();
+    if (this.node.clock.monoMs() < write.mintByMonoMs) return this.writeNow(write);
+    throw new HutchError(
+      "unavailable",
+      "Cannot run the command in time: others keep the node busy",
+    );
+  }
+
+  private writeNow(write: PendingWrite): CoordinatedWrite {
     const { place } = write;
     this.expectFirst(place);
     const { node, exact, caches } = this;

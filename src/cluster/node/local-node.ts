@@ -37,6 +37,8 @@ import { KeyAnswers } from "../replica/key-state.ts";
 import { RecordWriter } from "../replica/record-writer.ts";
 import { ReplicaName } from "../replica/replica-name.ts";
 import { Replica } from "../replica/replica.ts";
+import type { WriteRequest } from "../../quorum/operation.ts";
+import { TurnWork } from "../../redis/turn-work.ts";
 import { TrustedClock } from "../replica/trusted-clock.ts";
 import { WriteStamps } from "../replica/write-stamps.ts";
 import { Terms } from "../replica/terms.ts";
@@ -72,6 +74,7 @@ export class LocalNode {
   /** Open, with the retention of `causality/retention.ts`. */
   readonly store: Store;
   readonly clock: Clock;
+  readonly turnWork: TurnWork;
   readonly random: Random;
   readonly logger: Logger;
   readonly events = new NodeEvents();
@@ -137,7 +140,8 @@ export class LocalNode {
     // Where nobody else knows a name it need not change.
     const nextActor = peers === NO_PEERS ? undefined : () => this.nextActor();
     const name = new ReplicaName(makeActor(nodeId, incarnation), nextActor, logger);
-    this.replica = new Replica(writer, name, this.answers, config, logger);
+    this.turnWork = TurnWork.of(clock);
+    this.replica = new Replica(writer, name, this.answers, config, logger, this.turnWork);
     this.hints = new HintStore(store, config, clock, logger);
     this.terms = new Terms(store);
     this.keyCount = new KeyCount(store, clock);
@@ -160,6 +164,11 @@ export class LocalNode {
   /** A stamp above all that this node has given out or seen. */
   tick(): number {
     return this.replica.clock.tick(this.trusted.nowMs());
+  }
+
+  /** Whether the write is a Redis command that has to wait for `turnWork.next()`. */
+  mustYield({ condition }: WriteRequest): boolean {
+    return condition.kind === "command" && this.turnWork.isOver;
   }
 
   /** Where an internal key lives. Throws `bad-request` for what is none. */

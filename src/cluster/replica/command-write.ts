@@ -7,6 +7,7 @@ import { versionOf } from "../../redis/atomic-step.ts";
 import { decodeCall } from "../../redis/call-message.ts";
 import { runCall } from "../../redis/minted-call.ts";
 import { mayDropOthers, visibleOf } from "../../redis/stored-entry.ts";
+import type { TurnWork } from "../../redis/turn-work.ts";
 import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, wholeBytesMax } from "../../quorum/whole-value.ts";
 
@@ -23,17 +24,19 @@ export function runCommand(
   properties: BucketProperties,
   nowMs: number,
   seed: string,
+  turn: TurnWork,
 ): CommandWrite {
   const valueBytesMax = wholeBytesMax(properties);
   const before = visibleOf(current.siblings, properties);
   const call = readSent(() => decodeCall(request.value));
-  const { change: entry, result } = runCall(call, before, {
+  const setting = {
     nowMs,
     seed,
     bytesMax: valueBytesMax,
     ttlMs: properties.ttl * 1000,
     version: () => versionOf(current),
-  });
+  };
+  const { change: entry, result } = runCall(call, before, setting, turn);
   if (entry === "none") return { change: undefined, result };
   if (entry === "deleted")
     return { change: { ...request, kind: "delete", value: EMPTY_BYTES }, result };

@@ -40,6 +40,7 @@ import type { SideEntry } from "../peers/peer-messages.ts";
 import { expectStorable, untilStorable } from "./merging-format.ts";
 import type { ReplicaName } from "./replica-name.ts";
 import { decideChange } from "./change-decision.ts";
+import type { TurnWork } from "../../redis/turn-work.ts";
 import { runCommand } from "./command-write.ts";
 import type { WritePlan, RecordWriter } from "./record-writer.ts";
 import {
@@ -134,6 +135,7 @@ export class Replica {
   private readonly answers: KeyAnswers;
   private readonly limits: ReplicaLimits;
   private readonly logger: Logger;
+  private readonly turnWork: TurnWork;
   private scratch = new ByteWriter(4096);
   /** Settles with the last writes that were minted under the own name. */
   private minting: Promise<void> | undefined = undefined;
@@ -144,6 +146,7 @@ export class Replica {
     answers: KeyAnswers,
     limits: ReplicaLimits,
     logger: Logger,
+    turnWork: TurnWork,
   ) {
     this.writer = writer;
     this.store = writer.store;
@@ -152,6 +155,7 @@ export class Replica {
     this.answers = answers;
     this.limits = limits;
     this.logger = logger;
+    this.turnWork = turnWork;
   }
 
   read({ internalKey }: KeyPlace): StoreRead | undefined {
@@ -212,7 +216,14 @@ export class Replica {
   ): MintOutcome {
     const answer = this.answers.record(place, before, nowMs);
     const seed = `${nowMs}/${this.clock.last}`;
-    const { change, result } = runCommand(request, answer, place.bucket.properties, nowMs, seed);
+    const { change, result } = runCommand(
+      request,
+      answer,
+      place.bucket.properties,
+      nowMs,
+      seed,
+      this.turnWork,
+    );
     if (change === undefined) {
       const durable = stored && this.store.whenDurable(stored.sequence);
       const { context } = answer;

@@ -153,6 +153,7 @@ export class WriteCoordination {
       if (mustRead || (isOwner && this.isRepeatedChange(write))) await this.readFirst(write);
     }
     if (!isOwner) await this.leaseActor(write);
+    while (this.node.mustYield(request)) await this.node.turnWork.next();
     // Nothing has been sent yet, and by now the write may be in other hands.
     const { clock } = this.node;
     if (clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs)

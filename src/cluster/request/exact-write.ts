@@ -46,7 +46,7 @@ export class ExactWrites {
       return { change: patched(request, current, properties, nowMs), result: EMPTY_BYTES };
     if (request.condition.kind !== "command") return { change: request, result: EMPTY_BYTES };
     const seed = `${nowMs}/${this.node.tick()}`;
-    return runCommand(request, current, properties, nowMs, seed);
+    return runCommand(request, current, properties, nowMs, seed, this.node.turnWork);
   }
 
   payloadOf(

@@ -60,12 +60,14 @@ type Outcome =
   | { readonly kind: "unchanged"; readonly stored: Stored | undefined; readonly result: Uint8Array }
   | { readonly kind: "refused" };
 
-/** What has to happen before a write with an `Idempotency-Key` can be decided. */
+/** What has to happen before a write can be decided. */
 type Obstacle =
   /** A majority has to be asked for its first attempt, once in each term. */
   | { readonly kind: "unknown"; readonly lead: Lead }
   /** The record has no room for another retry. */
-  | { readonly kind: "full" };
+  | { readonly kind: "full" }
+  /** Other commands have used up this turn of the event loop. */
+  | { readonly kind: "busy" };
 
 /** What a majority had archived of a write when `lead` had begun. */
 interface Recalled {
@@ -148,7 +150,8 @@ export class StrongWrites {
       else if (outcome.kind === "unknown") {
         const first = await archive.elsewhere(write, digestOfKey(write.request.idempotencyKey));
         recalled = { lead: outcome.lead, first };
-      } else return outcome;
+      } else if (outcome.kind !== "busy") return outcome;
+      while (this.node.mustYield(write.request)) await this.node.turnWork.next();
     }
   }
 
@@ -158,6 +161,7 @@ export class StrongWrites {
   ): Promise<Outcome | Obstacle> {
     const { archive, leader } = this;
     return leader.lead(write, (lead, held): Outcome | Obstacle | Promise<Outcome> => {
+      if (this.node.mustYield(write.request)) return { kind: "busy" };
       const retries = held === undefined ? [] : archive.kept(write.place, held);
       if (held !== undefined && write.request.idempotencyKey !== "") {
         const first = this.firstOf(write, held, recalled?.first);

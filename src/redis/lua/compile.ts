@@ -180,7 +180,9 @@ function assignment(
   if (target.type === "Identifier") {
     const place = names.find(target.name);
     if (place === undefined)
-      throw new LuaError(`Script attempted to create global variable '${target.name}'`);
+      return () => {
+        throw new LuaError(`Script attempted to create global variable '${target.name}'`);
+      };
     return (scope, value) => {
       scopeAt(scope, place.hops).slots[place.index] = value;
     };

@@ -62,7 +62,7 @@ export const REDIS_LIBRARY = library(
     },
     setresp: (args) => {
       const version = args.number(0);
-      if (version !== 2 && version !== 3) throw new LuaError("RESP version must be 2 or 3.");
+      if (version !== 2 && version !== 3) throw new LuaError("ERR RESP version must be 2 or 3.");
       args.run.protocol = version;
       return [];
     },

@@ -1,0 +1,61 @@
+/**
+ * The work that all commands of a node have done since the event loop last turned for them. A meter bounds one call,
+ * but a pipeline on many keys makes many calls at once. Once their sum passes a limit, further calls wait for a later
+ * turn. The call that came last goes first then, so a client with one command does not wait behind a long pipeline.
+ *
+ * Each waiting call is an unanswered command of a client, so the limits on those bound their number.
+ */
+import type { Clock } from "../ports/clock.ts";
+import { type Meter, TURN_WORK_MAX } from "./meter.ts";
+
+const OF_CLOCK = new WeakMap<Clock, TurnWork>();
+
+export class TurnWork {
+  readonly #clock: Clock;
+  #work = 0;
+  #waiting: (() => void)[] = [];
+
+  private constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** A node has one clock, and one event loop. */
+  static of(clock: Clock): TurnWork {
+    let turn = OF_CLOCK.get(clock);
+    if (turn === undefined) OF_CLOCK.set(clock, (turn = new TurnWork(clock)));
+    return turn;
+  }
+
+  get isOver(): boolean {
+    return this.#work > TURN_WORK_MAX;
+  }
+
+  /** Light work adds up over many turns, which spares each of them a timer. */
+  add(work: number): void {
+    if (this.isOver) return;
+    this.#work += work;
+    if (this.isOver) void this.#clock.sleep(0).then(() => this.#begin());
+  }
+
+  /** Requires `isOver`. Another caller may use up the next turn, so the caller asks `isOver` again. */
+  next(): Promise<void> {
+    return new Promise((resolve) => void this.#waiting.push(resolve));
+  }
+
+  /** Runs `work`, which pays `meter`, in this turn or in a later one. */
+  run<Result>(meter: Meter, work: () => Result): Result | Promise<Result> {
+    if (this.isOver) return this.next().then(() => this.run(meter, work));
+    try {
+      return work();
+    } finally {
+      this.add(meter.spent);
+    }
+  }
+
+  #begin(): void {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#work = 0;
+    for (const resume of waiting.reverse()) resume();
+  }
+}

@@ -1,0 +1,109 @@
+/** Scripts through the port of a cluster: those that list keys, those that are refused, and many heavy ones at once. */
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { TurnWork } from "../../src/redis/turn-work.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { type Parsed, SimRedis } from "../support/sim-redis.ts";
+
+setDefaultTimeout(60_000);
+
+const KINDS = { ordinary: {}, strong: { strong: true }, cache: { cache: { bytesMax: "16MiB" } } };
+const messageOf = (reply: Parsed | undefined) => (reply as Error).message;
+const times = (count: number) => Array.from({ length: count }, (_, at) => at);
+
+function started(kind: keyof typeof KINDS): SimRedis {
+  const cluster = new SimCluster(`scripts ${kind}`, { nodes: 3, flags: { redisBuckets: "app" } });
+  cluster
+    .form()
+    .request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(KINDS[kind]) });
+  cluster.world.run(10_000);
+  return new SimRedis(cluster, 0);
+}
+
+describe("a script", () => {
+  const client = started("ordinary");
+  const sweep = (each: string) => [
+    "EVAL",
+    `local cursor, count = '0', 0
+     repeat
+       local page = redis.call('SCAN', cursor, 'MATCH', KEYS[1])
+       cursor = page[1]
+       for _, key in ipairs(page[2]) do count = count + redis.call('DEL', key) ${each} end
+     until cursor == '0'
+     return count`,
+    "1",
+    "old:*",
+  ];
+
+  test("that lists and deletes works over several pages, in the order of its pipeline", () => {
+    const setAll = ["MSET", "other", "1", ...times(1100).flatMap((at) => [`old:${at}`, "1"])];
+    const replies = client.ask(setAll, sweep(""), "SET old:1 new", "KEYS o*");
+    expect(replies.slice(1)).toEqual([1100, "OK", ["old:1", "other"]]);
+  });
+
+  test("that lists and does anything else is refused with the reason, and changes nothing", () => {
+    client.ask("SET old:1 kept");
+    const others = [
+      "redis.call('GET', key)",
+      "redis.pcall('SET', key, 1)",
+      "redis.call('DEL', 'x')",
+    ];
+    const writingFirst = "redis.call('DEL', KEYS[1]) return redis.call('SCAN', 0)";
+    for (const words of [...others.map(sweep), ["EVAL", writingFirst, "1", "old:1"]]) {
+      const [reply, value] = client.ask(words, "GET old:1");
+      expect(messageOf(reply)).toContain("want SCAN from the client");
+      expect(value).toBe("kept");
+    }
+    const endless = "while true do redis.call('KEYS', 'none') end";
+    expect(messageOf(client.ask(["EVAL", endless, "0"])[0])).toContain("more than 100 times");
+  });
+
+  test.each([
+    ["redis.call('RENAME', KEYS[1], 'b')", "Cannot run RENAME inside a script"],
+    ["redis.call('DBSIZE')", "Cannot run DBSIZE inside a script"],
+    ["redis.call('PUBLISH', 'c', 'm')", "Cannot run PUBLISH inside a script"],
+    ["redis.call('XADD', KEYS[1], '*', 'a', 1)", "there are no streams"],
+    ["redis.call('HSET', 'job:1', 'a', cmsgpack.pack(1))", "has to be given the names of its keys"],
+    ["loadstring('return 1')", "'loadstring' in a script: it is not built"],
+  ])("that ends at %s says why, and stores nothing", (call, reason) => {
+    const script = `redis.call('INCR', KEYS[1]) ${call}`;
+    const [reply, count] = client.ask(["EVAL", script, "1", "id"], "GET id");
+    expect(messageOf(reply)).toContain(reason);
+    expect(messageOf(reply)).toEndWith("nothing of the script is stored");
+    expect(count).toBeNull();
+  });
+
+  test("shares the meter with the other scripts of its transaction", () => {
+    const script = ["EVAL", "redis.call('INCR', KEYS[1]) string.rep('a', 3e7)", "1", "n"];
+    expect(client.ask(script, script, script, "GET n").at(-1)).toBe("3");
+    const replies = client.ask("MULTI", script, script, script, "EXEC", "GET n");
+    expect(messageOf((replies.at(-2) as Parsed[])[0])).toContain("nothing of it is stored");
+    expect(replies.at(-1)).toBe("3");
+  });
+});
+
+test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])(
+  "heavy scripts on many keys each get a turn of their own: %s",
+  (kind) => {
+    const client = started(kind);
+    const { add } = TurnWork.prototype;
+    const wasOver: boolean[] = [];
+    const spy = spyOn(TurnWork.prototype, "add").mockImplementation(function (
+      this: TurnWork,
+      work,
+    ) {
+      wasOver.push(this.isOver);
+      add.call(this, work);
+    });
+    const heavy = "string.rep('a', 2e7) return KEYS[1] and redis.call('INCR', KEYS[1]) or 1";
+    const scripts = times(12).flatMap((at) => [
+      ["EVAL", heavy, "1", `k${at}`],
+      ["EVAL", heavy, "0"],
+    ]);
+    try {
+      expect(client.ask(...scripts)).toEqual(scripts.map(() => 1));
+    } finally {
+      spy.mockRestore();
+    }
+    expect(wasOver).toEqual(scripts.map(() => false));
+  },
+);
