@@ -6,6 +6,7 @@ import type { NodePorts } from "./node-ports.ts";
 import type { CommandStore, CommandWorld } from "./redis/bucket-commands.ts";
 import type { RespNode } from "./redis/resp-connection.ts";
 import { OpenRuns } from "./redis/open-runs.ts";
+import { TurnWork } from "./redis/turn-work.ts";
 import { TurnEnd } from "./redis/turn-end.ts";
 import { wholeBytesMax } from "./quorum/whole-value.ts";
 import { Channels } from "./redis/channels.ts";
@@ -24,11 +25,12 @@ export function sharedAlone(): Shared {
 
 export function respNodeOf(
   config: Config,
-  { clock, random, logger, access }: NodePorts,
+  { clock, random, logger, access, memory }: NodePorts,
   store: CommandStore,
   { cursors, scripts, channels }: Shared,
 ): RespNode {
   const { requestTimeoutMs: timeoutMs, keyBytesMax, valueBytesMax, redisBuckets } = config;
+  TurnWork.of(clock).memory = memory;
   return {
     world: { store, clock, random, cursors, scripts, channels, timeoutMs, keyBytesMax },
     openRuns: new OpenRuns(),

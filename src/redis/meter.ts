@@ -15,6 +15,8 @@ export const TURN_WORK_MAX = 500_000;
 /** A bucket that takes larger values than this gets more work in proportion. */
 const USUAL_VALUE_BYTES = 1024 * 1024;
 const COPIED_BYTES_A_UNIT = 32;
+/** What one call can allocate, with the default value limit. */
+export const MADE_BYTES_MAX = WORK_MAX * COPIED_BYTES_A_UNIT;
 const SCANNED_BYTES_A_UNIT = 4;
 
 export class Meter {

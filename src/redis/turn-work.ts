@@ -6,11 +6,16 @@
  * Each waiting call is an unanswered command of a client, so the limits on those bound their number.
  */
 import type { Clock } from "../ports/clock.ts";
-import { type Meter, TURN_WORK_MAX } from "./meter.ts";
+import type { MemoryPressure } from "../ports/memory.ts";
+import { MADE_BYTES_MAX, type Meter, TURN_WORK_MAX } from "./meter.ts";
 
+/** Light calls pass the limit by little. */
+const HEAVY_WORK = 1.1 * TURN_WORK_MAX;
 const OF_CLOCK = new WeakMap<Clock, TurnWork>();
 
 export class TurnWork {
+  /** Set by the node, where it has a memory guard. */
+  memory: MemoryPressure | undefined = undefined;
   readonly #clock: Clock;
   #work = 0;
   #waiting: (() => void)[] = [];
@@ -53,6 +58,9 @@ export class TurnWork {
   }
 
   #begin(): void {
+    // Heavy calls make garbage faster than the runtime collects it. The question makes the guard collect where room
+    // is short; to refuse commands is left to those who admit them.
+    if (this.#work > HEAVY_WORK) this.memory?.hasRoomFor?.(MADE_BYTES_MAX);
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#work = 0;

@@ -26,7 +26,7 @@ const COMMAND_WORK = 40;
 const WORD_WORK = 12;
 const WORD_BYTES_A_UNIT = 4;
 /** For each member, or each character of a string. A sorted set pays for its sort besides. */
-const MEMBER_WORK = { string: 1 / 4, list: 2, set: 8, hash: 10, zset: 6 } as const;
+const MEMBER_WORK = { string: 1 / 4, list: 3, set: 8, hash: 10, zset: 6 } as const;
 const COPIED_MEMBER_WORK = { string: 1 / 16, list: 1 / 2, set: 0, hash: 0, zset: 0 } as const;
 /** For each member that `ZUNION`, `COPY` and their relatives put into a new collection. Plain sets need less. */
 const COMBINING_WORK = 24;
