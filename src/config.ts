@@ -109,8 +109,8 @@ export const KNOBS = {
   redisPort: knob("node", count(0, 65_535), 0,
     "Where clients of Redis connect (RESP), at the host of listen and with its tokens and certificate; 6379 is what " +
     "they look for. 0: nowhere."),
-  redisBuckets: knob("node", list("BUCKET,...", 1024, bucketOf, "the name of a bucket"), "app",
-    "Buckets that clients of redis-port know as databases 0, 1, 2 and so on."),
+  redisBuckets: knob("node", list("BUCKET,...", 1024, bucketOf, "the name of a bucket"), "",
+    "Buckets that clients of redis-port know as databases 0, 1, 2 and so on. Empty: app, and app.db1 to app.db15."),
   advertise: knob("node", optionalAddress(), "",
     "Where other nodes reach this one, where that is not the address of peer: behind address translation, in a " +
     "container. Empty: the address of peer."),
@@ -173,6 +173,8 @@ export const KNOBS = {
     "The longest X-Timeout that is accepted. Part of the relation that keeps deletes deleted: see gc-delay."),
   keyBytesMax: knob("requests", size("1", "1KiB"), 256,
     "Longest key that may be made; longer ones that are there stay usable. Longer keys make indexes larger."),
+  redisKeyBytesMax: knob("requests", size("1", "1KiB"), 1024,
+    "Longest key that a command of Redis may write. Where only key-bytes-max is set, that holds for commands too."),
   valueBytesMax: knob("requests", size("1", "1TiB"), bytes("1TiB"),
     "The most that a bucket's valueBytesMax (1 MiB unless set) may be raised to. Up to 16 MiB a request in flight " +
     "may hold this much memory; in buckets that allow more, values above 1 MiB come and go in pieces."),

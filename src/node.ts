@@ -30,8 +30,8 @@ import type { Config } from "./config.ts";
 import { observationOf } from "./node-metrics.ts";
 import type { NodePorts } from "./node-ports.ts";
 import { respNodeOf, sharedAlone } from "./node-redis.ts";
-import type { AppOptions } from "./http/exchange/services.ts";
-import { type App, createApp } from "./http/app.ts";
+import { type AppOptions, httpServices } from "./http/exchange/services.ts";
+import { type App, appOn } from "./http/app.ts";
 import { DiskError, type DiskErrorKind } from "./ports/disk.ts";
 import type { Logger } from "./ports/logger.ts";
 import type { MemoryPressure } from "./ports/memory.ts";
@@ -242,7 +242,7 @@ async function assemble(
   channels.defineMetrics(metrics);
   const others = cluster?.others;
   const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];
-  const app = createApp(
+  const services = httpServices(
     appOptionsOf(parts, {
       kv: coordinator,
       links,
@@ -254,13 +254,14 @@ async function assemble(
       channels,
     }),
   );
+  const app = appOn(services);
   begin(parts, local, cluster);
   mechanisms.start();
   await recoverBucketsAtStart(local);
   return {
     app,
     id: coordinator.nodeId,
-    redis: respNodeOf(config, ports, coordinator, { cursors, scripts, channels }),
+    redis: respNodeOf(config, services, cursors),
     inside: { store, cluster },
     drain: async () => {
       admin.drain();
@@ -327,6 +328,7 @@ function appOptionsOf(
     origins: config.allowedOrigins.split(",").filter((origin) => origin !== ""),
     limits: {
       keyBytesMax: config.keyBytesMax,
+      redisKeyBytesMax: config.redisKeyBytesMax,
       valueBytesMax: config.valueBytesMax,
       requestTimeoutMs: config.requestTimeoutMs,
       requestTimeoutMsMax: config.requestTimeoutMaxMs,

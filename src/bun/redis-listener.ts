@@ -30,6 +30,7 @@ type Socket = Bun.Socket<Connected>;
 
 /** Keeps what the system does not take at once. */
 class Outlet implements SocketOutlet {
+  readonly address: string;
   readonly #socket: Socket;
   readonly #stuckSeconds: number;
   #waiting: Uint8Array[] = [];
@@ -37,6 +38,7 @@ class Outlet implements SocketOutlet {
   #isEnding = false;
 
   constructor(socket: Socket, stuckSeconds: number) {
+    this.address = socket.remoteAddress;
     this.#socket = socket;
     this.#stuckSeconds = stuckSeconds;
   }
@@ -110,6 +112,7 @@ export class RedisListener {
         port,
         // The types do not know it yet.
         ...(isShared && { reusePort: true }),
+        allowHalfOpen: true,
         data: { client: undefined, outlet: undefined },
         ...(certificate && { tls: { cert: certificate.cert, key: certificate.key } }),
         socket: {
@@ -120,6 +123,7 @@ export class RedisListener {
             data.outlet?.drain();
             data.client?.drained();
           },
+          end: ({ data }) => data.client?.ended(),
           close: (socket) => {
             this.#sockets.delete(socket);
             socket.data.client?.closed();

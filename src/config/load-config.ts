@@ -200,6 +200,9 @@ function resolve(settings: readonly Setting[], home: string | undefined, finding
     if (value instanceof Complaint) findings.errors.push(errorLine(origin, key, value.message));
     else given.set(key, { value, origin });
   }
+  const keyBytesMax = given.get("keyBytesMax");
+  if (keyBytesMax !== undefined && !given.has("redisKeyBytesMax"))
+    given.set("redisKeyBytesMax", keyBytesMax);
   // The knob's kind has just read it.
   const preset = (given.get("preset")?.value ?? KNOBS.preset.default) as Config["preset"];
   const values = new Map<KnobKey, unknown>();

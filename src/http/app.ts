@@ -40,8 +40,12 @@ export type App = Hono<{ readonly Bindings: HttpServer }>;
  * const response = await app.fetch(new Request("http://localhost/v1/kv/demo/hello"));
  */
 export function createApp(options: AppOptions): App {
-  const services = httpServices(options);
-  const { hosts = [], origins = [], memory } = options;
+  return appOn(httpServices(options));
+}
+
+/** For a node that shares the services with its port for Redis. */
+export function appOn(services: HttpServices): App {
+  const { hosts = [], origins = [], memory } = services;
   const guard = new Guard(hosts, origins, memory);
   services.others?.onPassed((request) => answerPassed(services, ROUTES, request));
   const app: App = new Hono({ router: new RegExpRouter(), getPath: routingPath });

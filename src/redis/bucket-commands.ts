@@ -33,12 +33,14 @@ import { type Call, type OtherKey, encodeCall } from "./call-message.ts";
 import { DecodedCollections } from "./decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
 import { Meter } from "./meter.ts";
-import { CommandError, Failure, OK, type Reply } from "./reply.ts";
+import { PacedReads, type ReadGuard } from "./paced-reads.ts";
+import { CommandError, Failure, OK, REPLY_BYTES_MAX, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
 import { type StoredEntry, entryOf, visibleOf } from "./stored-entry.ts";
 import { TurnWork } from "./turn-work.ts";
+import { kindOf as valueKindOf } from "./typed-value.ts";
 import type { Words } from "./words.ts";
 import { decodedOnDemand, isLight, runForClient } from "./work.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
@@ -65,6 +67,8 @@ export interface CommandStore {
 export interface CommandCaller {
   /** For all keys that start with `prefix`; a key is the prefix of itself. @throws HutchError `forbidden` */
   requirePrefix(prefix: Uint8Array, isWrite: boolean): void;
+  /** For a command without keys: the role, and some key of the bucket. @throws HutchError `forbidden` */
+  requireBucket(isWrite: boolean): void;
 }
 
 export interface CommandWorld {
@@ -77,6 +81,8 @@ export interface CommandWorld {
   readonly timeoutMs: number;
   /** Of keys that commands may write. */
   readonly keyBytesMax: number;
+  /** Left out where no other client shares the memory and the event loop. */
+  readonly guard?: ReadGuard;
 }
 
 /** What a command says besides its value: keys, options, a script. */
@@ -85,16 +91,28 @@ const OTHER_WORDS_BYTES_MAX = 128 * 1024;
 const KEY_BYTES_MAX = 1024;
 /** The name of the command, or a script that calls it. */
 const COPY = /\bcopy\b/i;
+/** Of the values that travel with a write to the node that runs it. */
+const CARRIED_BYTES_MAX = 16 * 1024 * 1024;
+/** Keys of one command that wait for their read at the same time. */
+const READS_AT_ONCE = 1024;
+/** A smaller collection is decoded within a millisecond or two. */
+const SLOW_COLLECTION_BYTES = 64 * 1024;
+/** Of the heap, for each stored byte of a collection. */
+const DECODED_COPIES = 8;
+/** These commands never look into a value, so any entry stands for it. */
+const PRESENCE_COMMANDS: ReadonlySet<string> = new Set(["EXISTS", "TOUCH"]);
+const PRESENT: Entry = { value: { kind: "string", text: "" }, expiresAtMs: 0 };
 const BY_COMMAND = { kind: "command" } as const;
 
-/** Makes what is kept of the visible value of a key. Its bytes are valid during the call. */
-type Take<Taken> = (stored: StoredEntry, key: string, state: ReadResult) => Taken;
+/** Makes what is kept of a key's visible value. Its bytes are valid during the call. */
+type Take<Taken> = (stored: StoredEntry, key: string, etag: string | undefined) => Taken;
 
 export class BucketCommands {
   readonly bucket: string;
   readonly world: CommandWorld;
   readonly caller: CommandCaller;
   readonly channels: ChannelScope;
+  readonly #reads: PacedReads;
   #made: ReadRequest | undefined;
 
   /** @param channels where they are not those of the bucket itself */
@@ -103,6 +121,7 @@ export class BucketCommands {
     this.world = world;
     this.bucket = bucket;
     this.caller = caller;
+    this.#reads = new PacedReads(world.guard);
   }
 
   /** A command of the table. @throws CommandError for a mistake of the client's; HutchError */
@@ -116,7 +135,9 @@ export class BucketCommands {
     // A command that has to wait does so before it holds any value.
     const turn = TurnWork.of(this.world.clock);
     if (turn.isOver && !isLight(parsed)) return turn.next().then(() => this.read(parsed));
-    const room = this.room(keysOf(parsed));
+    const room = PRESENCE_COMMANDS.has(parsed.command.name)
+      ? this.#roomWith(keysOf(parsed), () => PRESENT)
+      : this.room(keysOf(parsed));
     return room instanceof Promise
       ? room.then((read) => this.#answer(parsed, read))
       : this.#answer(parsed, room);
@@ -135,35 +156,47 @@ export class BucketCommands {
 
   /** The keys as a quorum shows them, to be read only. */
   room(keys: readonly string[]): Room | Promise<Room> {
+    if (keys.length === 1) return this.#roomWith(keys, this.#decoded);
+    const meter = this.#meter();
+    const take: Take<Entry | undefined> = (stored, name, etag) => {
+      this.world.guard?.expectRoomFor(stored.bytes.length);
+      return decodedOnDemand(stored, meter, (kept) => this.#shown(kept, name, etag));
+    };
+    return this.#roomWith(keys, limitedTo(REPLY_BYTES_MAX, take), meter);
+  }
+
+  #roomWith(
+    keys: readonly string[],
+    take: Take<Entry | undefined>,
+    meter?: Meter,
+  ): Room | Promise<Room> {
     const [key = ""] = keys;
-    if (keys.length !== 1) {
-      const meter = this.#meter();
-      const take: Take<Entry | undefined> = (stored, name, state) =>
-        decodedOnDemand(stored, meter, (kept) => this.#shown(kept, name, state));
+    if (keys.length !== 1)
       return this.#readAll(keys, take).then((entries) => this.#roomOf(entries, meter));
-    }
-    const entry = this.#read(key, this.#shown);
+    const entry = this.#read(key, take);
     if (!(entry instanceof Promise)) return this.#roomOf(new Map([[key, entry]]));
     return entry.then((later) => this.#roomOf(new Map([[key, later]])));
   }
 
-  readonly #shown: Take<Entry | undefined> = (stored, key, state) => {
-    if (state.siblings.length > 1 || !DecodedCollections.isWorthKeeping(stored))
-      return entryOf(stored);
-    return DecodedCollections.of(this.world.store).entryOf(this.bucket, key, state.etag, stored);
+  readonly #decoded: Take<Entry | undefined> = (stored, key, etag) => {
+    const isCollection = valueKindOf(stored.contentType) !== "string";
+    this.world.guard?.expectRoomFor(stored.bytes.length * (isCollection ? DECODED_COPIES : 1));
+    return this.#shown(stored, key, etag);
+  };
+
+  readonly #shown: Take<Entry | undefined> = (stored, key, etag) => {
+    if (etag === undefined || !DecodedCollections.isWorthKeeping(stored)) return entryOf(stored);
+    return DecodedCollections.of(this.world.store).entryOf(this.bucket, key, etag, stored);
   };
 
   /** The key with its version (`atomic-step.ts`). The bytes of a large value are left out. */
   async versioned(
     name: string,
   ): Promise<{ readonly version: string; readonly entry: StoredEntry | undefined }> {
-    return this.#readState(name, (state) => {
-      const stored = visibleOf(state.siblings, this.world.store.bucket(this.bucket));
-      return {
-        version: versionOf(state),
-        entry: stored && { ...stored, bytes: stored.bytes.slice() },
-      };
-    });
+    return this.#readState(name, (state, stored) => ({
+      version: versionOf(state),
+      entry: stored && this.#copyOf(stored),
+    }));
   }
 
   /**
@@ -222,7 +255,9 @@ export class BucketCommands {
       // The answer may tell what is there, which is more than a plain SET does.
       this.caller.requirePrefix(bytesOfText(target), false);
       const otherKeys = keys.filter((key) => key !== target);
-      const read = await this.#readAll(otherKeys, mayCopy ? wholeEntry : bareEntry);
+      const carry = (stored: StoredEntry): StoredEntry =>
+        (mayCopy ? wholeEntry : bareEntry)(this.#copyOf(stored));
+      const read = await this.#readAll(otherKeys, limitedTo(CARRIED_BYTES_MAX, carry));
       const others = Array.from(read, ([key, entry]) => ({ key, entry }));
       const outcome = await this.#call({ key: target, commands: [words], others });
       if ("replies" in outcome) {
@@ -287,23 +322,67 @@ export class BucketCommands {
     take: Take<Taken>,
   ): Promise<Map<string, Taken | undefined>> {
     const wanted = [...new Set(keys)];
-    // Each in a promise: where one is refused at once, the others may still fail, and somebody has to hear of it.
-    const found = await Promise.all(wanted.map(async (key) => this.#read(key, take)));
-    return new Map(wanted.map((key, at) => [key, found[at]] as const));
+    const found = new Map<string, Taken | undefined>();
+    const stop = { isOver: false };
+    try {
+      for (let at = 0; at < wanted.length; at += READS_AT_ONCE) {
+        const some = wanted.slice(at, at + READS_AT_ONCE);
+        // Each in a promise: where one is refused at once, the others may still fail, and somebody has to hear of it.
+        const taken = await Promise.all(some.map(async (key) => this.#read(key, take, stop)));
+        for (const [index, key] of some.entries()) found.set(key, taken[index]);
+      }
+      return found;
+    } finally {
+      stop.isOver = true;
+    }
   }
 
-  #read<Taken>(name: string, take: Take<Taken>): Taken | undefined | Promise<Taken | undefined> {
-    return this.#readState(name, (state) => {
-      const stored = visibleOf(state.siblings, this.world.store.bucket(this.bucket));
-      return stored && take(stored, name, state);
-    });
+  /** @param stop a read that still waits is left out once its command is over */
+  #read<Taken>(
+    name: string,
+    take: Take<Taken>,
+    stop?: { readonly isOver: boolean },
+  ): Taken | undefined | Promise<Taken | undefined> {
+    return this.#reads.run(() =>
+      stop?.isOver === true
+        ? undefined
+        : this.#readState(name, (state, stored, isLate) => {
+            if (stored === undefined) return undefined;
+            const isKept = state.siblings.length === 1 && DecodedCollections.isWorthKeeping(stored);
+            const etag = isKept ? state.etag : undefined;
+            const { guard } = this.world;
+            const isSlow = isKept && stored.bytes.length > SLOW_COLLECTION_BYTES;
+            if (!isLate || !isSlow || guard === undefined) return take(stored, name, etag);
+            // The replies of other nodes arrive in batches, which must not be decoded in one turn of the loop.
+            const copy = this.#copyOf(stored);
+            return guard.nextTurn().then(() => take(copy, name, etag));
+          }),
+    );
   }
 
-  #readState<Taken>(name: string, take: (state: ReadResult) => Taken): Taken | Promise<Taken> {
+  #readState<Taken>(
+    name: string,
+    take: (
+      state: ReadResult,
+      stored: StoredEntry | undefined,
+      isLate: boolean,
+    ) => Taken | Promise<Taken>,
+  ): Taken | Promise<Taken> {
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
-    const result = this.world.store.read(this.bucket, key, this.#options());
-    return result instanceof Promise ? result.then(take) : take(result);
+    const { store } = this.world;
+    const result = store.read(this.bucket, key, this.#options());
+    const taken = (state: ReadResult): Taken | Promise<Taken> => {
+      const stored = visibleOf(state.siblings, store.bucket(this.bucket));
+      this.#reads.count(stored?.bytes.length ?? 0);
+      return take(state, stored, result instanceof Promise);
+    };
+    return result instanceof Promise ? result.then(taken) : taken(result);
+  }
+
+  #copyOf(stored: StoredEntry): StoredEntry {
+    this.world.guard?.expectRoomFor(stored.bytes.length);
+    return { ...stored, bytes: stored.bytes.slice() };
   }
 
   #write(
@@ -319,7 +398,7 @@ export class BucketCommands {
     request.value = value;
     request.expiry = expiry;
     request.condition = condition;
-    return this.world.store.write(this.bucket, key, request);
+    return this.#reads.write(() => this.world.store.write(this.bucket, key, request));
   }
 
   #keyOf(name: string, bytesMax: number): Uint8Array {
@@ -341,6 +420,18 @@ export class BucketCommands {
   }
 }
 
+/** Refuses a command on several keys as soon as it has read too much. */
+function limitedTo<Taken>(bytesMax: number, take: Take<Taken>): Take<Taken> {
+  let bytes = 0;
+  return (stored, key, etag) => {
+    bytes += stored.bytes.length;
+    if (bytes <= bytesMax) return take(stored, key, etag);
+    throw new CommandError(
+      `ERR Cannot read more than ${bytesMax} bytes of values in one command: want fewer keys`,
+    );
+  };
+}
+
 /** For a call that only reads the value. Nodes of every version take it. */
 function bareEntry(entry: StoredEntry): StoredEntry {
   return { ...wholeEntry(entry), traits: undefined };
@@ -348,7 +439,7 @@ function bareEntry(entry: StoredEntry): StoredEntry {
 
 function wholeEntry(entry: StoredEntry): StoredEntry {
   expectWhole(entry);
-  return { ...entry, bytes: entry.bytes.slice() };
+  return entry;
 }
 
 /** Of a SET that depends on nothing: an ordinary write. `undefined` for other commands. */

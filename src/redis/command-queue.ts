@@ -35,6 +35,8 @@ export interface Placed {
 
 type Outcomes = readonly PromiseSettledResult<Reply>[];
 
+const SCRIPT_COMMAND = /^(?:script|eval(?:sha)?(?:_ro)?)$/i;
+
 export class CommandQueue {
   readonly #bucket: BucketCommands;
   readonly #openRuns: OpenRuns;
@@ -65,6 +67,7 @@ export class CommandQueue {
   placeOf(given: readonly string[]): Placed {
     const parsed = parseCommand(given);
     const { scripts } = this.#bucket.world;
+    if (parsed === undefined) this.#requireScriptRight(given);
     const mayWrite = parsed?.command.isWrite ?? mayWriteMany(given[0]!.toUpperCase());
     // A command with a mistake in its words is about no key, and fails when it runs.
     const [words, keys] = attempt(CommandError, () => {
@@ -140,6 +143,7 @@ export class CommandQueue {
   answer(given: readonly string[]): Reply | Promise<Reply> {
     const parsed = parseCommand(given);
     const { scripts } = this.#bucket.world;
+    if (parsed === undefined) this.#requireScriptRight(given);
     const words = parsed === undefined ? scripts.withSource(given) : given;
     if (maySweep(words)) return this.#after(undefined, () => this.#now(words));
     const keys = parsed === undefined ? keysOfMany(words) : keysOf(parsed);
@@ -157,6 +161,12 @@ export class CommandQueue {
     if (this.#lanes.size === 0 && this.#barrier === undefined) return this.#now(words);
     const beginning = this.#after(undefined, async () => ({ reply: this.#now(words) }));
     return beginning.then(({ reply }) => reply);
+  }
+
+  /** A script needs no key to take the node's time, or to push the scripts of others out of its cache. */
+  #requireScriptRight([name = "", first = ""]: readonly string[]): void {
+    if (!SCRIPT_COMMAND.test(name)) return;
+    this.#bucket.caller.requireBucket(/^script flush$/i.test(`${name} ${first.slice(0, 6)}`));
   }
 
   /** @param parsed left out for a script */

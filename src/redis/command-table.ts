@@ -37,6 +37,11 @@ export function isWriting(name: string): boolean {
   return COMMANDS.get(name)?.isWrite === true;
 }
 
+/** @param name in capitals */
+export function isReading(name: string): boolean {
+  return COMMANDS.get(name)?.isWrite === false;
+}
+
 /** `undefined` for a name that is not in the table. */
 export function parseCommand([name = "", ...given]: readonly string[]): Parsed | undefined {
   const command = COMMANDS.get(name.toUpperCase());

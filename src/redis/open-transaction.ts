@@ -1,14 +1,13 @@
 /** What a connection has watched, and what it has queued between `MULTI` and `EXEC`. */
 import type { CommandQueue } from "./command-queue.ts";
-import { CommandError, Failure, OK, type Reply, ReplyRoom, Status } from "./reply.ts";
+import { CommandError, Failure, OK, type Reply, Status } from "./reply.ts";
+import { WORD_BYTES } from "./resp.ts";
 import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
 import { type Outcome, Transaction, type Watched } from "./transaction.ts";
 
 /** Beyond them `EXEC` discards the transaction. */
 const QUEUED_MAX = 10_000;
 const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
-/** What a word takes of the heap beside its text. */
-const WORD_BYTES = 32;
 const WATCHED_MAX = 100;
 const QUEUED = new Status("QUEUED");
 
@@ -18,6 +17,8 @@ export type Queued = readonly string[];
 export interface TransactionHost {
   /** Of the database that is selected at this moment. */
   queue(): CommandQueue;
+  /** @throws CommandError, HutchError unless the client may empty all databases */
+  allToFlush(): readonly CommandQueue[];
   /** Runs a command of the connection itself, such as `SELECT`; `undefined` for other commands. */
   runOwn(words: Queued): Reply | undefined;
   failureOf(thrown: unknown): Failure;
@@ -33,6 +34,17 @@ export class OpenTransaction {
 
   get isOpen(): boolean {
     return this.#queued !== undefined;
+  }
+
+  /** Of the commands that it keeps. */
+  get heldBytes(): number {
+    return this.#isSpoilt ? 0 : this.#bytes;
+  }
+
+  /** One of its commands, or its `WATCH`, was refused before it came here: `EXEC` must not run the others. */
+  spoil(): void {
+    this.#isSpoilt = true;
+    if (this.isOpen) this.#queued = [];
   }
 
   begin(): Reply {
@@ -59,6 +71,7 @@ export class OpenTransaction {
 
   unwatch(): Reply {
     this.#watched = [];
+    this.#isSpoilt &&= this.isOpen;
     return OK;
   }
 
@@ -98,12 +111,11 @@ export class OpenTransaction {
       );
     const outcomes = await transactionOf(queued, host).run(watched);
     if (outcomes === undefined) return NO_LIST;
-    const room = new ReplyRoom();
     return outcomes.map((outcome, at) => {
       const words = queued[at]!;
       try {
         if (outcome.status === "rejected") throw outcome.reason;
-        return shaped(words[0]!.toUpperCase(), words.length, room.take(outcome.value));
+        return shaped(words[0]!.toUpperCase(), words.length, outcome.value);
       } catch (thrown) {
         return host.failureOf(thrown);
       }
@@ -119,7 +131,8 @@ function transactionOf(queued: readonly Queued[], host: TransactionHost): Transa
     const isLost = own?.status === "rejected" && words[0]!.toUpperCase() === "SELECT";
     try {
       if (isLost) throw own.reason;
-      if (own === undefined) transaction.add(host.queue(), words);
+      if (isFlushAll(words)) transaction.addFlushes(host.allToFlush());
+      else if (own === undefined) transaction.add(host.queue(), words);
       else transaction.addOutcome(own);
     } catch (thrown) {
       throw new CommandError(
@@ -128,6 +141,19 @@ function transactionOf(queued: readonly Queued[], host: TransactionHost): Transa
     }
   }
   return transaction;
+}
+
+export function isFlushAll(words: Queued): boolean {
+  return words.length <= 2 && words[0]!.toUpperCase() === "FLUSHALL";
+}
+
+/** Outside of `MULTI`. It runs after the client's earlier commands in each database, and before its later ones. */
+export async function flushAll(queues: readonly CommandQueue[]): Promise<Reply> {
+  const transaction = new Transaction();
+  transaction.addFlushes(queues);
+  const outcome = (await transaction.run())![0]!; // nothing is watched
+  if (outcome.status === "rejected") throw outcome.reason;
+  return outcome.value;
 }
 
 function ownOutcome(words: Queued, host: TransactionHost): Outcome | undefined {

@@ -5,41 +5,36 @@
 import { ByteWriter } from "../base/byte-writer.ts";
 import { HutchError, messageOf } from "../base/errors.ts";
 import type { SocketClient, SocketOutlet } from "../ports/socket.ts";
-import { BucketCommands, type CommandCaller, type CommandWorld } from "./bucket-commands.ts";
 import { byteTextOf } from "./byte-text.ts";
-import { CommandQueue, mistakeIn } from "./command-queue.ts";
+import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from "./client-gate.ts";
+import { mistakeIn } from "./command-queue.ts";
 import { isWriting } from "./command-table.ts";
-import type { OpenRuns } from "./open-runs.ts";
+import { type DatabaseNode, Databases } from "./databases.ts";
 import { CommandError, Failure, OK, Pairs, type Reply, Status } from "./reply.ts";
 import {
   type CommandLimits,
   CommandReader,
   ProtocolError,
+  ReplyWriter,
   type RespVersion,
-  writeResp,
+  WORD_BYTES,
 } from "./resp.ts";
 import type { TurnEnd } from "./turn-end.ts";
-import { NO_INTEGER, SYNTAX_ERROR, Words } from "./words.ts";
-import { OpenTransaction } from "./open-transaction.ts";
+import { SYNTAX_ERROR, Words } from "./words.ts";
+import { OpenTransaction, flushAll, isFlushAll } from "./open-transaction.ts";
 import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS } from "./server-commands.ts";
 import { subscriberReply } from "./subscribe-commands.ts";
 import { Subscriber } from "./subscriber.ts";
 
 /** What all connections of a node share. */
-export interface RespNode {
-  readonly world: CommandWorld;
-  readonly openRuns: OpenRuns;
+export interface RespNode extends DatabaseNode {
   readonly turnEnd: TurnEnd;
-  /** Databases 0, 1, 2 and so on. */
-  readonly buckets: readonly string[];
   readonly commandBytesMax: number;
   /** Whether nobody may ask anything before `AUTH`. */
   readonly wantsToken: boolean;
-  /** Asked again for each command: a token may end. @throws HutchError */
-  callerOf(token: string, bucket: string): CommandCaller;
-  /** For the log: what nobody foresaw. */
-  failed(error: unknown): void;
+  /** For a new connection, which closes it at its end. */
+  gateOf(clientAddress: string): ClientGate;
 }
 
 interface Answer {
@@ -47,6 +42,8 @@ interface Answer {
   /** That was spoken when the command came. */
   version: RespVersion;
   readonly places: number;
+  /** Of the command, which the memory guard counts until the answer has left. */
+  readonly commandBytes: number;
   /** Of a message for a subscriber, as `Subscriber` counts it. */
   readonly messageBytes?: number;
 }
@@ -68,6 +65,9 @@ const WORDS_MAX = 256 * 1024;
 /** Of a client that has not shown a token yet. */
 const STRANGER_LIMITS: CommandLimits = { words: 10, bytes: 16 * 1024 };
 const NO_AUTH = new Failure("NOAUTH Authentication required.");
+const TOKEN_ENDED = new Failure("NOAUTH the token was revoked, or has expired");
+/** More than a line can have, so only a command in RESP is dropped. */
+const DROPPED_BYTES_MIN = 128 * 1024;
 /** Before a client has said who it is. */
 const OPEN_COMMANDS: readonly string[] = ["AUTH", "HELLO", "QUIT", "RESET"];
 /** A web page can make a browser send these, with commands behind them. */
@@ -84,7 +84,7 @@ export class RespConnection implements SocketClient {
     HELLO: (client, words) => client.#hello(words),
     AUTH: (client, words) => client.#admit(words.text(words.length - 1)),
     SELECT: (client, words) => {
-      client.#queue = client.#queueOf(words.integer(0));
+      client.#databases.select(words);
       return OK;
     },
     UNWATCH: (client) => client.#transaction.unwatch(),
@@ -97,38 +97,42 @@ export class RespConnection implements SocketClient {
       client.#transaction.reset();
       client.#subscriber.close();
       client.#version = 2;
-      client.#token = "";
+      client.#gate.logOut();
       client.#setAdmitted(!client.#node.wantsToken);
-      client.#queue = client.#queueOf(0);
+      client.#databases.reset();
       return new Status("RESET");
     },
   };
   readonly #node: RespNode;
   readonly #outlet: SocketOutlet;
   readonly #reader: CommandReader;
+  readonly #replyWriter = new ReplyWriter();
   readonly #answers: Answer[] = [];
   #version: RespVersion = 2;
-  #token = "";
   #isAdmitted = false;
-  /** One for each database that was selected: its commands go on while others are. */
-  readonly #queues = new Map<number, CommandQueue>();
-  #queue: CommandQueue;
+  readonly #gate: ClientGate;
+  readonly #databases: Databases;
   readonly #subscriber: Subscriber;
   readonly #transaction = new OpenTransaction();
   #isPaused = false;
   #isAdvancing = false;
   /** Of `#answers`. */
   #places = 0;
+  #commandBytes = 0;
   #placesMax = (READING_PLACES * PENDING_BYTES) / ANSWER_BYTES;
   #isEnding = false;
+  #hasInputEnded = false;
+  /** Why the reader drops the command that is arriving. */
+  #dropReason: HutchError | undefined;
 
   constructor(node: RespNode, outlet: SocketOutlet) {
     this.#node = node;
     this.#outlet = outlet;
     this.#reader = new CommandReader(STRANGER_LIMITS);
     this.#setAdmitted(!node.wantsToken);
-    this.#queue = this.#queueOf(0);
-    this.#subscriber = new Subscriber(this.#queue.channels, {
+    this.#gate = node.gateOf(outlet.address ?? "");
+    this.#databases = new Databases(node, this.#gate);
+    this.#subscriber = new Subscriber(this.#databases.channels, {
       get isFull() {
         return outlet.isFull;
       },
@@ -137,6 +141,7 @@ export class RespConnection implements SocketClient {
           reply: new Pushes([message]),
           version: this.#version,
           places: 0,
+          commandBytes: 0,
           messageBytes,
         });
         this.#advanceSoon();
@@ -148,13 +153,23 @@ export class RespConnection implements SocketClient {
     });
   }
 
+  /** The connection ends after the answer to the last complete command. */
+  ended(): void {
+    this.#hasInputEnded = true;
+    this.#advanceSoon();
+  }
+
   closed(): void {
     this.#subscriber.end();
+    this.#gate.close();
   }
 
   receive(chunk: Uint8Array): void {
     if (this.#isEnding) return;
     this.#reader.add(chunk);
+    this.#gate.received(chunk.length);
+    // The socket may hand over any amount in one turn of the loop, before the memory guard is asked.
+    if (this.#reader.heldBytes > PIECE_BYTES) this.#setPaused(true);
     this.#advanceSoon();
   }
 
@@ -177,15 +192,33 @@ export class RespConnection implements SocketClient {
     const isMore = this.#takeCommands();
     let hasSent = false;
     while (this.#flush()) hasSent = true;
+    this.#holdUnanswered(isMore ? 0 : this.#reader.heldBytes);
     // Others have a turn before the next ones.
     if (isMore && hasSent) this.#advanceSoon();
-    if (this.#isEnding && this.#answers.length === 0) this.#outlet.end();
-    else if (!this.#isPaused && (this.#places >= this.#placesMax || this.#outlet.isFull)) {
-      this.#isPaused = true;
-      this.#outlet.pause();
-    } else if (this.#isPaused && this.#places <= this.#placesMax / 2 && !this.#outlet.isFull) {
-      this.#isPaused = false;
-      this.#outlet.resume();
+    const isOver = this.#isEnding || (this.#hasInputEnded && !isMore);
+    if (isOver && this.#answers.length === 0) this.#outlet.end();
+    else if (this.#places >= this.#placesMax || this.#outlet.isFull) this.#setPaused(true);
+    else if (!isMore && this.#places <= this.#placesMax / 2) this.#setPaused(false);
+  }
+
+  #setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    if (isPaused) this.#outlet.pause();
+    else this.#outlet.resume();
+  }
+
+  /** Tells the memory guard what the connection keeps. A long command without room is dropped while it arrives. */
+  #holdUnanswered(arrivedBytes: number): void {
+    try {
+      this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + arrivedBytes);
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError)) throw thrown;
+      // A short command is refused once it is complete, when its name is known.
+      if (arrivedBytes < DROPPED_BYTES_MIN) return;
+      this.#dropReason = thrown;
+      this.#reader.drop();
+      this.#advanceSoon();
     }
   }
 
@@ -199,27 +232,65 @@ export class RespConnection implements SocketClient {
       }
     } catch (thrown) {
       if (!(thrown instanceof ProtocolError)) throw thrown;
-      const reply = new Failure(thrown.message);
-      this.#answers.push({ reply, version: this.#version, places: 0 });
+      const observed = this.#gate.observe("", undefined);
+      const reply = this.#failureOf(new CommandError(thrown.message), observed);
+      observed.end();
+      this.#answers.push({ reply, version: this.#version, places: 0, commandBytes: 0 });
       this.#isEnding = true;
     }
     return !this.#isEnding;
   }
 
+  /** @param words none for a command that was dropped */
   #take(words: readonly string[]): void {
-    const name = words[0]!.toUpperCase();
+    const name = words[0]?.toUpperCase() ?? "";
+    if (HTTP_WORDS.includes(name))
+      throw new ProtocolError("ERR Protocol error: this is HTTP, want the port of --listen");
+    const bytes = words.reduce((sum, word) => sum + word.length + WORD_BYTES, 0);
+    const isQueued = this.#transaction.isOpen && name !== "EXEC";
+    const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
+    const observed = this.#gate.observe(name, isQueued ? undefined : operationOf(name));
+    let reply: RespReply | Promise<RespReply>;
+    try {
+      this.#guard(name, words.length === 0 ? undefined : bytes);
+      reply = this.#replyTo(name, words, observed);
+    } catch (thrown) {
+      reply = this.#failureOf(thrown, observed);
+    }
     const places = placesOf(name, words);
-    const answer: Answer = { reply: undefined, version: this.#version, places };
-    const reply = this.#replyTo(name, words);
-    answer.version = this.#version;
+    const answer: Answer = { reply: undefined, version: this.#version, places, commandBytes };
     this.#answers.push(answer);
     this.#places += places;
-    if (!(reply instanceof Promise)) answer.reply = reply;
+    this.#commandBytes += commandBytes;
+    if (!(reply instanceof Promise)) answer.reply = ended(observed, reply);
     else
       reply.then(
-        (later) => this.#settle(answer, later),
-        (thrown: unknown) => this.#settle(answer, this.#failureOf(thrown)),
+        (later) => this.#settle(answer, ended(observed, later)),
+        (thrown: unknown) =>
+          this.#settle(answer, ended(observed, this.#failureOf(thrown, observed))),
       );
+  }
+
+  /**
+   * Token, rate and memory, once for each command. A client that does not wait for replies relies on the command, so a
+   * refusal also stops what depends on it.
+   *
+   * @param bytes left out for a command that was dropped
+   */
+  #guard(name: string, bytes: number | undefined): void {
+    if (OPEN_COMMANDS.includes(name)) return;
+    try {
+      if (bytes === undefined) throw this.#dropReason;
+      this.#gate.admit(name);
+      if (!UNMETERED.has(name))
+        this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + bytes);
+    } catch (thrown) {
+      if (name === "EXEC" || name === "DISCARD") this.#transaction.reset();
+      else if (this.#transaction.isOpen || (name === "WATCH" && this.#isAdmitted))
+        this.#transaction.spoil();
+      else if (name === "SELECT" && this.#isAdmitted) this.#databases.deselect();
+      throw thrown;
+    }
   }
 
   #settle(answer: Answer, reply: RespReply): void {
@@ -227,43 +298,46 @@ export class RespConnection implements SocketClient {
     if (this.#answers[0] === answer) this.#advanceSoon();
   }
 
-  #replyTo(name: string, words: readonly string[]): RespReply | Promise<RespReply> {
-    if (HTTP_WORDS.includes(name))
-      throw new ProtocolError("ERR Protocol error: this is HTTP, want the port of --listen");
-    if (!this.#isAdmitted && !OPEN_COMMANDS.includes(name)) return NO_AUTH;
-    try {
-      const control =
-        (this.#transaction.isOpen
-          ? undefined
-          : subscriberReply(this.#subscriber, this.#version, name, words)) ??
-        this.#control(name, words);
-      if (control !== undefined) return control;
-      if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
-        return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
-      const own = this.#runOwn(name, words);
-      if (own !== undefined) return own;
-      const reply = this.#queue.answer(words);
-      if (!(reply instanceof Promise)) return shaped(name, words.length, reply);
-      return reply.then((later) => shaped(name, words.length, later));
-    } catch (thrown) {
-      return this.#failureOf(thrown);
-    }
+  #replyTo(
+    name: string,
+    words: readonly string[],
+    observed: ObservedCommand,
+  ): RespReply | Promise<RespReply> {
+    const control =
+      (this.#transaction.isOpen
+        ? undefined
+        : subscriberReply(this.#subscriber, this.#version, name, words)) ??
+      this.#control(name, words, observed);
+    if (control !== undefined) return control;
+    if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
+      return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
+    const own = this.#runOwn(name, words);
+    if (own !== undefined) return own;
+    if (name === "FLUSHALL" && isFlushAll(words)) return flushAll(this.#databases.allToFlush());
+    const reply = this.#databases.selected.answer(words);
+    if (!(reply instanceof Promise)) return shaped(name, words.length, reply);
+    return reply.then((later) => shaped(name, words.length, later));
   }
 
   /** The commands that begin and end a transaction; `undefined` for others. */
-  #control(name: string, words: readonly string[]): RespReply | Promise<RespReply> | undefined {
+  #control(
+    name: string,
+    words: readonly string[],
+    observed: ObservedCommand,
+  ): RespReply | Promise<RespReply> | undefined {
     switch (name) {
       case "MULTI":
         return this.#transaction.begin();
       case "WATCH":
-        return this.#transaction.watch(this.#queue, words.slice(1));
+        return this.#transaction.watch(this.#databases.selected, words.slice(1));
       case "DISCARD":
         return this.#transaction.discard();
       case "EXEC":
         return this.#transaction.exec({
-          queue: () => this.#queue,
+          queue: () => this.#databases.selected,
+          allToFlush: () => this.#databases.allToFlush(),
           runOwn: (queued) => this.#runOwn(queued[0]!.toUpperCase(), queued),
-          failureOf: (thrown) => this.#failureOf(thrown),
+          failureOf: (thrown) => this.#failureOf(thrown, observed),
         });
       default:
         return undefined;
@@ -282,9 +356,11 @@ export class RespConnection implements SocketClient {
     return own === undefined ? SERVER_COMMANDS[name]!(words) : own(this, words);
   }
 
-  #failureOf(thrown: unknown): Failure {
+  #failureOf(thrown: unknown, observed: ObservedCommand): Failure {
+    observed.fail(thrown);
     if (thrown instanceof CommandError) return new Failure(thrown.message);
-    if (!(thrown instanceof HutchError)) this.#node.failed(thrown);
+    if (thrown instanceof HutchError && thrown.code === "unauthenticated")
+      return this.#isAdmitted ? TOKEN_ENDED : NO_AUTH;
     return new Failure(byteTextOf(`ERR ${messageOf(thrown)}`));
   }
 
@@ -308,12 +384,11 @@ export class RespConnection implements SocketClient {
   #admit(token: string): Reply {
     if (!this.#node.wantsToken) return OK;
     try {
-      this.#node.callerOf(token, this.#node.buckets[0]!);
+      this.#gate.logIn(token);
     } catch (thrown) {
       if (!(thrown instanceof HutchError) || thrown.code !== "unauthenticated") throw thrown;
-      throw new CommandError("WRONGPASS the token is not known, or has ended");
+      throw new CommandError("WRONGPASS the token is not known, or has ended", { cause: thrown });
     }
-    this.#token = token;
     this.#setAdmitted(true);
     return OK;
   }
@@ -324,49 +399,34 @@ export class RespConnection implements SocketClient {
     this.#reader.limits = isAdmitted ? ownLimits : STRANGER_LIMITS;
   }
 
-  #queueOf(database: number): CommandQueue {
-    const { buckets, world, openRuns } = this.#node;
-    const known = this.#queues.get(database);
-    if (known !== undefined) return known;
-    const bucket = buckets[database];
-    if (!Number.isInteger(database)) throw new CommandError(NO_INTEGER);
-    if (bucket === undefined)
-      throw new CommandError(
-        `ERR DB index is out of range: redis-buckets names ${buckets.length} of them`,
-      );
-    // Asked for each key: a token may end, or be withdrawn.
-    const caller: CommandCaller = {
-      requirePrefix: (prefix, isWrite) =>
-        this.#node.callerOf(this.#token, bucket).requirePrefix(prefix, isWrite),
-    };
-    const queue = new CommandQueue(
-      new BucketCommands(world, bucket, caller, this.#queues.get(0)?.channels),
-      openRuns,
-    );
-    this.#queues.set(database, queue);
-    return queue;
-  }
-
   /** Sends what is complete, from the first answer on that has not left. Whether anything was. */
   #flush(): boolean {
     if (this.#outlet.isFull) return false;
     if (scratch.buffer.length > 4 * PIECE_BYTES) scratch = new ByteWriter(PIECE_BYTES);
     scratch.reset();
     let count = 0;
-    for (const { reply, version, places, messageBytes } of this.#answers) {
+    for (const { reply, version, places, commandBytes, messageBytes } of this.#answers) {
       if (reply === undefined || scratch.length > PIECE_BYTES) break;
-      writeResp(scratch, reply, version);
+      if (!this.#replyWriter.write(scratch, reply, version, PIECE_BYTES)) break;
       this.#places -= places;
+      this.#commandBytes -= commandBytes;
       if (messageBytes !== undefined) this.#subscriber.sent(messageBytes);
       count++;
     }
-    if (count === 0) return false;
+    if (scratch.length === 0 && count === 0) return false;
     this.#answers.splice(0, count);
-    const likely = Math.ceil((PENDING_BYTES * count) / scratch.length);
+    const likely = Math.ceil((PENDING_BYTES * Math.max(1, count)) / scratch.length);
     this.#placesMax = Math.min(PLACES_MAX, READING_PLACES * likely);
     this.#outlet.write(scratch.buffer, scratch.length);
     return true;
   }
+}
+
+/** Some refusals are replies, and were never thrown. */
+function ended(observed: ObservedCommand, reply: RespReply): RespReply {
+  if (reply instanceof Failure && !observed.hasFailed) observed.fail(new CommandError(reply.text));
+  observed.end();
+  return reply;
 }
 
 function placesOf(name: string, words: readonly string[]): number {

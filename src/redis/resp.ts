@@ -20,6 +20,9 @@ export interface CommandLimits {
 
 const LINE_BYTES_MAX = 64 * 1024;
 const DIGITS_MAX = 10;
+/** What a word takes of the heap beside its text. */
+export const WORD_BYTES = 32;
+const NO_BYTES = new Uint8Array(0);
 const [ASTERISK, DOLLAR, RETURN, NEWLINE, ZERO] = [0x2a, 0x24, 0x0d, 0x0a, 0x30];
 
 /** The client does not speak the protocol; nothing that follows can be understood. */
@@ -31,7 +34,7 @@ export class ProtocolError extends Error {
 export class CommandReader {
   /** May change between two commands. */
   limits: CommandLimits;
-  #held: Uint8Array = new Uint8Array(0);
+  #held: Uint8Array = NO_BYTES;
   #at = 0;
   /** Pieces that are not looked at yet, and how many bytes there must be before that is worth it. */
   #pieces: Uint8Array[] = [];
@@ -41,6 +44,9 @@ export class CommandReader {
   #words: string[] = [];
   #wordsLeft = 0;
   #wordsBytes = 0;
+  /** The command is read to its end, but not kept. */
+  #isDropping = false;
+  #skippedBytesLeft = 0;
 
   constructor(limits: CommandLimits) {
     this.limits = limits;
@@ -52,10 +58,23 @@ export class CommandReader {
     this.#piecesBytes += chunk.length;
   }
 
+  /** Bytes that have arrived and are not yet given out as a command. */
+  get heldBytes(): number {
+    const wordsBytes = this.#wordsLeft > 0 ? this.#wordsBytes + this.#words.length * WORD_BYTES : 0;
+    return wordsBytes + this.#held.length - this.#at + this.#piecesBytes;
+  }
+
+  /** Forgets the command that has partly arrived, if there is one. `next` gives no words for it, at its end. */
+  drop(): void {
+    if (this.#wordsLeft === 0) return;
+    [this.#isDropping, this.#words, this.#wordsBytes, this.#wantedBytes] = [true, [], 0, 1];
+  }
+
   /** The next command; `undefined` where its end has not come yet. @throws ProtocolError */
   next(): readonly string[] | undefined {
     this.#join();
     for (;;) {
+      if (this.#isDropping) return this.#skip() ? [] : this.#forgetRead();
       if (this.#wordsLeft > 0) {
         const word = this.#word();
         if (word === undefined) return undefined;
@@ -67,11 +86,34 @@ export class CommandReader {
         [this.#words, this.#wordsLeft, this.#wordsBytes] = [[], Math.max(0, count), 0];
       } else {
         const line = this.#line();
-        if (line === undefined) return undefined;
+        if (line === undefined) return this.#forgetRead();
         const words = typedWords(line);
         if (words.length > 0) return words;
       }
     }
+  }
+
+  /** Whether the dropped command has ended. */
+  #skip(): boolean {
+    for (;;) {
+      const skipped = Math.min(this.#skippedBytesLeft, this.#held.length - this.#at);
+      this.#at += skipped;
+      this.#skippedBytesLeft -= skipped;
+      if (this.#skippedBytesLeft > 0) return false;
+      if (this.#wordsLeft === 0) break;
+      const length = this.#number(DOLLAR, 0, this.limits.bytes, "bulk");
+      if (length === undefined) return false;
+      this.#skippedBytesLeft = length + 2;
+      this.#wordsLeft--;
+    }
+    this.#isDropping = false;
+    return true;
+  }
+
+  /** An idle connection must not keep its last command alive. */
+  #forgetRead(): undefined {
+    if (this.#at === this.#held.length) [this.#held, this.#at, this.#words] = [NO_BYTES, 0, []];
+    return undefined;
   }
 
   #join(): void {
@@ -181,10 +223,56 @@ export function writeResp(writer: ByteWriter, reply: RespReply, version: RespVer
     return version === 2 ? writeText(writer, text) : writeLine(writer, `,${text}`);
   }
   if (reply instanceof Pushes) return writePushes(writer, reply, version);
+  for (const item of writeListHead(writer, reply, version)) writeResp(writer, item, version);
+}
+
+type RespList = Pairs | Rows | Members | readonly RespReply[];
+
+function isList(reply: RespReply): reply is RespList {
+  return (
+    Array.isArray(reply) ||
+    reply instanceof Pairs ||
+    reply instanceof Rows ||
+    reply instanceof Members
+  );
+}
+
+/** Writes one reply in pieces, so that a long list is never held a second time as bytes. */
+export class ReplyWriter {
+  /** The lists that are begun, the innermost last. */
+  readonly #open: { readonly items: readonly RespReply[]; at: number }[] = [];
+
+  /**
+   * Writes until `writer` has more than `bytesMax`. Called again with the same reply, it goes on where it stopped.
+   *
+   * @returns whether the reply is complete
+   */
+  write(writer: ByteWriter, reply: RespReply, version: RespVersion, bytesMax: number): boolean {
+    if (this.#open.length === 0) this.#begin(writer, reply, version);
+    for (let list = this.#open.at(-1); list !== undefined; list = this.#open.at(-1)) {
+      if (list.at === list.items.length) this.#open.pop();
+      else if (writer.length > bytesMax) return false;
+      else this.#begin(writer, list.items[list.at++]!, version);
+    }
+    return true;
+  }
+
+  #begin(writer: ByteWriter, reply: RespReply, version: RespVersion): void {
+    if (isList(reply)) this.#open.push({ items: writeListHead(writer, reply, version), at: 0 });
+    else writeResp(writer, reply, version);
+  }
+}
+
+/** @returns the items that have to follow */
+function writeListHead(
+  writer: ByteWriter,
+  reply: RespList,
+  version: RespVersion,
+): readonly RespReply[] {
   const items = itemsOf(reply, version);
   if (version === 3 && reply instanceof Pairs) writeLine(writer, `%${items.length / 2}`);
   else writeLine(writer, `${version === 3 && reply instanceof Members ? "~" : "*"}${items.length}`);
-  for (const item of items) writeResp(writer, item, version);
+  return items;
 }
 
 function writePushes(writer: ByteWriter, { frames }: Pushes, version: RespVersion): void {
@@ -194,10 +282,7 @@ function writePushes(writer: ByteWriter, { frames }: Pushes, version: RespVersio
   }
 }
 
-function itemsOf(
-  reply: Pairs | Rows | Members | readonly RespReply[],
-  version: RespVersion,
-): readonly RespReply[] {
+function itemsOf(reply: RespList, version: RespVersion): readonly RespReply[] {
   if (reply instanceof Rows) return version === 3 ? reply.rows : reply.rows.flat();
   return reply instanceof Pairs || reply instanceof Members ? reply.items : reply;
 }

@@ -12,7 +12,7 @@
  */
 import { ANY_VERSION } from "./atomic-step.ts";
 import { CommandQueue, type Placed } from "./command-queue.ts";
-import { CommandError, OK, type Reply } from "./reply.ts";
+import { CommandError, OK, type Reply, ReplyRoom, textBytesOf } from "./reply.ts";
 import { Abandoned } from "./meter.ts";
 
 export type Outcome = PromiseSettledResult<Reply>;
@@ -35,6 +35,8 @@ interface Unit {
   readonly queue: CommandQueue;
   readonly key: string | undefined;
   readonly parts: Part[];
+  /** Of the whole transaction. */
+  readonly replies: ReplyRoom;
 }
 
 interface Segment {
@@ -66,6 +68,7 @@ export class Transaction {
   readonly #segments: Segment[] = [{ steps: new Map(), others: [] }];
   /** The outcome of each command, once all has run. */
   readonly #results: (() => Outcome)[] = [];
+  readonly #replies = new ReplyRoom();
 
   /** @throws CommandError, HutchError where the command can never run, or the client may not run it */
   add(queue: CommandQueue, given: readonly string[]): void {
@@ -84,6 +87,12 @@ export class Transaction {
     this.#results.push(() => joined(parts, join));
   }
 
+  /** `FLUSHALL`, as one `FLUSHDB` for each of the databases. */
+  addFlushes(queues: readonly CommandQueue[]): void {
+    const parts = queues.map((queue) => this.#addPart(queue, ["FLUSHDB"]));
+    this.#results.push(() => joined(parts, () => OK));
+  }
+
   /** A command of the connection itself, which has run already. */
   addOutcome(outcome: Outcome): void {
     this.#results.push(() => outcome);
@@ -94,13 +103,13 @@ export class Transaction {
     const { key, keys } = part.placed;
     const { steps, others } = this.#segments.at(-1)!;
     if (key === undefined) {
-      others.push({ queue, key, parts: [part] });
+      others.push({ queue, key, parts: [part], replies: this.#replies });
       const isDivider = keys?.length !== 0 && words[0]!.toUpperCase() !== "PUBLISH";
       if (isDivider) this.#segments.push({ steps: new Map(), others: [] });
       return part;
     }
     const name = nameOf(queue, key);
-    const step = steps.get(name) ?? { queue, key, parts: [] };
+    const step = steps.get(name) ?? { queue, key, parts: [], replies: this.#replies };
     step.parts.push(part);
     steps.delete(name);
     steps.set(name, step);
@@ -180,8 +189,10 @@ async function runInStages(
 ): Promise<void> {
   const shapes = units.map(shapeOf);
   for (let start = 0, end = 1; start < units.length; start = end++) {
-    while (end - start < STAGE_MAX && shapes[start] !== undefined && shapes[end] === shapes[start])
-      end++;
+    let bytes = bytesOf(units[start]!);
+    const isAlike = (): boolean => shapes[start] !== undefined && shapes[end] === shapes[start];
+    while (end - start < STAGE_MAX && bytes < STAGE_BYTES && isAlike())
+      bytes += bytesOf(units[end++]!);
     const stage = units
       .slice(start, end)
       .map((unit) => runUnit(unit, inner(unit.queue), ANY_VERSION));
@@ -191,6 +202,12 @@ async function runInStages(
 
 /** Steps that run side by side; the next ones follow. */
 const STAGE_MAX = 256;
+/** A stage is full with so many bytes of commands: they are all written in one turn of the loop. */
+const STAGE_BYTES = 4 * 1024 * 1024;
+
+function bytesOf({ parts }: Unit): number {
+  return parts.reduce((sum, { placed }) => sum + textBytesOf(placed.words), 0);
+}
 
 /** Equal for steps that may run side by side. */
 function shapeOf({ key, parts }: Unit): string | undefined {
@@ -201,7 +218,7 @@ function shapeOf({ key, parts }: Unit): string | undefined {
 
 /** As in Redis, the error of one command, such as `WRONGTYPE`, does not stop the others. */
 async function runUnit(
-  { key, parts }: Unit,
+  { key, parts, replies }: Unit,
   queue: CommandQueue,
   version: string,
 ): Promise<"done" | "changed" | "failed"> {
@@ -211,8 +228,18 @@ async function runUnit(
       ? await Promise.allSettled([queue.run(commands[0]!.words)])
       : await queue.step(key, commands, version);
   if (outcomes === undefined) return "changed";
-  for (const [at, part] of parts.entries()) part.outcome = outcomes[at]!;
+  for (const [at, part] of parts.entries()) part.outcome = within(replies, outcomes[at]!);
   return outcomes.some(isUnstored) ? "failed" : "done";
+}
+
+/** A reply that does not fit is dropped as soon as it is there, and not kept until the transaction ends. */
+function within(replies: ReplyRoom, outcome: Outcome): Outcome {
+  try {
+    if (outcome.status === "fulfilled") replies.take(outcome.value);
+    return outcome;
+  } catch (reason) {
+    return { status: "rejected", reason };
+  }
 }
 
 function isUnstored(outcome: Outcome): boolean {

@@ -30,7 +30,9 @@ export interface SimClusterOptions {
   /** Of the cluster, 32 bytes: what goes on between nodes is sealed with it. */
   readonly key?: Uint8Array;
   /** Of each node, besides what its machine has: whom it lets in, whom it tells what it does, whom it reaches. */
-  readonly ports?: (machine: SimNode) => Pick<NodePorts, "access" | "tracer" | "outbound">;
+  readonly ports?: (
+    machine: SimNode,
+  ) => Pick<NodePorts, "access" | "tracer" | "outbound" | "memory" | "auditSink">;
   /** Hears every record in a message between nodes as it arrives. */
   readonly tap?: Tap;
   /** Lines of the logs that come with an error. */

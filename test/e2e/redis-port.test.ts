@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import KeyvRedis from "@keyv/redis";
@@ -213,6 +214,14 @@ test("a client that may only write hears nothing of what is there", async () => 
 test("what is no command ends the connection with the reason", async () => {
   expect(await answerTo("*1\r\n:3\r\n")).toBe("-ERR Protocol error: expected '$'\r\n");
   expect(await answerTo("*99999999\r\n")).toStartWith("-ERR Protocol error: invalid multibulk");
+});
+
+test("a client that has ended its side hears all answers, and then the end", async () => {
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  socket.end(
+    `AUTH ${passwords["app"]}\r\n${"INCR half-closed\r\n".repeat(3000)}PING\r\nGET incomplete`,
+  );
+  expect((await socket.toArray()).join("")).toEndWith(":3000\r\n+PONG\r\n");
 });
 
 /** Of a connection without a client library; what the node says first. */

@@ -1,6 +1,7 @@
 /** One client on a socket, on a store that keeps nothing and notes what is written. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
+import { HutchError } from "../../src/base/errors.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
 import { OpenRuns } from "../../src/redis/open-runs.ts";
 import { RespConnection } from "../../src/redis/resp-connection.ts";
@@ -53,10 +54,18 @@ class TestClient {
       buckets: ["app", "other"],
       commandBytesMax: 2 * VALUE.length,
       wantsToken: false,
-      callerOf: () => ({ requirePrefix: () => undefined }),
-      failed: (error) => {
-        throw error;
-      },
+      gateOf: () => ({
+        logIn: () => void (this.isKnown = true),
+        logOut: () => void (this.isKnown = false),
+        admit: () => {
+          if (node.wantsToken && !this.isKnown) throw new HutchError("unauthenticated", "no token");
+        },
+        callerOf: () => ({ requirePrefix() {}, requireBucket() {} }),
+        requireBucket() {},
+        hold() {},
+        received() {},
+        observe: () => ({ fail() {}, end() {} }),
+      }),
       ...options,
     };
     this.connection = new RespConnection(node, this);

@@ -60,6 +60,7 @@ export class RedisPort {
         outlet.end();
       },
       drained: () => undefined,
+      ended: () => outlet.end(),
       closed: () => undefined,
     };
   }

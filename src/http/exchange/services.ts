@@ -6,12 +6,14 @@ import type { Logger } from "../../ports/logger.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Tracer } from "../../ports/tracer.ts";
+import type { ReadGuard } from "../../redis/paced-reads.ts";
 import { Scripts } from "../../redis/scripts.ts";
 import type { AdminApi, LinkApi, OtherNodesApi } from "../api/admin-api.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { Access } from "../gate/access.ts";
 import { Audit, type AuditSink } from "../gate/audit.ts";
 import { HotAnswers } from "../gate/hot-answers.ts";
+import { CommandMonitor } from "../gate/command-monitor.ts";
 import { HotKeys } from "../observe/hot-keys.ts";
 import { LISTENERS_MAX, LiveFeed } from "../observe/live-feed.ts";
 import { SlowRequests } from "../observe/slow-requests.ts";
@@ -80,6 +82,8 @@ export function httpServices(options: AppOptions) {
   const requestIds = new RequestIds(random);
   const hotKeys = new HotKeys();
   const slow = new SlowRequests(slowRequestMs, keyHash, clock, logger);
+  const audit = new Audit(logger, clock, options.auditSink);
+  const [room, turns] = [new BodyRoom(clock, memory), new Turns(clock)];
   metrics?.count(
     "hutch_slow_requests",
     "Single-key operations that took longer than slow-request",
@@ -94,7 +98,7 @@ export function httpServices(options: AppOptions) {
     ...options,
     limits,
     bodies: new BodyReader(clock, limits, counters),
-    room: new BodyRoom(clock, memory),
+    room,
     largeAnswers: new LargeAnswers(clock, limits, memory),
     admission: new Admission(clock, metrics),
     counters,
@@ -112,12 +116,23 @@ export function httpServices(options: AppOptions) {
     values: new AnswerPlaces(memory),
     /** Of values that come and go in chunks. */
     transfers: new AnswerPlaces(memory, TRANSFERS_MAX),
-    turns: new Turns(clock),
+    turns,
+    readGuard: readGuardOf(room, turns, clock),
     /** For pages of listings with values. */
     valuePages: new Semaphore(VALUE_PAGES_MAX),
     slow,
-    audit: new Audit(logger, clock, options.auditSink),
+    audit,
+    commands: new CommandMonitor(counters, audit, options),
     scripts: options.scripts ?? new Scripts(),
     channels: options.channels ?? new Channels(),
   } as const;
+}
+
+function readGuardOf(room: BodyRoom, turns: Turns, clock: Clock): ReadGuard {
+  return {
+    expectRoomFor: (bytes) => room.expectRoomFor(bytes),
+    noteGarbage: (bytes) => room.noteGarbage(bytes),
+    nextTurn: () => turns.next(),
+    monoMs: () => clock.monoMs(),
+  };
 }

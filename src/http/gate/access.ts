@@ -56,26 +56,17 @@ export class Access {
    */
   admit(exchange: RequestContext, rule: AccessRule): void {
     if (rule.role === "none") return;
-    const grant = this.#metered(exchange.head.authorization ?? "");
+    const grant = this.grantOf(exchange.head.authorization ?? "");
+    this.charge(grant);
     exchange.grant = grant;
     exchange.rule = rule;
     requireRule(grant, rule);
   }
 
-  /**
-   * For a client that shows its token once and is asked again with each command.
-   *
-   * @throws HutchError `unauthenticated`, `rate-limited`
-   */
-  grantOf(token: string): Grant {
-    return this.#metered(`Bearer ${token}`);
-  }
-
-  #metered(header: string): Grant {
-    const grant = this.#grantOf(header);
+  /** Counts one request, or one command of Redis, against the token's rate. @throws HutchError `rate-limited` */
+  charge(grant: Grant): void {
     const waitMs = grant.meter === undefined ? 0 : grant.meter.take(this.#clock.monoMs());
     if (waitMs > 0) throw tooOften(grant, waitMs);
-    return grant;
   }
 
   /**
@@ -86,13 +77,14 @@ export class Access {
   renew(exchange: RequestContext): void {
     const { rule, bucket } = exchange;
     if (rule === undefined) return;
-    const grant = this.#grantOf(exchange.head.authorization ?? "");
+    const grant = this.grantOf(exchange.head.authorization ?? "");
     requireRule(grant, rule);
     if (bucket !== "") grant.requireBucket(bucket);
     exchange.grant = grant;
   }
 
-  #grantOf(header: string): Grant {
+  /** @param header `Bearer TOKEN` @throws HutchError `unauthenticated` */
+  grantOf(header: string): Grant {
     const known = this.#known.get(header);
     const grant = known ?? this.#find(tokenOf(header));
     if (grant === undefined || this.#isOver(grant)) throw unauthenticated();

@@ -19,6 +19,9 @@ const ANYBODY = "anybody";
 /** Keeps a line besides the log. */
 export type AuditSink = (event: string, fields: LogFields) => void;
 
+/** A request, or a connection of the port for Redis. */
+export type Requester = Pick<RequestContext, "id" | "grant" | "clientAddress">;
+
 export class Audit {
   readonly #logger: Logger;
   readonly #clock: Clock;
@@ -49,7 +52,7 @@ export class Audit {
   }
 
   /** Whatever was thrown; only what kept somebody out is written. */
-  refused(exchange: RequestContext, route: string, thrown: unknown): void {
+  refused(exchange: Requester, route: string, thrown: unknown): void {
     if (!(thrown instanceof HutchError)) return;
     if (thrown.code !== "unauthenticated" && thrown.code !== "forbidden") return;
     if (this.#refusals.take(this.#clock.monoMs()) > 0) {

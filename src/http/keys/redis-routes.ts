@@ -8,33 +8,27 @@
  * A mistake of the client's is 400 `{"error":"ERR ..."}`. With `Upstash-Encoding: base64` stored texts come in base64.
  */
 import { HutchError } from "../../base/errors.ts";
-import { utf8Text } from "../../base/bytes.ts";
 import { BucketCommands } from "../../redis/bucket-commands.ts";
-import { byteText, byteTextOf, bytesOfText } from "../../redis/byte-text.ts";
+import { byteText, byteTextOf } from "../../redis/byte-text.ts";
+import { operationOf } from "../../redis/client-gate.ts";
 import { CommandQueue, mistakeIn } from "../../redis/command-queue.ts";
-import {
-  CommandError,
-  Failure,
-  type Reply,
-  ReplyRoom,
-  Score,
-  Status,
-  flatItems,
-  scoreText,
-} from "../../redis/reply.ts";
+import { CommandError, type Reply, ReplyRoom } from "../../redis/reply.ts";
 import { KEY_CURSORS } from "../../redis/scan-cursors.ts";
-import { type HeaderBlock, jsonAnswer, notedProblem } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { timeoutOf } from "../exchange/headers.ts";
 import { bucketOf } from "../exchange/key-path.ts";
 import type { Route } from "../exchange/route.ts";
 import { JSON_PROBLEMS, KEY_PROBLEMS } from "../exchange/route-rows.ts";
+import { JSON_COPIES } from "../request/body-room.ts";
+import { problemDocument } from "../text/problem.ts";
+import type { Grant } from "../tokens/grant.ts";
 import { TokenCaller } from "../tokens/command-caller.ts";
 import { parseJsonSteps, textOfJson } from "../text/json-text.ts";
 import { percentDecode } from "../text/percent.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
-import { Transaction } from "../../redis/transaction.ts";
+import { type Outcome, Transaction } from "../../redis/transaction.ts";
 import type { SubscriptionKind } from "../../redis/channels.ts";
+import { type Settled, answerOf } from "./redis-answer.ts";
 import { subscribeAnswer } from "./redis-subscribe.ts";
 
 const PREFIX = "/redis/";
@@ -87,13 +81,10 @@ export const redisRoutes: readonly Route[] = [
   },
 ];
 
-type Answer = { readonly result: unknown } | { readonly error: string };
-
 async function postCommand(exchange: Exchange): Promise<Response> {
   bucketOf(exchange, PREFIX);
   const queue = queueOf(exchange);
-  const command = wordsOf(await bodyOf(exchange));
-  return answered(exchange, await settled(exchange, queue.run(command)));
+  return withBody(exchange, (body) => runOne(exchange, queue, wordsOf(body)));
 }
 
 /** The command in the path; a body is its last word, and the query stands behind that. */
@@ -103,27 +94,45 @@ async function runPath(exchange: Exchange): Promise<Response> {
   const isPost = exchange.request.method === "POST";
   const name = path[0]!.toLowerCase();
   if (isPost && path.length === 1 && MANY.includes(name))
-    return runMany(exchange, name === TRANSACTION);
+    return withBody(exchange, (body) => runMany(exchange, body, name === TRANSACTION));
   const kind = SUBSCRIPTIONS.get(name);
   if (kind !== undefined && path.length > 1) return subscribe(exchange, kind, path.slice(1));
-  const { bodies, kv } = exchange.services;
-  const body = isPost ? await bodies.read(exchange, wholeBytesMax(kv.bucket(bucket))) : undefined;
-  const words = [...path, ...(body?.length ? [byteText(body)] : []), ...queryWords(exchange)];
-  return answered(exchange, await settled(exchange, queueOf(exchange).run(words)));
+  const { bodies, kv, room } = exchange.services;
+  const bytesMax = isPost ? wholeBytesMax(kv.bucket(bucket)) : 0;
+  return room.within(exchange, bytesMax, async () => {
+    const body = isPost ? await bodies.read(exchange, bytesMax) : undefined;
+    const words = [...path, ...(body?.length ? [byteText(body)] : []), ...queryWords(exchange)];
+    return runOne(exchange, queueOf(exchange), words);
+  });
 }
 
-function subscribe(exchange: Exchange, kind: SubscriptionKind, names: readonly string[]): Response {
+async function runOne(
+  exchange: Exchange,
+  queue: CommandQueue,
+  words: readonly string[],
+): Promise<Response> {
+  return answerOf(exchange, await settled(exchange, words, () => queue.run(words)));
+}
+
+function subscribe(
+  exchange: Exchange,
+  kind: SubscriptionKind,
+  names: readonly string[],
+): Response | Promise<Response> {
   try {
     return subscribeAnswer(exchange, queueOf(exchange).channels, kind, names);
   } catch (thrown) {
     if (!(thrown instanceof CommandError)) throw thrown;
-    return answered(exchange, { status: 400, body: { error: thrown.message } });
+    return answerOf(exchange, { status: 400, error: thrown.message });
   }
 }
 
-async function runMany(exchange: Exchange, isTransaction: boolean): Promise<Response> {
+async function runMany(
+  exchange: Exchange,
+  commands: unknown,
+  isTransaction: boolean,
+): Promise<Response> {
   const { batchOperationsMax } = exchange.services.limits;
-  const commands = await bodyOf(exchange);
   if (!Array.isArray(commands) || commands.length > batchOperationsMax)
     throw new HutchError(
       "bad-request",
@@ -134,52 +143,60 @@ async function runMany(exchange: Exchange, isTransaction: boolean): Promise<Resp
   const mistake = isTransaction ? mistakeIn(given) : undefined;
   if (mistake !== undefined) {
     const error = `EXECABORT Transaction discarded because of previous errors: ${mistake}`;
-    return answered(exchange, { status: 400, body: { error } });
+    return answerOf(exchange, { status: 400, error });
   }
+  const replies = isTransaction ? runTransaction(exchange, queue, given) : undefined;
   const room = new ReplyRoom();
-  const replies = isTransaction
-    ? await runTransaction(queue, given)
-    : given.map((words) => queue.run(words));
-  const running = replies.map((reply) =>
-    settled(
-      exchange,
-      reply.then((one) => room.take(one)),
-    ),
+  const running = given.map((words, at) =>
+    settled(exchange, words, async () => {
+      if (replies !== undefined) return replyOf((await replies)[at]!);
+      chargeCommand(exchange, at);
+      return room.take(await queue.run(words));
+    }),
   );
-  const answers = (await Promise.all(running)).map(({ body }) => body);
-  return jsonAnswer(exchange, answers, 200, syncToken(exchange));
+  return answerOf(exchange, await Promise.all(running));
 }
 
-/** @throws HutchError `forbidden`, before anything has run */
-async function runTransaction(
+/** The request has paid for its first command. @throws HutchError `rate-limited` */
+function chargeCommand({ grant, services }: Exchange, index: number): void {
+  if (index > 0 && grant !== undefined) services.access?.charge(grant);
+}
+
+/** @throws HutchError `forbidden`, `rate-limited`, before anything has run */
+function runTransaction(
+  exchange: Exchange,
   queue: CommandQueue,
   commands: readonly string[][],
-): Promise<readonly Promise<Reply>[]> {
+): Promise<readonly Outcome[]> {
   const transaction = new Transaction();
-  for (const words of commands) transaction.add(queue, words);
-  const outcomes = (await transaction.run())!; // nothing is watched
-  return outcomes.map(async (outcome) => {
-    if (outcome.status === "rejected") throw outcome.reason;
-    return outcome.value;
-  });
+  for (const [at, words] of commands.entries()) {
+    chargeCommand(exchange, at);
+    transaction.add(queue, words);
+  }
+  return transaction.run().then((outcomes) => outcomes!); // nothing is watched
+}
+
+function replyOf(outcome: Outcome): Reply {
+  if (outcome.status === "rejected") throw outcome.reason;
+  return outcome.value;
 }
 
 /** A picture on any web page makes a browser send a GET, though never with this header. */
 class ReadingCaller extends TokenCaller {
-  override requirePrefix(prefix: Uint8Array, isWrite: boolean): void {
+  protected override grantFor(isWrite: boolean): Grant | undefined {
     if (isWrite)
       throw new HutchError(
         "forbidden",
         "Cannot write by GET for somebody without an Authorization header: want one with any text, or POST",
       );
-    super.requirePrefix(prefix, isWrite);
+    return super.grantFor(isWrite);
   }
 }
 
 function queueOf(exchange: Exchange): CommandQueue {
   const { bucket, grant, head, request, services } = exchange;
   const { kv, clock, random, scripts, channels, limits } = services;
-  const { keyBytesMax } = limits;
+  const { redisKeyBytesMax: keyBytesMax } = limits;
   const timeoutMs = timeoutOf(exchange);
   const world = {
     store: kv,
@@ -190,17 +207,25 @@ function queueOf(exchange: Exchange): CommandQueue {
     channels,
     timeoutMs,
     keyBytesMax,
+    guard: services.readGuard,
   };
   const mayBePage = request.method !== "POST" && head.authorization === null;
-  const caller = new (mayBePage ? ReadingCaller : TokenCaller)(grant, bucket);
+  const caller = new (mayBePage ? ReadingCaller : TokenCaller)(() => grant, bucket);
   return new CommandQueue(new BucketCommands(world, bucket, caller));
 }
 
-async function bodyOf(exchange: Exchange): Promise<unknown> {
-  const { bodies, turns, kv, limits } = exchange.services;
-  const valueBytesMax = wholeBytesMax(kv.bucket(exchange.bucket));
-  const bytes = await bodies.read(exchange, Math.max(valueBytesMax, limits.batchBytesMax));
-  return turns.run(parseJsonSteps(textOfJson(bytes), { keepsDigits: true }));
+/** The body has its room in memory until `run` has ended. */
+function withBody(
+  exchange: Exchange,
+  run: (body: unknown) => Promise<Response>,
+): Promise<Response> {
+  const { bodies, turns, kv, limits, room } = exchange.services;
+  const bytesMax = Math.max(wholeBytesMax(kv.bucket(exchange.bucket)), limits.batchBytesMax);
+  const task = async (): Promise<Response> => {
+    const bytes = await bodies.read(exchange, bytesMax);
+    return run(await turns.run(parseJsonSteps(textOfJson(bytes), { keepsDigits: true })));
+  };
+  return room.within(exchange, bytesMax, task, JSON_COPIES);
 }
 
 function wordsOf(command: unknown): string[] {
@@ -229,42 +254,23 @@ function queryWords({ query }: Exchange): string[] {
   });
 }
 
-interface Answered {
-  readonly status: number;
-  readonly body: Answer;
-}
-
-async function settled(exchange: Exchange, running: Promise<Reply>): Promise<Answered> {
-  const isBase64 = exchange.header("upstash-encoding")?.toLowerCase() === "base64";
+/** Runs one command, and counts it as the port does. */
+async function settled(
+  exchange: Exchange,
+  words: readonly string[],
+  run: () => Promise<Reply>,
+): Promise<Settled> {
+  const name = words[0]!.toUpperCase();
+  const observed = exchange.services.commands.begin(exchange, name, operationOf(name));
   try {
-    return { status: 200, body: { result: shown(await running, isBase64) } };
+    return { status: 200, reply: await run() };
   } catch (thrown) {
-    if (thrown instanceof CommandError) return { status: 400, body: { error: thrown.message } };
-    const { status, detail } = notedProblem(exchange, thrown);
-    return { status, body: { error: `ERR ${detail}` } };
+    observed.fail(thrown);
+    if (thrown instanceof CommandError) return { status: 400, error: thrown.message };
+    const { status, code, detail } = problemDocument(thrown, exchange);
+    exchange.problem = code;
+    return { status, error: `ERR ${detail}` };
+  } finally {
+    observed.end();
   }
-}
-
-function shown(reply: Reply, isBase64: boolean): unknown {
-  if (reply === null || typeof reply === "number") return reply;
-  if (typeof reply === "string" || typeof reply === "bigint")
-    return textShown(String(reply), isBase64);
-  if (reply instanceof Score) return textShown(scoreText(reply.value), isBase64);
-  if (reply instanceof Status) return reply.text === "OK" ? "OK" : textShown(reply.text, isBase64);
-  if (reply instanceof Failure) return textShown(reply.text, isBase64);
-  return flatItems(reply).map((item) => shown(item, isBase64));
-}
-
-function textShown(text: string, isBase64: boolean): string {
-  const bytes = bytesOfText(text);
-  return isBase64 ? bytes.toBase64() : (utf8Text(bytes) ?? text);
-}
-
-function answered(exchange: Exchange, { status, body }: Answered): Response {
-  return jsonAnswer(exchange, body, status, syncToken(exchange));
-}
-
-/** Clients send it back to read what they wrote. A quorum always shows that, so any text will do that is new. */
-function syncToken(exchange: Exchange): HeaderBlock {
-  return { "Upstash-Sync-Token": exchange.id };
 }

@@ -9,7 +9,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
 import type { RequestContext } from "./request-context.ts";
 
-const SMALL_BYTES_MAX = 64 * 1024;
+export const SMALL_BYTES_MAX = 64 * 1024;
 /** The body in pieces and as a whole, the record with it, its entry in the log, and its place in the memtable. */
 const COPIES = 5;
 /** Of JSON: the same, and its text, whole and in members. */
@@ -17,6 +17,7 @@ export const JSON_COPIES = 8;
 /** As bytes, as text, and in the pieces of both. */
 const STREAM_COPIES = 4;
 const STREAM_BYTES_MAX = 4 * 1024 * 1024;
+const GARBAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** A stream waits for room, looking so often, and no longer than this. */
 const LOOK_MS = 50;
 const WAIT_MS_MAX = 10_000;
@@ -27,6 +28,7 @@ export class BodyRoom {
   #takenBytes = 0;
   /** Counts against new streams only: their records wait for what they themselves hold. */
   #streamBytes = 0;
+  #garbageBytes = 0;
 
   constructor(clock: Clock, memory: MemoryPressure | undefined) {
     this.#clock = clock;
@@ -63,10 +65,25 @@ export class BodyRoom {
     const { contentLength } = head;
     // What is longer than allowed is refused before it is read.
     const bytes = contentLength < 0 ? bytesMax : contentLength > bytesMax ? 0 : contentLength;
+    return this.takeBytes(bytes, "the body", copies);
+  }
+
+  /**
+   * What comes back goes to `release`.
+   *
+   * @param what for the message
+   * @throws HutchError `overloaded`
+   */
+  takeBytes(bytes: number, what: string, copies = COPIES): number {
     if (bytes <= SMALL_BYTES_MAX) return 0;
-    if (!this.#has(bytes * copies)) throw noRoom();
+    if (!this.#has(bytes * copies)) throw noRoom(what);
     this.#takenBytes += bytes * copies;
     return bytes * copies;
+  }
+
+  /** For bytes that are allocated at once, which the guard then sees by itself. @throws HutchError `overloaded` */
+  expectRoomFor(bytes: number): void {
+    this.release(this.takeBytes(bytes, "the value", 1));
   }
 
   /**
@@ -105,6 +122,14 @@ export class BodyRoom {
     return bytes;
   }
 
+  /** For bytes that passed through memory without asking. The guard collects garbage only when it is asked. */
+  noteGarbage(bytes: number): void {
+    this.#garbageBytes += bytes;
+    if (this.#garbageBytes < GARBAGE_BYTES_MAX) return;
+    this.#garbageBytes = 0;
+    this.#memory?.hasRoomFor?.(GARBAGE_BYTES_MAX);
+  }
+
   release(takenBytes: number): void {
     this.#takenBytes -= takenBytes;
   }
@@ -114,9 +139,9 @@ export class BodyRoom {
   }
 }
 
-function noRoom(): HutchError {
+function noRoom(what = "the body"): HutchError {
   return new HutchError(
     "overloaded",
-    "Cannot take the body: the node has no memory left for one of this size",
+    `Cannot take ${what}: the node has no memory left for one of this size`,
   );
 }

@@ -62,7 +62,8 @@ export class HttpCounters {
   constructor(metrics: Metrics = new Metrics()) {
     const durations = metrics.histogram(
       "hutch_http_kv",
-      "Time from request to answer of single-key operations; outcome is ok, refused (4xx) or failed (5xx)",
+      "Time from request to answer of single-key operations and of commands of Redis on keys; " +
+        "outcome is ok, refused (4xx) or failed (5xx)",
       "operation",
       "outcome",
     );

@@ -11,6 +11,8 @@ import { wholeBytesMax } from "../../quorum/whole-value.ts";
 export const DEFAULT_HTTP_LIMITS = {
   /** Decoded bytes of a new key, 256 by default, up to 1,024; above: 414 `key-too-long`. */
   keyBytesMax: 256,
+  /** The same for commands of Redis. */
+  redisKeyBytesMax: 1024,
   /** The most that a bucket's `valueBytesMax` may be raised to, in bytes; above: 400 `bad-property`. */
   valueBytesMax: 1024 ** 4,
   /** Length of `X-Causal-Context`, in characters; above: 400 `bad-context`. */

@@ -3,18 +3,27 @@ import type { CommandCaller } from "../../redis/bucket-commands.ts";
 import type { Grant } from "./grant.ts";
 
 export class TokenCaller implements CommandCaller {
-  readonly #grant: Grant | undefined;
+  readonly #grantOf: () => Grant | undefined;
   readonly #bucket: string;
 
-  /** @param grant `undefined` where everybody may do everything */
-  constructor(grant: Grant | undefined, bucket: string) {
-    this.#grant = grant;
+  /** @param grantOf gives `undefined` where everybody may do everything */
+  constructor(grantOf: () => Grant | undefined, bucket: string) {
+    this.#grantOf = grantOf;
     this.#bucket = bucket;
   }
 
   /** A key is the prefix of itself. */
   requirePrefix(prefix: Uint8Array, isWrite: boolean): void {
-    this.#grant?.requireRole(isWrite ? "write" : "read");
-    this.#grant?.requirePrefix(this.#bucket, prefix);
+    this.grantFor(isWrite)?.requirePrefix(this.#bucket, prefix);
+  }
+
+  requireBucket(isWrite: boolean): void {
+    this.grantFor(isWrite)?.requireBucket(this.#bucket);
+  }
+
+  protected grantFor(isWrite: boolean): Grant | undefined {
+    const grant = this.#grantOf();
+    grant?.requireRole(isWrite ? "write" : "read");
+    return grant;
   }
 }

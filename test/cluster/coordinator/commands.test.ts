@@ -16,7 +16,7 @@ import { Scripts } from "../../../src/redis/scripts.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
 import { codeOf } from "../../support/one-node.ts";
 
-const EVERYTHING = { requirePrefix: () => undefined };
+const EVERYTHING = { requirePrefix: () => undefined, requireBucket: () => undefined };
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

@@ -1,0 +1,105 @@
+/** The guards of HTTP, applied to one connection of the port for Redis. */
+import { HutchError } from "../../base/errors.ts";
+import type { MemoryPressure } from "../../ports/memory.ts";
+import type { CommandCaller } from "../../redis/bucket-commands.ts";
+import {
+  type ClientGate,
+  type KeyOperation,
+  type ObservedCommand,
+  UNMETERED,
+  operationOf,
+} from "../../redis/client-gate.ts";
+import type { CommandMonitor } from "./command-monitor.ts";
+import { type BodyRoom, SMALL_BYTES_MAX } from "../request/body-room.ts";
+import type { RequestIds } from "../request/request-context.ts";
+import { TokenCaller } from "../tokens/command-caller.ts";
+import type { Grant } from "../tokens/grant.ts";
+import type { Access } from "./access.ts";
+import type { Requester } from "./audit.ts";
+
+/** The part of `HttpServices` that it uses. */
+interface Guards {
+  readonly access?: Access;
+  readonly memory?: MemoryPressure;
+  readonly room: BodyRoom;
+  readonly commands: CommandMonitor;
+  readonly requestIds: RequestIds;
+}
+
+export class CommandGate implements ClientGate, Requester {
+  /** Of the connection. */
+  readonly id: string;
+  readonly clientAddress: string;
+  /** The last one that the client had, for the audit log. */
+  grant: Grant | undefined = undefined;
+  readonly #guards: Guards;
+  #authorization = "";
+  /** Of commands, for which `room` has given `#takenBytes`. */
+  #heldBytes = 0;
+  #takenBytes = 0;
+  #isClosed = false;
+
+  constructor(guards: Guards, clientAddress: string) {
+    this.#guards = guards;
+    this.id = guards.requestIds.next();
+    this.clientAddress = clientAddress;
+    guards.commands.clientCount++;
+  }
+
+  logIn(token: string): void {
+    this.grant = this.#guards.access?.grantOf(`Bearer ${token}`);
+    this.#authorization = `Bearer ${token}`;
+  }
+
+  logOut(): void {
+    [this.grant, this.#authorization] = [undefined, ""];
+  }
+
+  admit(name: string): void {
+    const { access, memory } = this.#guards;
+    const grant = this.#currentGrant();
+    if (grant !== undefined && !UNMETERED.has(name)) access?.charge(grant);
+    if (memory?.isOver === true && operationOf(name) === "write")
+      throw new HutchError("overloaded", "Cannot write: the node is near the end of its memory");
+  }
+
+  callerOf(bucket: string): CommandCaller {
+    return new TokenCaller(() => this.#currentGrant(), bucket);
+  }
+
+  requireBucket(bucket: string): void {
+    this.#currentGrant()?.requireBucket(bucket);
+  }
+
+  #currentGrant(): Grant | undefined {
+    return (this.grant = this.#guards.access?.grantOf(this.#authorization));
+  }
+
+  /** The memory guard is asked once for each `SMALL_BYTES_MAX` that the client's commands grow by. */
+  hold(bytes: number): void {
+    const { room } = this.#guards;
+    if (bytes > this.#heldBytes + SMALL_BYTES_MAX && !this.#isClosed) {
+      this.#takenBytes += room.takeBytes(bytes - this.#heldBytes, "the command");
+      this.#heldBytes = bytes;
+    } else if (bytes < this.#heldBytes) {
+      const keptBytes = (this.#takenBytes / this.#heldBytes) * bytes;
+      room.release(this.#takenBytes - keptBytes);
+      [this.#heldBytes, this.#takenBytes] = [bytes, keptBytes];
+    }
+  }
+
+  received(bytes: number): void {
+    this.#guards.room.noteGarbage(bytes);
+  }
+
+  observe(name: string, operation: KeyOperation | undefined): ObservedCommand {
+    return this.#guards.commands.begin(this, name, operation);
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.hold(0);
+    this.#guards.commands.clientCount--;
+  }
+}
