@@ -50,7 +50,7 @@ export function heavyInputs(keyCount = KEY_COUNT): readonly HeavyInput[] {
     ["MULTI of SETs", "refused", transaction(setsOf(REFUSED_PREFIX))],
     ["MULTI of GETs", "refused", transaction(gets)],
     ["MGET just below the limit", "either", [["MGET", ...texts.slice(0, 60)]]],
-    ["SUNION just below the limit", "either", [["SUNION", ...sets.slice(0, 2)]]],
+    ["SUNION of two sets", "either", [["SUNION", ...sets.slice(0, 2)]]],
     ["MULTI just below the limit", "either", transaction(setsOf("stored:").slice(0, 30))],
     ["pipeline of GETs", "either", [["PING"], ...gets]],
     ["pipeline of SETs", "either", setsOf("stored:")],

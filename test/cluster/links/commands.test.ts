@@ -65,3 +65,10 @@ test("a command that would drop a sibling string unseen is refused; SET and INCR
   expect(run(eu, "SET", "text", "side 1", "KEEPTTL")).toEqual({ result: "OK" });
   expect(all.get(eu, "text").status).toBe(200);
 });
+
+test("a key of 1,024 bytes that a command wrote reaches the other side", () => {
+  const key = "k".repeat(1024);
+  expect(run(sides[0]!, "SET", key, "long")).toEqual({ result: "OK" });
+  world.run(2000);
+  expect(run(sides[1]!, "GET", key)).toEqual({ result: "long" });
+});
