@@ -5,6 +5,7 @@ const FILES = {
   path: "path",
   http: "http",
   redis: "redis",
+  "redis-limits": "redis-limits",
   latency: "latency",
   pauses: "pauses",
   scale: "scale",

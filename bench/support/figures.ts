@@ -21,3 +21,10 @@ export function printTable(title: string, rows: readonly object[]): void {
   console.log(`\n${title}`);
   console.log(Bun.inspect.table([...rows], { colors: false }));
 }
+
+export const median = (figures: readonly number[]): number => medianBy(figures, (figure) => figure);
+
+/** `median (lowest to highest)`. */
+export function rangeText(figures: readonly number[], text: (figure: number) => string): string {
+  return `${text(median(figures))} (${text(Math.min(...figures))} to ${text(Math.max(...figures))})`;
+}

@@ -1,0 +1,41 @@
+/**
+ * The limits of the port for Redis: bun bench/redis-limits.ts [--rounds 5] [--only scripts|commands|sorted-set|publish] [--keys 600]
+ *
+ * - scripts, commands: the memory of a node and the wait of other clients during inputs that ask for too much.
+ *   `--keys` is the number of stored values of 1 MiB that the commands name.
+ * - sorted-set: reads of one member among 100,000, on one node and on three, beside redis-server.
+ * - publish: a publisher with and without a subscriber that does not read, beside redis-server.
+ *
+ * A figure is the median of the rounds, with the lowest and the highest. Memory is read from /proc, so this needs Linux.
+ */
+import { parseArgs } from "node:util";
+import { measureHeavyCommands, measureHeavyScripts } from "./redis-limits/heavy-inputs.ts";
+import { measurePublish } from "./redis-limits/publish.ts";
+import { measureSortedSet } from "./redis-limits/sorted-set.ts";
+
+const { values } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "5" },
+    only: { type: "string" },
+    keys: { type: "string", default: "600" },
+  },
+});
+
+const PARTS: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
+  scripts: measureHeavyScripts,
+  commands: (rounds) => measureHeavyCommands(rounds, Number(values.keys)),
+  "sorted-set": measureSortedSet,
+  publish: measurePublish,
+};
+
+if (values.only !== undefined && !Object.hasOwn(PARTS, values.only)) {
+  console.log(`No part "${values.only}": there are ${Object.keys(PARTS).join(", ")}`);
+  process.exit(64);
+}
+
+for (const [name, measure] of Object.entries(PARTS)) {
+  if (values.only !== undefined && values.only !== name) continue;
+  const startMs = performance.now();
+  await measure(Number(values.rounds));
+  console.log(`${name} took ${Math.round((performance.now() - startMs) / 1000)} s`);
+}
