@@ -24,7 +24,7 @@ const READ_BYTES = 512;
 const BYTES_PER_WRITE_MS = 1024 * 1024;
 /** A quicker write, as all of small values are, counts for nothing. */
 const SLOW_WRITE_BYTES = 256 * 1024;
-const WINDOW = { least: 2, first: 16, most: 256 };
+const WINDOW = { least: 2, first: 4, step: 2, most: 256 };
 
 export class PacedReads {
   readonly #guard: ReadGuard | undefined;
@@ -51,7 +51,8 @@ export class PacedReads {
 
   /** Counts a value that was read; 0 for an absent key. */
   count(bytes: number): void {
-    this.#window = bytes > LARGE_BYTES_MIN ? WINDOW.least : Math.min(WINDOW.most, this.#window + 1);
+    this.#window =
+      bytes > LARGE_BYTES_MIN ? WINDOW.least : Math.min(WINDOW.most, this.#window + WINDOW.step);
     this.#guard?.noteGarbage(bytes);
     this.#spend(bytes + READ_BYTES);
   }
