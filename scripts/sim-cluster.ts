@@ -18,6 +18,7 @@ const KIND_RUNS: readonly OwnRun[] = [
   "linked",
   "kind changes",
   "flood",
+  "slow node",
 ];
 const SEEDS_END = 2 ** 31;
 

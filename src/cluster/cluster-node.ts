@@ -72,6 +72,7 @@ export class ClusterNode {
       coordinator,
       buckets,
       membership,
+      membership.slowNodes,
       handoff,
       antiEntropy,
       this.tombstones,

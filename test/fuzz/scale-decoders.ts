@@ -7,6 +7,7 @@ import * as message from "../../src/cluster/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 import { CHANNEL_ANSWER, CHANNEL_QUESTION } from "../../src/cluster/coordinator/shared-channels.ts";
+import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../src/cluster/membership/slow-nodes.ts";
 
 const part = fc.nat(1000).map((thousandths) => thousandths / 1000);
 const span = fc.record({ busy: part, requests: fc.nat(100_000), memory: part });
@@ -111,6 +112,20 @@ export const SCALE_DECODERS: readonly Decoder[] = [
       })
       .map(CHANNEL_ANSWER.encode),
     ...CHANNEL_ANSWER,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "question to a slow node",
+    covers: ["cluster/membership/slow-nodes.ts ASIDE_QUESTION"],
+    valid: fc.record({ delayMs: fc.nat() }).map(ASIDE_QUESTION.encode),
+    ...ASIDE_QUESTION,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "answer of a slow node",
+    covers: ["cluster/membership/slow-nodes.ts ASIDE_ANSWER"],
+    valid: fc.record({ leaseMs: fc.nat(), hasDoubts: fc.boolean() }).map(ASIDE_ANSWER.encode),
+    ...ASIDE_ANSWER,
     refusals: ["decode"],
   }),
   decoder({

@@ -40,6 +40,7 @@ export type OwnRun =
   | "strong commands"
   | "strong retries"
   | "flood"
+  | "slow node"
   | "large"
   | "linked"
   | "many buckets"
@@ -578,7 +579,7 @@ const MERGING: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/coordinate-put.ts",
-        find: `      if (request.idempotencyKey !== "") await this.recallElsewhere(write, set);`,
+        find: `      if (request.idempotencyKey !== "") await recallElsewhere(this.node, write, set);`,
         replace: `      if (request.idempotencyKey !== "")
         this.recallElsewhere(write, set).catch(() => undefined);`,
       },

@@ -36,6 +36,7 @@ import type { OwnRun } from "./bugs.ts";
 import type { HuntedRun } from "./hunt.ts";
 import { runStrongRetries } from "../support/strong-retries-run.ts";
 import { runFlood } from "../support/flood-run.ts";
+import { runSlowNode } from "../support/slow-node-run.ts";
 
 const { values } = parseArgs({
   options: {
@@ -97,6 +98,7 @@ const OWN_RUNS = {
   "strong commands": runStrongCommands,
   "strong retries": runStrongRetries,
   flood: runFlood,
+  "slow node": (seed) => runSlowNode(seed),
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   "many buckets": runManyBuckets,

@@ -15,6 +15,42 @@ export const LOAD: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "slow-node-mints",
+    what: "A node that stands aside keeps its place among the minters.",
+    foundBy: "slow node",
+    edits: [
+      {
+        file: "cluster/view/replica-set.ts",
+        find: "aside?.has(node) === true",
+        replace: "aside?.has(node) === null",
+      },
+    ],
+  },
+  {
+    name: "slow-node-leads",
+    what: "The owners of a strong key go on following a leader that stands aside.",
+    foundBy: "slow node",
+    edits: [
+      {
+        file: "cluster/strong/strong-copy.ts",
+        find: " && !aside.has(node);",
+        replace: " && aside !== undefined;",
+      },
+    ],
+  },
+  {
+    name: "aside-and-minting",
+    what: "A node that stands aside mints the commands of nodes that have not heard of it.",
+    foundBy: "slow node",
+    edits: [
+      {
+        file: "cluster/replicated/coordinate-put.ts",
+        find: "return this.passOn(write);",
+        replace: "void this.passOn;",
+      },
+    ],
+  },
+  {
     name: "one-lane",
     what: "The requests of all buckets wait in one queue.",
     foundBy: "flood",

@@ -21,6 +21,8 @@ import { GossipService } from "./gossip-service.ts";
 import { MemberLives } from "./member-lives.ts";
 import { PauseGuard } from "./pause-guard.ts";
 import { Syncing } from "./syncing.ts";
+import { OwnDelay } from "./own-delay.ts";
+import { SlowNodes } from "./slow-nodes.ts";
 
 /** Above it a node is silent beyond all doubt, and infinity is no number to draw. */
 const PHI_SHOWN_MAX = 1000;
@@ -34,6 +36,7 @@ export class NodeMembership implements Mechanism {
   readonly gossip: GossipService;
   readonly syncing: Syncing;
   readonly duplicates: DuplicateNodeGuard;
+  readonly slowNodes: SlowNodes;
   readonly lives: MemberLives;
   /** To be said before the start: this node was away for too long, and has to fetch what it lacks before it serves. */
   isRebuilding = false;
@@ -51,7 +54,14 @@ export class NodeMembership implements Mechanism {
     const { clock, events } = node;
     this.node = node;
     this.peers = peers;
-    this.guard = new PauseGuard(clock, (gapMs) => this.paused(gapMs));
+    const delay = new OwnDelay(clock, node.store);
+    this.guard = new PauseGuard(
+      clock,
+      (gapMs) => this.paused(gapMs),
+      (lateMs) => delay.beat(lateMs),
+    );
+    this.slowNodes = new SlowNodes(node, delay);
+    peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.gossip = new GossipService(node, peers, datagrams, this.guard);
     this.syncing = new Syncing(node, antiEntropy, this.gossip);
     this.duplicates = new DuplicateNodeGuard(node, peers, this.gossip);

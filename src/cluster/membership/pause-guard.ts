@@ -25,12 +25,21 @@ const NAP_MS = 50;
 export class PauseGuard {
   readonly #clock: Clock;
   readonly #onPause: (gapMs: number) => void;
+  readonly #onBeat: (lateMs: number) => void;
   readonly #sleep: MachineSleep;
   #lastBeatMs: number;
   #timer: Timer | undefined = undefined;
 
-  /** @param onPause called synchronously, once for each pause */
-  constructor(clock: Clock, onPause: (gapMs: number) => void) {
+  /**
+   * @param onPause called synchronously, once for each pause
+   * @param onBeat hears how late each timer was
+   */
+  constructor(
+    clock: Clock,
+    onPause: (gapMs: number) => void,
+    onBeat: (lateMs: number) => void = () => undefined,
+  ) {
+    this.#onBeat = onBeat;
     this.#clock = clock;
     this.#onPause = onPause;
     this.#sleep = new MachineSleep(clock, NAP_MS);
@@ -59,8 +68,10 @@ export class PauseGuard {
   }
 
   #schedule(): void {
+    const dueMs = this.#clock.monoMs() + BEAT_MS;
     this.#timer = this.#clock.after(BEAT_MS, () => {
       this.check();
+      this.#onBeat(this.#clock.monoMs() - dueMs);
       if (this.#timer !== undefined) this.#schedule();
     });
   }

@@ -51,6 +51,7 @@ import { LeftOver } from "./left-over.ts";
 import { OperationEpochs } from "./operation-epochs.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
 import { NodeEvents } from "./node-events.ts";
+import { StandAside } from "../peers/stand-aside.ts";
 
 /** What a node is made of. */
 export type LocalNodeParts = Pick<
@@ -90,6 +91,7 @@ export class LocalNode {
   readonly answers: KeyAnswers;
   readonly stamps = new WriteStamps();
   readonly buckets: Buckets;
+  readonly aside: StandAside;
   readonly fences: BucketFences;
   readonly floors: BucketFloors;
   readonly copies: BucketCopies;
@@ -133,6 +135,7 @@ export class LocalNode {
     this.answers = new KeyAnswers(this.tokens, this.trusted);
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new Buckets(store, newStamp, () => this.bucketsChanged());
+    this.aside = new StandAside(this.clock);
     this.fences = new BucketFences(store);
     this.floors = new BucketFloors(store);
     this.copies = new BucketCopies(this.buckets, views);
@@ -238,8 +241,9 @@ export class LocalNode {
     const { view, peers } = this;
     const costOf = (node: NodeId): number => {
       if (node === this.id) return -1;
-      const isLikely = view.isServing(node) && peers.isReachable(node);
-      return peers.latencyMeanMs(node) + (isLikely ? 0 : 1_000_000);
+      if (!view.isServing(node) || !peers.isReachable(node))
+        return 1_000_000 + peers.latencyMeanMs(node);
+      return peers.latencyMeanMs(node) + (this.aside.has(node) ? 500_000 : 0);
     };
     const costs = new Map(nodes.map((node) => [node, costOf(node)]));
     return nodes.toSorted((a, b) => costs.get(a)! - costs.get(b)!);

@@ -41,6 +41,8 @@ export interface PeerClientOptions extends ConnectionPorts {
 export class PeerClient implements Peers {
   readonly counters = new PeerCounters();
   readonly times = newPeerTimes();
+  /** As in `LinkContext`. */
+  onLate: (node: NodeId) => void = () => undefined;
   /** Questions outside of links go the same way. */
   readonly options: PeerClientOptions;
   private readonly context: LinkContext;
@@ -56,6 +58,7 @@ export class PeerClient implements Peers {
       ...options,
       counters,
       times,
+      onLate: (node) => this.onLate(node),
       turn: new FlushTurn(options.clock, options.scheduleFlush),
     };
   }

@@ -55,11 +55,12 @@ export const REPLY_CODES = {
   pass: 143,
   cursor: 144,
   script: 145,
-  channels: 150,
   inventory: 146,
   floors: 147,
   table: 148,
   fence: 149,
+  channels: 150,
+  aside: 151,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** Entries of one page of a scan. */

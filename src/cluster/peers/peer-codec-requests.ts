@@ -51,11 +51,12 @@ export const REQUEST_CODES = {
   pass: 15,
   cursor: 16,
   script: 17,
-  channels: 22,
   inventory: 18,
   floors: 19,
   table: 20,
   fence: 21,
+  channels: 22,
+  aside: 23,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

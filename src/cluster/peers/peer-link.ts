@@ -82,12 +82,16 @@ export class PeerCounters {
 }
 
 /** From a request to its reply, or to the end of its time. */
+const LATE_MS = 20;
+
 export type PeerTimes = Readonly<Record<PeerRequest["kind"], Histogram>>;
 
 export interface LinkContext extends ConnectionPorts {
   readonly counters: PeerCounters;
   readonly times: PeerTimes;
   readonly turn: FlushTurn;
+  /** Hears of a node whose reply to a write has taken `LATE_MS`, or has not come. */
+  readonly onLate?: (node: NodeId) => void;
 }
 
 export function newPeerTimes(): PeerTimes {
@@ -291,6 +295,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.inFlight.delete(call.id);
     this.breaker.succeeded();
     call.times.record(nowMs - call.startMs);
+    this.noteIfLate(call, nowMs);
     if (reply.kind === "record") this.latency.record(nowMs - call.startMs, nowMs);
     call.isSettled = true;
     call.resolve(reply);
@@ -329,8 +334,16 @@ export class PeerLink implements ConnectionEvents, Flushable {
     if (isTelling) this.breaker.failed(nowMs);
     else if (call.isProbe) this.breaker.probeAbandoned();
     this.context.counters.timeouts++;
+    this.noteIfLate(call, nowMs);
     call.times.record(nowMs - call.startMs);
     this.settleWith(call, new PeerError(outcome, "timeout", this.node));
+  }
+
+  private noteIfLate({ startMs, times }: Call, nowMs: number): void {
+    if (nowMs - startMs < LATE_MS) return;
+    const { merge, coordinate, strong } = this.context.times;
+    if (times === merge || times === coordinate || times === strong)
+      this.context.onLate?.(this.node);
   }
 
   private settleWith(call: Call, error: PeerError): void {

@@ -131,6 +131,8 @@ export const TOPIC_KINDS = {
   script: BODY,
   /** Messages for the subscribers of the receiver, and questions about them (`coordinator/shared-channels.ts`). */
   channels: BODY,
+  /** Is the receiver so slow that it should stand aside (`membership/slow-nodes.ts`)? */
+  aside: BODY,
   /** Which buckets does the receiver have entries or keys of (`listing/bucket-inventory.ts`)? */
   inventory: BODY,
   /** How far has the receiver collected the tombstones of a bucket (`node/floor-exchange.ts`)? */

@@ -111,7 +111,8 @@ export class ReadOperation {
     if (!view.isServing(node)) return 3_000_000;
     if (node === view.self) return role === "primary" ? -1 : 1_000_000;
     if (!this.set.isReachable(node)) return 2_000_000;
-    return this.node.peers.latencyMeanMs(node) + (role === "primary" ? 0 : 1_000_000);
+    const rank = role === "fallback" ? 1_000_000 : this.node.aside.has(node) ? 500_000 : 0;
+    return this.node.peers.latencyMeanMs(node) + rank;
   }
 
   /** Rejects with `unavailable`, `absence-unproven`, `session-unsatisfied`, `read-timeout`, `data-corrupt`. */

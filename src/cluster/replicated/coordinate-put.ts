@@ -19,14 +19,12 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { decodeChange, takesAway } from "../../causality/change.ts";
-import { isIdempotencyOver } from "../../causality/retention.ts";
 import { type Dots, satisfies, seenOf } from "../../causality/session-token.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import { knowsAll } from "../../causality/siblings.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
 import { neededOf, quorumOf } from "../../quorum/parse-consistency.ts";
-import { WriteBatch } from "../../storage/store.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
 import type { Coordination } from "./coordination.ts";
 import { ReadOperation } from "./coordinate-get.ts";
@@ -51,6 +49,8 @@ import { Replication } from "./replication.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { expectMembers } from "../node/member-versions.ts";
 import { admitted } from "../node/take-state.ts";
+import type { StandAside } from "../peers/stand-aside.ts";
+import { isRemembered, recallElsewhere } from "./recall-attempt.ts";
 
 /** A write is offered to this many minters at most. */
 const MINTERS_MAX = 3;
@@ -73,6 +73,9 @@ export class WriteCoordination {
   /** A client's write, taken by this node. */
   async write(client: PendingWrite): Promise<CoordinatedWrite> {
     const write = withQuorumOfOwners(client);
+    const { aside } = this.node;
+    if (aside.draining !== undefined && dependsOnStored(write.request))
+      await this.inTime(aside.draining, write);
     const set = new ReplicaSet(this.node.view, this.node.peers, write.place);
     this.refuseHopeless(set, write.request);
     const { request } = write;
@@ -80,7 +83,7 @@ export class WriteCoordination {
     if (request.kind === "patch" && this.node.store.format < MERGING_FORMAT)
       await expectMembers(this.node, MERGING_VERSION, "change the key");
     const isCommand = request.condition.kind === "command";
-    const minters = isCommand ? commandMinters(set) : this.mintersOf(set, request);
+    const minters = isCommand ? commandMinters(set, aside) : this.mintersOf(set, request);
     const attempts = Math.min(minters.length, MINTERS_MAX);
     let refusal: HutchError | undefined;
     let doubt: HutchError | undefined;
@@ -117,8 +120,21 @@ export class WriteCoordination {
       ? set.view.isServing(self)
       : write.request.consistency.isSloppy && set.minters().length === 0;
     if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
+    const { aside } = this.node;
+    if (aside.has(self) && (set.minters(aside)[0] ?? self) !== self) return this.passOn(write);
     this.refuseHopeless(set, write.request);
     return this.coordinateHere(write, set);
+  }
+
+  /** The sender goes to the next owner, which must not mint before this node's earlier writes have ended. */
+  private async passOn(write: PendingWrite): Promise<never> {
+    const { draining } = this.node.aside;
+    if (draining !== undefined && dependsOnStored(write.request))
+      await this.inTime(draining, write);
+    throw new HutchError(
+      "unavailable",
+      "Cannot take the write: this node is slow, and stands aside",
+    );
   }
 
   private refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
@@ -132,8 +148,9 @@ export class WriteCoordination {
 
   private mintersOf(set: ReplicaSet, request: WriteRequest): NodeId[] {
     const { self } = set.view;
-    let minters = set.minters();
-    if (request.context !== "" && minters.includes(self))
+    const { aside } = this.node;
+    let minters = set.minters(aside);
+    if (request.context !== "" && minters.includes(self) && !aside.has(self))
       minters = [self, ...minters.filter((node) => node !== self)];
     if (minters.length === 0 && request.consistency.isSloppy) minters.push(...set.fallbacks());
     return minters;
@@ -145,11 +162,15 @@ export class WriteCoordination {
     const purpose = request.kind === "delete" ? "delete" : "put";
     const pause = admitted(this.node.store, purpose);
     if (pause !== undefined) await this.waitFor(pause, write);
+    const returning = dependsOnStored(request)
+      ? this.node.aside.untilReturned(set.view.self)
+      : undefined;
+    if (returning !== undefined) await this.inTime(returning, write);
     if (request.kind === "patch") await this.prepareChange(write, isOwner);
     // Where there is only our own copy, nobody else can know more.
     if (set.holders.length > 1) {
       const mustRead = isOwner && this.mustReadFirst(write);
-      if (request.idempotencyKey !== "") await this.recallElsewhere(write, set);
+      if (request.idempotencyKey !== "") await recallElsewhere(this.node, write, set);
       if (mustRead || (isOwner && this.isRepeatedChange(write))) await this.readFirst(write);
     }
     if (!isOwner) await this.leaseActor(write);
@@ -164,10 +185,20 @@ export class WriteCoordination {
     const outcome = this.mint(place, request, nowMs, replication);
     if (outcome.kind === "minted" || outcome.kind === "replayed") {
       this.replicate(write, replication, outcome);
-      await replication.done;
+      await (request.idempotencyKey === "" ? replication.done : this.notingDoubt(replication.done));
     } else if (outcome.durable !== undefined) await this.inTime(outcome.durable, write);
     if (outcome.kind === "refused") throw outcome.error;
     return this.result(write, outcome, replication, nowMs);
+  }
+
+  /** No other owner may have heard of this attempt, so its retry has to ask this node, however slow it is. */
+  private async notingDoubt(done: Promise<void>): Promise<void> {
+    try {
+      await done;
+    } catch (thrown) {
+      this.node.aside.lastDoubtMs = this.node.clock.monoMs();
+      throw thrown;
+    }
   }
 
   private mint(
@@ -196,13 +227,7 @@ export class WriteCoordination {
   /** Its memory may have come here without the change itself, and the answer has to have it. */
   private isRepeatedChange({ request, place }: PendingWrite): boolean {
     if (request.kind !== "patch" || request.idempotencyKey === "") return false;
-    return this.isRemembered(idempotencyKeyOf(place.internalKey, request.idempotencyKey));
-  }
-
-  /** Clients may use a key again when its time is over; what is left of the older use says nothing then. */
-  private isRemembered(key: Uint8Array): boolean {
-    const stored = this.node.store.get(key);
-    return stored !== undefined && !isIdempotencyOver(stored.value, this.node.nowMs());
+    return isRemembered(this.node, idempotencyKeyOf(place.internalKey, request.idempotencyKey));
   }
 
   /** Others that waited for the same lease may have used it up, so look again. */
@@ -364,66 +389,13 @@ export class WriteCoordination {
     if (dependsOnStored(request) && !knowsAll(this.held(place), shown))
       throw unavailable("write", 0, request.consistency.w);
   }
-
-  /**
-   * An earlier attempt may have been minted elsewhere: its memory travels with it, so a quorum knows. Minted anew, an
-   * unconditional write does no harm; a condition could fail on that very attempt, so fewer owners than a quorum cannot
-   * say that there was none.
-   */
-  private async recallElsewhere(
-    { place, request, deadlineMonoMs }: PendingWrite,
-    set: ReplicaSet,
-  ): Promise<void> {
-    const { store } = this.node;
-    const key = idempotencyKeyOf(place.internalKey, request.idempotencyKey);
-    if (this.isRemembered(key)) return;
-    const { self } = set.view;
-    const others = set.acting(true).filter(({ node }) => node !== self);
-    const { trace } = request;
-    const message = { kind: "read", internalKey: key, knownDigest: EMPTY_BYTES, trace } as const;
-    const { peers, config, clock } = this.node;
-    const timeoutMs = Math.max(
-      1,
-      Math.min(config.replicaTimeoutMs, deadlineMonoMs - clock.monoMs()),
-    );
-    const isOwner = set.isOwner(self);
-    let unaware = 1;
-    let unawareOwners = isOwner ? 1 : 0;
-    const found = await firstFound(
-      others.map(async ({ node, role }) => {
-        const reply = await peers.call(node, message, timeoutMs, "replica");
-        if (reply.kind !== "record") return undefined;
-        const isOver = isIdempotencyOver(reply.record, this.node.nowMs());
-        if (reply.state === "present" && !isOver) return reply.record;
-        unaware++;
-        if (role === "primary") unawareOwners++;
-        return undefined;
-      }),
-    );
-    if (found === undefined) this.expectUnaware(request, unaware, unawareOwners);
-    if (found === undefined || this.isRemembered(key)) return;
-    const durable = store.apply(new WriteBatch().put(key, found));
-    durable.catch(() => undefined);
-  }
-
-  /**
-   * Throws where too few can say that there was no first attempt: a condition could fail on it, and a count would count
-   * twice. An attempt that was acknowledged is known to W of them.
-   */
-  private expectUnaware(request: WriteRequest, unaware: number, unawareOwners: number): void {
-    const { consistency, kind } = request;
-    const quorum = quorumOf(consistency.n);
-    if (dependsOnStored(request) && unawareOwners < quorum)
-      throw unavailable("write", unawareOwners, quorum);
-    const asked = consistency.isSloppy ? unaware : unawareOwners;
-    if (kind === "patch" && asked < consistency.w) throw unavailable("write", asked, consistency.w);
-  }
 }
 
 /** As for other writes, but an owner that only this node cannot reach keeps its place. */
-function commandMinters(set: ReplicaSet): readonly NodeId[] {
-  const minters = set.minters();
-  const isFit = (node: NodeId): boolean => set.isAliveForOthers(node) || set.isReachable(node);
+function commandMinters(set: ReplicaSet, aside: StandAside): readonly NodeId[] {
+  const minters = set.minters(aside);
+  const isFit = (node: NodeId): boolean =>
+    !aside.has(node) && (set.isAliveForOthers(node) || set.isReachable(node));
   const first = set.owners.filter((node) => minters.includes(node) && isFit(node));
   return [...new Set([...first, ...minters])];
 }
@@ -435,13 +407,6 @@ function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {
       "want another node, or a strong bucket",
   );
 }
-
-/** The first answer that is one; `undefined` when there is none. */
-function firstFound<T>(questions: readonly Promise<T | undefined>[]): Promise<T | undefined> {
-  const found = questions.map((one) => one.then((answer) => answer ?? Promise.reject(NOTHING)));
-  return Promise.any(found).catch(() => undefined);
-}
-const NOTHING = new Error("nobody knows it");
 
 /** A condition holds only where a quorum of owners says so, whatever the level. */
 function withQuorumOfOwners(write: PendingWrite): PendingWrite {

@@ -42,7 +42,9 @@ export class LeaderRoute {
     this.request = request;
     const promised = source === "owner" ? undefined : copies.leaderElsewhere(place);
     const others =
-      source === "client" ? new ReplicaSet(node.view, node.peers, place).minters() : [node.id];
+      source === "client"
+        ? new ReplicaSet(node.view, node.peers, place).minters(node.aside)
+        : [node.id];
     const known = promised === undefined ? [] : [promised];
     this.candidates = [...new Set([...known, ...others])].slice(0, LEADERS_MAX);
   }

@@ -63,12 +63,13 @@ export class StrongCopy {
     return newest && { actor, counter: newest.counter, payload: newest.payload };
   }
 
-  /** Another node that this one, an owner, has promised to follow, if it is there. */
+  /** Another node that this one, an owner, has promised to follow, if it is there and does not stand aside. */
   leaderElsewhere(place: KeyPlace): NodeId | undefined {
-    const { view, peers, id } = this.node;
+    const { view, peers, id, aside } = this.node;
     if (!this.node.isOwner(place)) return undefined;
     const { node } = this.node.terms.of(this.groupOf(place));
-    return node !== id && view.isServing(node) && peers.isReachable(node) ? node : undefined;
+    const isFit = view.isServing(node) && peers.isReachable(node) && !aside.has(node);
+    return node !== id && isFit ? node : undefined;
   }
 
   /** Why its word does not count now; `undefined` where it does. */

@@ -15,6 +15,7 @@ import type { ReplicaRole } from "../../quorum/read-quorum.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Peers } from "../peers/peer-messages.ts";
+import type { StandAside } from "../peers/stand-aside.ts";
 
 export interface ActingReplica {
   readonly node: NodeId;
@@ -62,15 +63,18 @@ export class ReplicaSet {
     return node === this.view.self || (!this.isDown(node) && this.peers.isReachable(node));
   }
 
-  /** Owners that may mint, in ring order; those that nobody should wait for now come last. */
-  minters(): NodeId[] {
+  /** Owners that may mint, in ring order; then those that stand aside, then those that nobody should wait for now. */
+  minters(aside?: StandAside): NodeId[] {
     const minters: NodeId[] = [];
+    let slow: NodeId[] | undefined;
     let unreachable: NodeId[] | undefined;
     for (const node of this.owners) {
       if (!this.view.isServing(node) || this.isDown(node)) continue;
-      if (this.isReachable(node)) minters.push(node);
-      else (unreachable ??= []).push(node);
+      if (!this.isReachable(node)) (unreachable ??= []).push(node);
+      else if (aside?.has(node) === true) (slow ??= []).push(node);
+      else minters.push(node);
     }
+    if (slow !== undefined) minters.push(...slow);
     if (unreachable !== undefined) minters.push(...unreachable);
     return minters;
   }

@@ -1,0 +1,52 @@
+/** How long this node keeps work waiting: for its event loop, and for its disk. */
+import type { Clock } from "../../ports/clock.ts";
+import type { Store } from "../../storage/store.ts";
+
+/** Of the last seconds; one long pause, such as a garbage collection, is no slowness. */
+const SECONDS_KEPT = 10;
+const RANK = 2;
+
+export class OwnDelay {
+  readonly #clock: Clock;
+  readonly #store: Pick<Store, "whenDurable" | "lastSequence">;
+  /** The longest delay by second, the oldest first. */
+  readonly #longestMs = new Map<number, number>();
+  /** Of the sync that is being timed. */
+  #syncSinceMs: number | undefined;
+
+  constructor(clock: Clock, store: Pick<Store, "whenDurable" | "lastSequence">) {
+    this.#clock = clock;
+    this.#store = store;
+  }
+
+  /** The longest delay of the second worst of the last ten seconds. */
+  get ms(): number {
+    return [...this.#longestMs.values()].sort((a, b) => b - a)[RANK - 1] ?? 0;
+  }
+
+  /** To be called by a frequent timer, which was late by so much. */
+  beat(lateMs: number): void {
+    const nowMs = this.#clock.monoMs();
+    this.#note(Math.max(lateMs, nowMs - (this.#syncSinceMs ?? nowMs)), nowMs);
+    if (this.#syncSinceMs !== undefined) return;
+    const durable = this.#store.whenDurable(this.#store.lastSequence);
+    if (durable === undefined) return;
+    this.#syncSinceMs = nowMs;
+    // The writers of that sync hear of its failure.
+    const ended = (): void => {
+      const endMs = this.#clock.monoMs();
+      this.#note(endMs - nowMs, endMs);
+      this.#syncSinceMs = undefined;
+    };
+    durable.then(ended, ended);
+  }
+
+  #note(delayMs: number, nowMs: number): void {
+    const second = Math.floor(nowMs / 1000);
+    this.#longestMs.set(second, Math.max(delayMs, this.#longestMs.get(second) ?? 0));
+    for (const kept of this.#longestMs.keys()) {
+      if (kept > second - SECONDS_KEPT) return;
+      this.#longestMs.delete(kept);
+    }
+  }
+}

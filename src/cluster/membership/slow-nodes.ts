@@ -1,0 +1,137 @@
+/**
+ * Asks a slow node to stand aside, and answers that question (docs/decisions/slow-nodes.md).
+ *
+ *   a reply to a write is late     ask that node, with this node's own delay (`own-delay.ts`)
+ *   its delay is much longer       it ends the writes that it is minting, and grants a lease (`peers/stand-aside.ts`)
+ *   while it stays slow            the asker renews the lease
+ *
+ * Invariant: a node grants a lease only while it holds none of another node, so some node always mints.
+ */
+import type { Metrics } from "../../base/metrics.ts";
+import { flag, message, struct, varint } from "../../base/message-table.ts";
+import type { NodeId } from "../../gossip/member.ts";
+import { unattended } from "../../ports/logger.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import type { Mechanism } from "../node/mechanism.ts";
+import { type Topics, hear } from "../peers/topics.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../replica/idempotency.ts";
+import type { OwnDelay } from "./own-delay.ts";
+
+/** A node is slow with a delay of at least so much, and of so many times the asker's. */
+const SLOW_MS = 20;
+const SLOW_RATIO = 4;
+const LEASE_MS = 15_000;
+/** Between two questions to one node. */
+const ASK_EVERY_MS = 1000;
+const ASK_TIMEOUT_MS = 3000;
+/** A very slow node often has its circuit breaker open. The question is then tried again, so often and so soon. */
+const TRIES_MAX = 30;
+const AGAIN_MS = 100;
+/** Nodes that are being asked, or have been within `ASK_EVERY_MS`. A further one waits for its next late reply. */
+const ASKED_MAX = 16;
+const DRAIN_MS_MAX = 1000;
+/** The asker's lease is shorter by more than two clocks drift apart. */
+const MARGIN_MS = 50;
+const FORMAT = 1;
+
+export const ASIDE_QUESTION = message(struct({ delayMs: varint }), FORMAT);
+/** `leaseMs` is 0 for a node that does not stand aside. */
+export const ASIDE_ANSWER = message(struct({ leaseMs: varint, hasDoubts: flag }), FORMAT);
+
+export class SlowNodes implements Mechanism {
+  readonly topics: Topics = { aside: (body) => this.#answer(ASIDE_QUESTION.decode(body).delayMs) };
+  readonly #node: LocalNode;
+  readonly #delay: OwnDelay;
+  readonly #asked = new Set<NodeId>();
+  #isStopped = false;
+
+  constructor(node: LocalNode, delay: OwnDelay) {
+    this.#node = node;
+    this.#delay = delay;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  defineMetrics(metrics: Metrics): void {
+    const { aside, id } = this.#node;
+    metrics.gauge(
+      "hutch_own_delay_seconds",
+      "How long this node keeps work waiting for its event loop or its disk, in the second worst of ten seconds",
+      () => this.#delay.ms / 1000,
+    );
+    metrics.gauge(
+      "hutch_standing_aside",
+      "1 while this node is so much slower than others that they mint its writes and lead its keys",
+      () => Number(aside.has(id)),
+    );
+  }
+
+  /** A reply to a write has come late from that node, or not at all. */
+  wasLate(peer: NodeId): void {
+    if (this.#isStopped || this.#asked.has(peer) || this.#asked.size >= ASKED_MAX) return;
+    this.#asked.add(peer);
+    void unattended(this.#node.logger, "slow_node_not_asked", async () => {
+      try {
+        let isAside = true;
+        while (isAside && !this.#isStopped) {
+          isAside = await this.#ask(peer);
+          await this.#node.clock.sleep(ASK_EVERY_MS);
+        }
+      } finally {
+        this.#asked.delete(peer);
+      }
+    });
+  }
+
+  /** Whether it stands aside. */
+  async #ask(peer: NodeId): Promise<boolean> {
+    const { aside, clock, peers, view } = this.#node;
+    for (let tries = 0; tries < TRIES_MAX && view.isUp(peer) && !this.#isStopped; tries++) {
+      if (tries > 0) await clock.sleep(AGAIN_MS);
+      if (!peers.isReachable(peer)) continue;
+      const sentMs = clock.monoMs();
+      const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#delay.ms) });
+      const answer = await hear(
+        peers,
+        peer,
+        { topic: "aside", body },
+        ASIDE_ANSWER,
+        ASK_TIMEOUT_MS,
+        "client",
+      );
+      if (answer !== undefined && answer.leaseMs > 0)
+        aside.set(peer, {
+          untilMs: sentMs + answer.leaseMs - MARGIN_MS,
+          hasDoubts: answer.hasDoubts,
+        });
+      break;
+    }
+    return aside.has(peer);
+  }
+
+  /** An asker that is not much faster is told what is left of the lease that another one has got. */
+  async #answer(askersDelayMs: number): Promise<Uint8Array> {
+    const { aside, clock, id } = this.#node;
+    const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * askersDelayMs);
+    if (isSlow && aside.all.every((node) => node === id)) {
+      if (!aside.has(id)) this.#stepAside();
+      aside.set(id, { untilMs: clock.monoMs() + LEASE_MS, hasDoubts: false });
+    }
+    await aside.draining;
+    const nowMs = clock.monoMs();
+    const leaseMs = Math.floor((aside.leaseOf(id)?.untilMs ?? nowMs) - nowMs);
+    return ASIDE_ANSWER.encode({
+      leaseMs,
+      hasDoubts: nowMs - aside.lastDoubtMs < IDEMPOTENCY_WINDOW_MS,
+    });
+  }
+
+  #stepAside(): void {
+    const { aside, clock, logger, writes } = this.#node;
+    logger.warn("standing_aside", { delayMs: Math.round(this.#delay.ms) });
+    const drained = Promise.race([writes.olderEnded(), clock.sleep(DRAIN_MS_MAX)]);
+    aside.draining = drained.then(() => void (aside.draining = undefined));
+  }
+}

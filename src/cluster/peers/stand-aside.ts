@@ -1,0 +1,61 @@
+/**
+ * The nodes that stand aside because they are slow, as far as this node knows, itself included
+ * (docs/decisions/slow-nodes.md). Such a node stays a replica, but mints no writes and leads no keys.
+ *
+ * Invariant: another node's entry is a lease from that node, and ends here before it ends there.
+ */
+import type { NodeId } from "../../gossip/member.ts";
+import type { Clock } from "../../ports/clock.ts";
+
+export interface AsideLease {
+  /** Monotonic. */
+  readonly untilMs: number;
+  /** It may be the only node that knows the first attempt of a write with an `Idempotency-Key`. */
+  readonly hasDoubts: boolean;
+}
+
+/** After its last lease, a node lets the writes end that the next owner is still minting. */
+const RETURN_MS = 200;
+
+export class StandAside {
+  /** Settles when the writes have ended that this node began before it stood aside. */
+  draining: Promise<void> | undefined;
+  /** When a write with an `Idempotency-Key` that this node minted last ended in doubt; monotonic. */
+  lastDoubtMs = -Infinity;
+  readonly #clock: Clock;
+  /** At most one for each member. */
+  readonly #leases = new Map<NodeId, AsideLease>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  has(node: NodeId): boolean {
+    return this.leaseOf(node) !== undefined;
+  }
+
+  leaseOf(node: NodeId): AsideLease | undefined {
+    if (this.#leases.size === 0) return undefined;
+    const lease = this.#leases.get(node);
+    if (lease === undefined) return undefined;
+    const leftMs = lease.untilMs - this.#clock.monoMs();
+    if (leftMs < -RETURN_MS) this.#leases.delete(node);
+    return leftMs > 0 ? lease : undefined;
+  }
+
+  get all(): readonly NodeId[] {
+    return [...this.#leases.keys()].filter((node) => this.has(node));
+  }
+
+  set(node: NodeId, lease: AsideLease): void {
+    this.#leases.set(node, lease);
+  }
+
+  /** What this node waits for before it mints a write that depends on the stored value; `undefined` for nothing. */
+  untilReturned(self: NodeId): Promise<void> | undefined {
+    if (this.#leases.size === 0 || this.has(self)) return undefined;
+    const leftMs =
+      (this.#leases.get(self)?.untilMs ?? -Infinity) + RETURN_MS - this.#clock.monoMs();
+    return leftMs > 0 ? this.#clock.sleep(leftMs) : undefined;
+  }
+}

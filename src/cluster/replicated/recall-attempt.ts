@@ -1,0 +1,98 @@
+/**
+ * The search for an earlier attempt of a write with an `Idempotency-Key`. That attempt may have been minted elsewhere;
+ * its memory travels with it, so a quorum knows of one that was acknowledged.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { isIdempotencyOver } from "../../causality/retention.ts";
+import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
+import { quorumOf } from "../../quorum/parse-consistency.ts";
+import { WriteBatch } from "../../storage/store.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { idempotencyKeyOf } from "../replica/idempotency.ts";
+import { unavailable } from "../request/errors.ts";
+import { type PendingWrite, mayBeMintedTwice } from "../request/pending-write.ts";
+import type { ActingReplica, ReplicaSet } from "../view/replica-set.ts";
+
+/** The replicas that know of no earlier attempt, this node included. */
+interface Unaware {
+  all: number;
+  owners: number;
+}
+
+/** Clients may use a key again when its time is over; what is left of the older use says nothing then. */
+export function isRemembered(node: LocalNode, key: Uint8Array): boolean {
+  const stored = node.store.get(key);
+  return stored !== undefined && !isIdempotencyOver(stored.value, node.nowMs());
+}
+
+/**
+ * Stores the memory of an earlier attempt here, where another replica has one. All replicas are asked, since an attempt
+ * that ended in doubt may be at one only. A node that stands aside is spared where it has minted no such attempt.
+ */
+export async function recallElsewhere(
+  node: LocalNode,
+  write: PendingWrite,
+  set: ReplicaSet,
+): Promise<void> {
+  const { place, request } = write;
+  const key = idempotencyKeyOf(place.internalKey, request.idempotencyKey);
+  if (isRemembered(node, key)) return;
+  const others = set.acting(true).filter((replica) => replica.node !== node.id);
+  const spared = others.filter((replica) => {
+    const lease = node.aside.leaseOf(replica.node);
+    return lease !== undefined && (!lease.hasDoubts || mayBeMintedTwice(request));
+  });
+  const unaware: Unaware = { all: 1, owners: set.isOwner(node.id) ? 1 : 0 };
+  const first =
+    spared.length === 0 ? others : others.filter((replica) => !spared.includes(replica));
+  let found = await askFor(node, write, key, first, unaware);
+  const { n, w } = request.consistency;
+  if (spared.length > 0 && unaware.owners < Math.max(quorumOf(n), w, n - w + 1))
+    found ??= await askFor(node, write, key, spared, unaware);
+  if (found === undefined) return expectUnaware(request, unaware);
+  // The write itself is behind it in the log, and hears of a failure.
+  if (!isRemembered(node, key))
+    node.store.apply(new WriteBatch().put(key, found)).catch(() => undefined);
+}
+
+const NOTHING = new Error("the replica does not know it");
+
+/** The first memory that one of the replicas has; `undefined` when none has answered with one. */
+function askFor(
+  node: LocalNode,
+  { request, deadlineMonoMs }: PendingWrite,
+  key: Uint8Array,
+  replicas: readonly ActingReplica[],
+  unaware: Unaware,
+): Promise<Uint8Array | undefined> {
+  const { peers, config, clock } = node;
+  const message = {
+    kind: "read",
+    internalKey: key,
+    knownDigest: EMPTY_BYTES,
+    trace: request.trace,
+  } as const;
+  const timeoutMs = Math.max(1, Math.min(config.replicaTimeoutMs, deadlineMonoMs - clock.monoMs()));
+  const asking = replicas.map(async ({ node: replica, role }) => {
+    const reply = await peers.call(replica, message, timeoutMs, "replica");
+    if (reply.kind !== "record") throw NOTHING;
+    if (reply.state === "present" && !isIdempotencyOver(reply.record, node.nowMs()))
+      return reply.record;
+    unaware.all++;
+    if (role === "primary") unaware.owners++;
+    throw NOTHING;
+  });
+  return Promise.any(asking).catch(() => undefined);
+}
+
+/**
+ * Throws where too few can say that there was no first attempt: a condition could fail on it, and a count would count
+ * twice. An attempt that was acknowledged is known to W of them. Minted anew, any other write does no harm.
+ */
+function expectUnaware(request: WriteRequest, { all, owners }: Unaware): void {
+  const { consistency, kind } = request;
+  const quorum = quorumOf(consistency.n);
+  if (dependsOnStored(request) && owners < quorum) throw unavailable("write", owners, quorum);
+  const asked = consistency.isSloppy ? all : owners;
+  if (kind === "patch" && asked < consistency.w) throw unavailable("write", asked, consistency.w);
+}

@@ -1,0 +1,45 @@
+/** One slow node of three, in virtual time (docs/decisions/slow-nodes.md). */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { freshSeeds } from "../support/fresh-seeds.ts";
+import { TROUBLES, runSlowNode } from "../support/slow-node-run.ts";
+
+setDefaultTimeout(120_000);
+
+test.each(freshSeeds(TROUBLES.length).map((seed, at) => [TROUBLES[at]!, seed] as const))(
+  "%s: the p99 through the other nodes is at most twice the calm one, and counts stay exact: seed %d",
+  (trouble, seed) => expect(runSlowNode(seed, trouble)).toBe(""),
+);
+
+function withSlowDisks(...slow: number[]) {
+  const cluster = new SimCluster(`slow disks ${slow}`, { nodes: 3 }).form();
+  for (const index of slow)
+    cluster.machines[index]!.disk.faults.syncDelayMs = { min: 80, max: 120 };
+  const write = (node: number, at: number) =>
+    cluster.request(node, "/redis/app", { method: "POST", body: `["INCR","k${at}"]` }).status;
+  for (let at = 0; at < 120; at++) {
+    expect(write(at % 3, at)).toBe(200);
+    cluster.world.run(30);
+  }
+  const aside = [0, 1, 2].filter((index) =>
+    cluster.clusterOf(index).local.aside.has(cluster.clusterOf(index).local.id),
+  );
+  return { cluster, write, aside };
+}
+
+test("where all nodes are slow, none stands aside", () => {
+  expect(withSlowDisks(0, 1, 2).aside).toEqual([]);
+});
+
+test("a node that stands aside mints the keys of which it is the only replica", () => {
+  const { cluster, write, aside } = withSlowDisks(2);
+  expect(aside).toEqual([2]);
+  cluster.request(0, "/v1/buckets/single", { method: "PUT", body: `{"n":1}` });
+  for (let at = 0; at < 12; at++)
+    expect(
+      cluster.request(at % 3, `/v1/kv/single/k${at}`, { method: "PUT", body: "x" }).status,
+    ).toBe(204);
+  cluster.crash(0);
+  cluster.world.run(3000);
+  for (let at = 0; at < 12; at++) expect(write(1 + (at % 2), at)).toBe(200);
+});
