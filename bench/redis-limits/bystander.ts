@@ -21,13 +21,16 @@ interface Watched {
 
 export class Bystander {
   readonly #worker: Worker;
+  #failure: unknown;
 
   constructor(node: Watched) {
     this.#worker = new Worker(import.meta.filename, { workerData: node });
+    this.#worker.on("error", (error) => (this.#failure = error));
   }
 
-  /** Since the last call. A PING that is under way is waited for. */
+  /** Since the last call. A PING that is under way is waited for. @throws where a PING has failed */
   async takePeaks(): Promise<Peaks> {
+    if (this.#failure !== undefined) throw this.#failure;
     this.#worker.postMessage("peaks");
     const [peaks] = await once(this.#worker, "message");
     return peaks;

@@ -12,6 +12,8 @@ const PING_MS_GOAL = 100;
 const INPUT_MS_MAX = 2000;
 /** Sets take long to store. These are more than one reply may hold; the other names stay missing keys. */
 const SET_COUNT = 70;
+/** For inputs of 16 connections, which together still ask for twice the memory limit. */
+const CROWDED_KEY_COUNT = 70;
 const REPLY_CHARS_SHOWN = 90;
 
 const READS: Readonly<Record<string, (key: string) => Words>> = {
@@ -39,9 +41,14 @@ export function measureHeavyScripts(rounds: number): Promise<void> {
 }
 
 export function measureHeavyCommands(rounds: number, keyCount: number): Promise<void> {
+  if (!(keyCount >= CROWDED_KEY_COUNT))
+    throw new Error(`Cannot measure with ${keyCount} keys: want at least ${CROWDED_KEY_COUNT}`);
   const trial = {
-    filling: commands.fillingCommands(keyCount, Math.min(keyCount, SET_COUNT)),
-    inputs: commands.heavyInputs(keyCount),
+    filling: commands.fillingCommands(keyCount, SET_COUNT),
+    inputs: [
+      ...commands.heavyInputs(keyCount).filter(({ connections }) => connections === 1),
+      ...commands.heavyInputs(CROWDED_KEY_COUNT).filter(({ connections }) => connections > 1),
+    ],
     witnesses: [["KEYS", `${commands.REFUSED_PREFIX}*`]],
   };
   return measure(`commands on ${keyCount} values of 1 MiB`, trial, rounds);

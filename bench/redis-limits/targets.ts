@@ -15,7 +15,8 @@ export interface Target {
 
 export async function oneNode(args: readonly string[] = []): Promise<Target> {
   const port = freePort();
-  const node = await startHutch(["--redis-port", `${port}`, "--log-level", "error", ...args]);
+  const ports = ["--redis-port", `${port}`, "--peer", `127.0.0.1:${freePort()}`];
+  const node = await startHutch([...ports, "--log-level", "error", ...args]);
   return { ...node, name: "one node", port, httpUrl: node.url };
 }
 
