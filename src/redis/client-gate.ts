@@ -1,4 +1,4 @@
-/** What stands before the commands of a client: token, rate limit, memory guard, metrics and audit log. */
+/** What stands before the commands of a client: token, rate limit, admission, memory guard, metrics and audit log. */
 import type { CommandCaller } from "./bucket-commands.ts";
 import { isReading, isWriting } from "./command-table.ts";
 
@@ -14,6 +14,12 @@ export interface ClientGate {
    * @throws HutchError `unauthenticated`, `rate-limited`, `overloaded`
    */
   admit(name: string): void;
+  /** Admission control lets a command begin at once. */
+  readonly isOpen: boolean;
+  /** Calls `onTurn` once, when some commands may begin although the node is overloaded. */
+  waitForTurn(bucket: string, onTurn: () => void): void;
+  /** A command is in flight until the result is called. */
+  begin(): () => void;
   /** It follows the token, also where that is replaced or revoked while a command runs. */
   callerOf(bucket: string): CommandCaller;
   /** @throws HutchError `forbidden` where the token may touch no key of the bucket */

@@ -60,6 +60,8 @@ const PENDING_BYTES = 4 * 1024 * 1024;
 const ANSWER_BYTES = 256 * 1024;
 /** Answers leave in pieces of about this size. */
 const PIECE_BYTES = 256 * 1024;
+/** Of one connection in each of its turns at an overloaded node. */
+const TURN_COMMANDS = 8;
 /** More do not fit into a value, unless the bucket takes longer ones. */
 const WORDS_MAX = 256 * 1024;
 /** Of a client that has not shown a token yet. */
@@ -116,6 +118,8 @@ export class RespConnection implements SocketClient {
   readonly #transaction = new OpenTransaction();
   #isPaused = false;
   #isAdvancing = false;
+  /** For its turn at an overloaded node. */
+  #isWaiting = false;
   /** Of `#answers`. */
   #places = 0;
   #commandBytes = 0;
@@ -188,8 +192,8 @@ export class RespConnection implements SocketClient {
   }
 
   /** Answers that leave make room for commands, and some of those are answered at once. */
-  #advance(): void {
-    const isMore = this.#takeCommands();
+  #advance(admitted = 0): void {
+    const isMore = this.#takeCommands(admitted);
     let hasSent = false;
     while (this.#flush()) hasSent = true;
     this.#holdUnanswered(isMore ? 0 : this.#reader.heldBytes);
@@ -222,10 +226,19 @@ export class RespConnection implements SocketClient {
     }
   }
 
-  /** Whether it ended for want of room. */
-  #takeCommands(): boolean {
+  /**
+   * Whether it ended for want of room.
+   *
+   * @param admitted so many may begin although the node is overloaded
+   */
+  #takeCommands(admitted: number): boolean {
     try {
-      while (!this.#isEnding && this.#places < this.#placesMax && !this.#outlet.isFull) {
+      for (
+        let count = 0;
+        !this.#isEnding && this.#places < this.#placesMax && !this.#outlet.isFull;
+        count++
+      ) {
+        if (count >= admitted && !this.#gate.isOpen) return this.#waitForTurn();
         const words = this.#reader.next();
         if (words === undefined) return false;
         this.#take(words);
@@ -239,6 +252,18 @@ export class RespConnection implements SocketClient {
       this.#isEnding = true;
     }
     return !this.#isEnding;
+  }
+
+  /** Whether there is anything to wait with. The socket is not read on meanwhile, beyond `PIECE_BYTES`. */
+  #waitForTurn(): boolean {
+    if (this.#reader.heldBytes === 0) return false;
+    if (this.#isWaiting) return true;
+    this.#isWaiting = true;
+    this.#gate.waitForTurn(this.#databases.selected.bucket, () => {
+      this.#isWaiting = false;
+      this.#advance(TURN_COMMANDS);
+    });
+    return true;
   }
 
   /** @param words none for a command that was dropped */
@@ -263,12 +288,14 @@ export class RespConnection implements SocketClient {
     this.#places += places;
     this.#commandBytes += commandBytes;
     if (!(reply instanceof Promise)) answer.reply = ended(observed, reply);
-    else
-      reply.then(
-        (later) => this.#settle(answer, ended(observed, later)),
-        (thrown: unknown) =>
-          this.#settle(answer, ended(observed, this.#failureOf(thrown, observed))),
-      );
+    else {
+      const end = this.#gate.begin();
+      const settle = (later: RespReply): void => {
+        this.#settle(answer, ended(observed, later));
+        end();
+      };
+      reply.then(settle, (thrown: unknown) => settle(this.#failureOf(thrown, observed)));
+    }
   }
 
   /**

@@ -581,7 +581,7 @@ const MERGING: readonly PlantedBug[] = [
         file: "cluster/replicated/coordinate-put.ts",
         find: `      if (request.idempotencyKey !== "") await recallElsewhere(this.node, write, set);`,
         replace: `      if (request.idempotencyKey !== "")
-        this.recallElsewhere(write, set).catch(() => undefined);`,
+        recallElsewhere(this.node, write, set).catch(() => undefined);`,
       },
     ],
   },

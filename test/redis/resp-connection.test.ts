@@ -55,6 +55,8 @@ class TestClient {
       commandBytesMax: 2 * VALUE.length,
       wantsToken: false,
       gateOf: () => ({
+        isOpen: true,
+        begin: () => () => undefined,
         logIn: () => void (this.isKnown = true),
         logOut: () => void (this.isKnown = false),
         admit: () => {

@@ -3,6 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";
 import { FloodRun, runFlood } from "../support/flood-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
+import { SimRedis } from "../support/sim-redis.ts";
 
 setDefaultTimeout(120_000);
 
@@ -63,4 +64,18 @@ test("every interface of keys is refused alike, and health and administration ar
   }
   for (const heard of cluster.world.runUntil(Promise.all(others)))
     expect(heard).toMatchObject({ status: 200 });
+});
+
+test("a flood on the Redis port is held back: every command succeeds, and another bucket is served", () => {
+  const { cluster, put } = busyCluster("port");
+  const pipelines = Array.from({ length: 8 }, (_, client) =>
+    new SimRedis(cluster, 0).send(
+      ...Array.from({ length: 400 }, (__, at) => `SET k${client}.${at} x`),
+    ),
+  );
+  cluster.world.run(1500);
+  const startMs = cluster.nowMs;
+  expect(cluster.world.runUntil(put("quiet/k"))).toMatchObject({ status: 204 });
+  expect(cluster.nowMs - startMs).toBeLessThan(500);
+  expect(new Set(cluster.world.runUntil(Promise.all(pipelines)).flat())).toEqual(new Set(["OK"]));
 });

@@ -15,6 +15,7 @@ import type { RequestIds } from "../request/request-context.ts";
 import { TokenCaller } from "../tokens/command-caller.ts";
 import type { Grant } from "../tokens/grant.ts";
 import type { Access } from "./access.ts";
+import type { Admission } from "./admission.ts";
 import type { Requester } from "./audit.ts";
 
 /** The part of `HttpServices` that it uses. */
@@ -22,6 +23,7 @@ interface Guards {
   readonly access?: Access;
   readonly memory?: MemoryPressure;
   readonly room: BodyRoom;
+  readonly admission: Admission;
   readonly commands: CommandMonitor;
   readonly requestIds: RequestIds;
 }
@@ -61,6 +63,23 @@ export class CommandGate implements ClientGate, Requester {
     if (grant !== undefined && !UNMETERED.has(name)) access?.charge(grant);
     if (memory?.isOver === true && operationOf(name) === "write")
       throw new HutchError("overloaded", "Cannot write: the node is near the end of its memory");
+  }
+
+  get isOpen(): boolean {
+    return this.#guards.admission.isOpen;
+  }
+
+  /** Clients of Redis do not retry, so they are held back and never refused. */
+  waitForTurn(bucket: string, onTurn: () => void): void {
+    const token = this.grant?.id ?? "";
+    const turn = { begin: onTurn, refuse: onTurn, patienceMs: Infinity };
+    this.#guards.admission.wait({ token, bucket, bytes: 0, ...turn });
+  }
+
+  begin(): () => void {
+    const { load } = this.#guards.admission;
+    const generation = load.begin(1);
+    return () => load.end(1, generation);
   }
 
   callerOf(bucket: string): CommandCaller {

@@ -30,6 +30,7 @@ import { type Outcome, Transaction } from "../../redis/transaction.ts";
 import type { SubscriptionKind } from "../../redis/channels.ts";
 import { type Settled, answerOf } from "./redis-answer.ts";
 import { subscribeAnswer } from "./redis-subscribe.ts";
+import { asOperations } from "../exchange/admitted-request.ts";
 
 const PREFIX = "/redis/";
 const TRANSACTION = "multi-exec";
@@ -154,7 +155,7 @@ async function runMany(
       return room.take(await queue.run(words));
     }),
   );
-  return answerOf(exchange, await Promise.all(running));
+  return answerOf(exchange, await asOperations(exchange, given.length, () => Promise.all(running)));
 }
 
 /** The request has paid for its first command. @throws HutchError `rate-limited` */
