@@ -4,7 +4,7 @@ import type { PlantedBug } from "./bugs.ts";
 export const LOAD: readonly PlantedBug[] = [
   {
     name: "no-admission",
-    what: "A node admits every request.",
+    what: "A node never measures how much it can take.",
     foundBy: "flood",
     edits: [
       {

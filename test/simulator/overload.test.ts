@@ -70,10 +70,10 @@ test("a flood on the Redis port is held back: every command succeeds, and anothe
   const { cluster, put } = busyCluster("port");
   const pipelines = Array.from({ length: 8 }, (_, client) =>
     new SimRedis(cluster, 0).send(
-      ...Array.from({ length: 400 }, (__, at) => `SET k${client}.${at} x`),
+      ...Array.from({ length: 600 }, (__, at) => `SET k${client}.${at} x`),
     ),
   );
-  cluster.world.run(1500);
+  cluster.world.run(3500);
   const startMs = cluster.nowMs;
   expect(cluster.world.runUntil(put("quiet/k"))).toMatchObject({ status: 204 });
   expect(cluster.nowMs - startMs).toBeLessThan(500);

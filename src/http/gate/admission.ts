@@ -111,7 +111,7 @@ export class Admission {
   }
 
   #serve(): void {
-    if (this.#isServing) return;
+    if (this.#queue.size === 0 || this.#isServing) return;
     this.#isServing = true;
     try {
       while (this.#queue.size > 0 && this.load.inFlight < this.load.limit) {

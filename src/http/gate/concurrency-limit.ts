@@ -1,17 +1,19 @@
 /**
- * How many operations a node has in flight at most (docs/decisions/admission.md). There is no limit while the node
- * keeps up. By Little's law an operation takes (operations in flight) / (operations that end in a millisecond). That
+ * How many operations a node has in flight at most (docs/decisions/admission.md).
+ * By Little's law an operation takes (operations in flight) / (operations that end in a millisecond). That
  * is known before the slow ones have ended, and it needs no tuning for a machine:
  *
  *   longer than `TARGET_MS`, and timers are late       the processor is the queue: the limit falls, to `LIMIT_MIN`
  *   longer than that, and timers are on time           disks or peers are: it falls, but only to `WAITING_LIMIT_MIN`
- *   shorter                                            it rises, and ends when half of it is unused
+ *   shorter                                            it rises; when half of it is unused it is `OPEN_LIMIT` again
  *
  * A node with few operations in flight measures nothing.
  */
 import type { Clock } from "../../ports/clock.ts";
 
 const MEASURED_FROM = 16;
+/** Of a node that keeps up. It bounds the burst that comes before the first measurement. */
+const OPEN_LIMIT = 1024;
 const LIMIT_MIN = 4;
 /** Slow disks and long links need many operations in flight. */
 const WAITING_LIMIT_MIN = 256;
@@ -34,7 +36,7 @@ export class Generation {
 }
 
 export class ConcurrencyLimit {
-  limit = Infinity;
+  limit = OPEN_LIMIT;
   readonly #clock: Clock;
   readonly #onRoom: () => void;
   #young = new Generation();
@@ -49,7 +51,7 @@ export class ConcurrencyLimit {
   #rate: number | undefined;
   #busyUntilMs = -Infinity;
 
-  /** @param onRoom is called when an operation may begin that had to wait */
+  /** @param onRoom is called when there may be room for an operation that had to wait */
   constructor(clock: Clock, onRoom: () => void) {
     this.#clock = clock;
     this.#onRoom = onRoom;
@@ -75,7 +77,7 @@ export class ConcurrencyLimit {
   end(operations: number, generation: Generation): void {
     generation.count -= operations;
     this.#ended += operations;
-    if (this.limit < Infinity) this.#onRoom();
+    this.#onRoom();
   }
 
   #beginWindow(nowMs: number): void {
@@ -91,7 +93,7 @@ export class ConcurrencyLimit {
       this.#adapt(nowMs - windowStartMs, nowMs);
       if (nowMs - this.#youngSinceMs >= GENERATION_MS)
         [this.#old, this.#young, this.#youngSinceMs] = [this.#young, new Generation(), nowMs];
-      this.#isMeasuring = this.limit < Infinity || this.inFlight >= MEASURED_FROM;
+      this.#isMeasuring = this.limit !== OPEN_LIMIT || this.inFlight >= MEASURED_FROM;
       if (this.#isMeasuring) this.#beginWindow(nowMs);
       this.#onRoom();
     });
@@ -104,6 +106,6 @@ export class ConcurrencyLimit {
     const least = nowMs < this.#busyUntilMs ? LIMIT_MIN : WAITING_LIMIT_MIN;
     const wanted = Math.max(least, this.#rate * TARGET_MS);
     const isUnneeded = this.inFlight <= wanted && 2 * this.#inFlightMax < this.limit;
-    this.limit = isUnneeded ? Infinity : Math.min(wanted, this.limit * INCREASE);
+    this.limit = isUnneeded ? OPEN_LIMIT : Math.min(wanted, this.limit * INCREASE);
   }
 }
