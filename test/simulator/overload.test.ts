@@ -12,8 +12,8 @@ test.each(freshSeeds(1))(
   (seed) => expect(runFlood(seed)).toBe(""),
 );
 
-function busyCluster(name: string) {
-  const { cluster } = new FloodRun(name);
+function busyCluster(name: string, recordMs?: number) {
+  const { cluster } = new FloodRun(name, recordMs);
   const put = (path: string, headers = {}) =>
     cluster.send(0, `/v1/kv/${path}`, { method: "PUT", body: "x", headers });
   const statusesOf = (sent: readonly Promise<Heard>[]) =>
@@ -67,13 +67,13 @@ test("every interface of keys is refused alike, and health and administration ar
 });
 
 test("a flood on the Redis port is held back: every command succeeds, and another bucket is served", () => {
-  const { cluster, put } = busyCluster("port");
+  const { cluster, put } = busyCluster("port", 0.25);
   const pipelines = Array.from({ length: 8 }, (_, client) =>
     new SimRedis(cluster, 0).send(
-      ...Array.from({ length: 600 }, (__, at) => `SET k${client}.${at} x`),
+      ...Array.from({ length: 1200 }, (__, at) => `SET k${client}.${at} x`),
     ),
   );
-  cluster.world.run(3500);
+  cluster.world.run(1200);
   const startMs = cluster.nowMs;
   expect(cluster.world.runUntil(put("quiet/k"))).toMatchObject({ status: 204 });
   expect(cluster.nowMs - startMs).toBeLessThan(500);

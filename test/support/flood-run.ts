@@ -34,10 +34,10 @@ export class FloodRun {
   #count = 0;
   #hasLeftService = false;
 
-  constructor(seed: number | string) {
+  constructor(seed: number | string, recordMs?: number) {
     this.cluster = new SimCluster(`flood/${seed}`, { nodes: 3, flags: { preset: "lan" } }).form();
     this.#prng = new Prng(`flood/${seed}`);
-    this.#recordMs = this.#prng.pick([1, 1.5, 2]);
+    this.#recordMs = recordMs ?? this.#prng.pick([1, 1.5, 2]);
     for (const [index, machine] of this.cluster.machines.entries()) {
       const { replica, events } = this.cluster.clusterOf(index).local;
       replica.writer.observers.push({ changing: () => machine.work(this.#recordMs) });
