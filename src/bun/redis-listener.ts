@@ -142,6 +142,8 @@ export class RedisListener {
       socket.write(FULL);
       return void socket.end();
     }
+    // Bun gives an accepted socket a timeout of 120 s, which traffic does not renew.
+    socket.timeout(0);
     this.#sockets.add(socket);
     const outlet = new Outlet(socket, this.#options.stuckSeconds ?? STUCK_SECONDS);
     socket.data = { outlet, client: this.#options.accept(outlet) };
