@@ -10,6 +10,7 @@ import {
   between,
   inOrder,
   limited,
+  rankOf,
 } from "./sorted-set.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
@@ -146,7 +147,7 @@ function rank(name: string, isReversed: boolean): Command {
     const score = scores.get(words.text(1));
     if (score === undefined) return null;
     const ordered = inOrder(scores);
-    const place = ordered.findIndex(([member]) => member === words.text(1));
+    const place = rankOf(ordered, [words.text(1), score]);
     const found = isReversed ? ordered.length - 1 - place : place;
     return words.upper(2) === "WITHSCORE" ? [found, new Score(score)] : found;
   });

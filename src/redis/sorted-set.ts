@@ -21,8 +21,21 @@ export function inOrder(scores: Scores): readonly Scored[] {
   return ordered;
 }
 
+const isBefore = (a: Scored, b: Scored): boolean => (a[1] === b[1] ? a[0] < b[0] : a[1] < b[1]);
+
 function sorted(scores: Scores): Scored[] {
-  return [...scores].sort((a, b) => ((a[1] === b[1] ? a[0] < b[0] : a[1] < b[1]) ? -1 : 1));
+  return [...scores].sort((a, b) => (isBefore(a, b) ? -1 : 1));
+}
+
+/** The index of an item of `ordered`, by binary search. */
+export function rankOf(ordered: readonly Scored[], item: Scored): number {
+  let [low, high] = [0, ordered.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isBefore(ordered[middle]!, item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 export interface Limit {
