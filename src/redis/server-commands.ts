@@ -29,7 +29,10 @@ const CLIENT_REPLIES: ReadonlyMap<string, Reply> = new Map<string, Reply>([
 function client(words: Words): Reply {
   const reply = CLIENT_REPLIES.get(words.upper(0));
   if (reply !== undefined) return reply;
-  throw new CommandError(`ERR unknown subcommand '${words.length === 0 ? "" : words.text(0)}'`);
+  throw new CommandError(
+    `ERR unknown subcommand '${words.length === 0 ? "" : words.text(0).slice(0, 64)}': ` +
+      "hutch keeps no list of clients, want /metrics",
+  );
 }
 
 function config(words: Words): Reply {
