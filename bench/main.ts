@@ -11,6 +11,7 @@ const FILES = {
   scale: "scale",
   cluster: "cluster",
   overload: "overload",
+  "catch-up": "catch-up",
   strong: "strong",
   large: "large",
   links: "links",

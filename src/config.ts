@@ -281,7 +281,8 @@ export const KNOBS = {
   hintBytesMax: knob("cluster", size("0", "1TiB"), bytes("256MiB"),
     "Most that is kept as hints for one node; beyond it repair does the work."),
   hintReplayDelayMs: knob("cluster", duration("0", "1h"), ms("2s"),
-    "How long a node must be back before its hints are sent. Longer: calmer returns in large clusters."),
+    "How long a node that serves must be back before its hints are sent. A node that is syncing asks for its hints " +
+    "and gets them at once."),
   repairIntervalMs: knob("cluster", duration("1s", "90d"), ms("1h"),
     "Every partition is compared with its other owners within this time. Shorter: copies agree earlier, more " +
     "background reading."),

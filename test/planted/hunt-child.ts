@@ -35,6 +35,7 @@ import { runUneven } from "../support/uneven-run.ts";
 import type { OwnRun } from "./bugs.ts";
 import type { HuntedRun } from "./hunt.ts";
 import { runStrongRetries } from "../support/strong-retries-run.ts";
+import { runCatchUp } from "../support/catch-up-run.ts";
 import { runFlood } from "../support/flood-run.ts";
 import { runSlowNode } from "../support/slow-node-run.ts";
 
@@ -98,6 +99,7 @@ const OWN_RUNS = {
   "strong commands": runStrongCommands,
   "strong retries": runStrongRetries,
   flood: runFlood,
+  "catch-up": runCatchUp,
   "slow node": (seed) => runSlowNode(seed),
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),

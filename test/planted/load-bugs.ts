@@ -51,6 +51,18 @@ export const LOAD: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "paced-catch-up",
+    what: "A node that is syncing gets its hints at the rate for a node that serves.",
+    foundBy: "catch-up",
+    edits: [
+      {
+        file: "cluster/handoff/hint-sender.ts",
+        find: "return this.shared.isAwaitedBy(this.target);",
+        replace: "return false;",
+      },
+    ],
+  },
+  {
     name: "one-lane",
     what: "The requests of all buckets wait in one queue.",
     foundBy: "flood",

@@ -4,11 +4,14 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { takeState } from "../node/take-state.ts";
 import type { MergeMessage, PeerReply } from "../peers/peer-messages.ts";
+import { timeoutForBytes } from "../peers/transfer-time.ts";
 import { UnacknowledgedKeys } from "./unacknowledged-keys.ts";
 
-/** Hints under way from this node. */
+/** Records in flight from this node to all targets that serve. */
 const IN_FLIGHT_MAX = 128;
 const CALL_TIMEOUT_MS = 10_000;
+/** A node that is syncing asks for its hints more often than this. */
+const AWAITED_FOR_MS = 2000;
 
 /** For the metrics. */
 export class HandoffCounters {
@@ -30,16 +33,28 @@ export class Deliveries {
   readonly unacknowledged = new UnacknowledgedKeys();
   readonly slots = new Semaphore(IN_FLIGHT_MAX);
   readonly counters = new HandoffCounters();
+  /** When each node last asked for its hints; one entry for each node of the cluster. */
+  private readonly askedMs = new Map<NodeId, number>();
 
   constructor(node: LocalNode) {
     this.node = node;
+  }
+
+  noteAsked(target: NodeId): void {
+    this.askedMs.set(target, this.node.clock.monoMs());
+  }
+
+  /** Is the target syncing, and waiting for the hints of this node? */
+  isAwaitedBy(target: NodeId): boolean {
+    return this.node.clock.monoMs() - (this.askedMs.get(target) ?? -Infinity) < AWAITED_FOR_MS;
   }
 
   /** To any node, this one included. */
   async send(to: NodeId, message: MergeMessage): Promise<PeerReply> {
     const { node } = this;
     if (to === node.id) return takeState(node, message, node.id);
-    return node.peers.call(to, message, CALL_TIMEOUT_MS, "repair");
+    const transferMs = timeoutForBytes(node.config.replicaTimeoutMs, message.record.length);
+    return node.peers.call(to, message, Math.max(CALL_TIMEOUT_MS, transferMs), "repair");
   }
 
   ownersOf(internalKey: Uint8Array): readonly NodeId[] {

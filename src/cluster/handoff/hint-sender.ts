@@ -5,6 +5,9 @@
  *            a target that does not answer or has no room ends the pass; a single hint that is refused does not
  *   after    nothing left: the end. Otherwise another pass, after a pause that doubles while passes fail
  *
+ * A `SendWindow` bounds what is in flight. It is the only limit while the target waits for its hints before it serves;
+ * a target that serves gets them at `BYTES_PER_SECOND`.
+ *
  * A hint goes to its target as long as that owns the key, else to all owners, and is removed when a majority of those
  * has it. It is removed only when it is acknowledged and still what was sent, so neither a crash nor a concurrent write
  * loses anything; delivering twice is harmless.
@@ -14,7 +17,9 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { LocalNode } from "../node/local-node.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
 import type { Deliveries } from "./deliveries.ts";
+import { SendWindow } from "./send-window.ts";
 import { Pace } from "../pacing/pace.ts";
 import { encodeState } from "../replica/join-states.ts";
 import type { StoredHint } from "../hints/hint-format.ts";
@@ -25,13 +30,16 @@ import {
   type SideEntry,
 } from "../peers/peer-messages.ts";
 
-/** To one target, from all nodes together. */
-export const BYTES_PER_SECOND = 1024 * 1024;
+/** To one target that serves, from all nodes together. */
+const BYTES_PER_SECOND = 1024 * 1024;
 const PAGE_HINTS = 128;
+/** Unacknowledged keys of one pass. */
+const PASS_KEYS = 4096;
 /** Between pages while hints for the target are being written: their writers find it in trouble. */
 const SUSPEND_MS = 1000;
 const PAUSE_MS = 100;
 const BACKOFF_MS_MAX = 30_000;
+const AWAITED_BACKOFF_MS_MAX = 1000;
 
 /** `busy`: nothing more should be sent now. `refused`: this one was not taken. */
 type Outcome = "stored" | "busy" | "refused";
@@ -41,8 +49,12 @@ export class HintSender {
   private readonly target: NodeId;
   private readonly ended: () => void;
   private readonly pace = new Pace();
+  private readonly window: SendWindow;
+  /** Deliveries that have begun and not ended. They never reject. */
+  private readonly flights = new Set<Promise<void>>();
   private timer: Timer | undefined;
   private resume: (() => void) | undefined;
+  private senders: { readonly view: ClusterView; readonly count: number } | undefined;
   private failures = 0;
   private isStopped = false;
   /** Within a pass: it was told to stop sending. */
@@ -54,14 +66,24 @@ export class HintSender {
     this.shared = shared;
     this.target = target;
     this.ended = ended;
+    this.window = new SendWindow(shared.node.clock);
     void this.run();
   }
 
   /** Nothing is sent or removed after this; what is under way may still arrive. */
   stop(): void {
     this.isStopped = true;
+    this.wake();
+  }
+
+  /** Ends the current pause. */
+  wake(): void {
     this.timer?.cancel();
     this.resume?.();
+  }
+
+  private get isAwaited(): boolean {
+    return this.shared.isAwaitedBy(this.target);
   }
 
   private async run(): Promise<void> {
@@ -79,7 +101,8 @@ export class HintSender {
   }
 
   private pauseMs(): number {
-    const longMs = Math.min(BACKOFF_MS_MAX, PAUSE_MS * 2 ** Math.min(this.failures, 20));
+    const longestMs = this.isAwaited ? AWAITED_BACKOFF_MS_MAX : BACKOFF_MS_MAX;
+    const longMs = Math.min(longestMs, PAUSE_MS * 2 ** Math.min(this.failures, 20));
     return jittered(longMs, this.shared.node.random);
   }
 
@@ -92,6 +115,8 @@ export class HintSender {
     } catch (thrown) {
       this.fail(thrown);
     }
+    await Promise.all(this.flights);
+    if (this.isBusy) this.window.reset();
     if (this.isBusy || this.refusedCount > 0) this.failures++;
     else this.failures = 0;
   }
@@ -108,11 +133,12 @@ export class HintSender {
     if (!this.maySend) return;
     for (const page of hints.pages(this.target, PAGE_HINTS)) {
       const additions = hints.additionsFor(this.target);
-      await this.each(
-        page,
-        ({ value }) => value.length,
-        (stored) => this.deliver(stored),
-      );
+      for (const stored of page) {
+        if (!(await this.untilTurnOf(stored.value.length))) return;
+        await this.begin(() => this.deliver(stored));
+      }
+      if (this.isAwaited) continue;
+      await Promise.all(this.flights);
       if (additions !== hints.additionsFor(this.target)) await this.pause(SUSPEND_MS);
       if (!this.maySend) return;
     }
@@ -122,34 +148,38 @@ export class HintSender {
     return !this.isStopped && !this.isBusy;
   }
 
-  /** Begins with each item in turn, as fast as slots and pace allow; ends when all that began have ended. */
-  private async each<T>(
-    items: readonly T[],
-    bytesOf: (item: T) => number,
-    send: (item: T) => Promise<void>,
-  ): Promise<void> {
-    const { slots, node } = this.shared;
-    const { clock } = node;
-    const bytesPerSecond = this.bytesPerSecond();
-    const flights: Promise<void>[] = [];
-    for (const item of items) {
-      await this.pause(this.pace.spend(bytesOf(item), bytesPerSecond, clock.monoMs()));
-      await slots.take();
-      if (!this.maySend) {
-        slots.giveBack();
-        break;
-      }
-      const flight = send(item).catch((thrown: unknown) => this.fail(thrown));
-      flights.push(flight.finally(() => slots.giveBack()));
+  /** Waits until the rate and the window allow a hint of this size. False where the pass has ended meanwhile. */
+  private async untilTurnOf(bytes: number): Promise<boolean> {
+    if (!this.isAwaited) {
+      const nowMs = this.shared.node.clock.monoMs();
+      await this.pause(this.pace.spend(bytes, this.bytesPerSecond(), nowMs));
     }
-    await Promise.all(flights);
+    await this.window.untilRoomFor(bytes);
+    return this.maySend;
+  }
+
+  /** Settles when the delivery has begun. Targets that serve share the node's slots. */
+  private async begin(deliver: () => Promise<void>): Promise<void> {
+    const slots = this.isAwaited ? undefined : this.shared.slots;
+    await slots?.take();
+    if (!this.maySend) return slots?.giveBack();
+    const flight = deliver()
+      .catch((thrown: unknown) => this.fail(thrown))
+      .finally(() => {
+        slots?.giveBack();
+        this.flights.delete(flight);
+      });
+    this.flights.add(flight);
   }
 
   /** All that may hold hints for the target send at the same time. */
   private bytesPerSecond(): number {
     const { view } = this.shared.node;
-    const senders = [...view.planned.keys()].filter((id) => id !== this.target && view.isUp(id));
-    return BYTES_PER_SECOND / Math.max(1, senders.length);
+    if (this.senders?.view !== view) {
+      const ids = [...view.planned.keys()].filter((id) => id !== this.target && view.isUp(id));
+      this.senders = { view, count: Math.max(1, ids.length) };
+    }
+    return BYTES_PER_SECOND / this.senders.count;
   }
 
   private async deliver(stored: StoredHint): Promise<void> {
@@ -158,7 +188,9 @@ export class HintSender {
     // The sweep drops it.
     if (hints.isExpired(stored)) return;
     const recipients = this.recipientsOf(stored.internalKey);
-    const outcomes = await Promise.all(recipients.map((node) => this.sendHint(node, stored)));
+    const outcomes = await this.window.carry(stored.value.length, () =>
+      Promise.all(recipients.map((node) => this.sendHint(node, stored))),
+    );
     const storedCount = outcomes.filter((outcome) => outcome === "stored").length;
     if (this.isStopped) return;
     if (storedCount >= Math.floor(recipients.length / 2) + 1) {
@@ -207,21 +239,24 @@ export class HintSender {
     }
   }
 
+  /** The window alone limits these: the target serves, and is out of date until it has them. */
   private async resendUnacknowledged(): Promise<void> {
-    if (!this.maySend) return;
-    const keys = this.shared.unacknowledged.first(this.target, PAGE_HINTS);
-    await this.each(
-      keys,
-      ({ length }) => length,
-      (internalKey) => this.resend(internalKey),
-    );
+    const { node, unacknowledged } = this.shared;
+    await Promise.all(this.flights);
+    for (const internalKey of unacknowledged.first(this.target, PASS_KEYS)) {
+      if (!this.maySend) return;
+      const record = currentRecord(node, this.target, internalKey);
+      await this.window.untilRoomFor(record?.length ?? 0);
+      await this.begin(() => this.resend(internalKey, record));
+    }
   }
 
-  private async resend(internalKey: Uint8Array): Promise<void> {
+  private async resend(internalKey: Uint8Array, record: Uint8Array | undefined): Promise<void> {
     const { counters } = this.shared;
-    const record = currentRecord(this.shared.node, this.target, internalKey);
     if (record !== undefined) {
-      const outcome = await this.send(this.target, internalKey, record, "repair", undefined);
+      const outcome = await this.window.carry(record.length, () =>
+        this.send(this.target, internalKey, record, "repair", undefined),
+      );
       if (outcome === "busy") this.isBusy = true;
       if (outcome === "refused") this.refusedCount++;
       if (outcome !== "stored") return void counters.failed++;

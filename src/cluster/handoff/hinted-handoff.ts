@@ -3,7 +3,7 @@
  *
  *   down   -> hints are stored for it (`hint-store.ts`); keys that it had left unacknowledged become hints too
  *   up     -> after `hintReplayDelayMs`, give or take 20 %, a `HintSender` delivers until nothing is left; at once
- *          where the target waits for little
+ *          where the target is syncing and asks for them
  *   gone   -> no longer in the layout: its hints go to the owners of their keys
  *
  * What is held is known from the start, without a request coming by; a look each second finds whatever has changed.
@@ -24,13 +24,11 @@ import type { HintStore } from "../hints/hint-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { Routine } from "../pacing/routine.ts";
 import type { HintsHeldReply } from "../peers/peer-messages.ts";
-import { BYTES_PER_SECOND, HintSender, currentRecord, jittered } from "./hint-sender.ts";
+import { HintSender, currentRecord, jittered } from "./hint-sender.ts";
 import { Deliveries } from "./deliveries.ts";
 import type { UnacknowledgedKeys } from "./unacknowledged-keys.ts";
 
 const LOOK_MS = 1000;
-/** A target that waits for no more than this gets it at once: it is what one target may be sent in a second. */
-const HURRIED_BYTES_MAX = BYTES_PER_SECOND;
 const CHUNK_KEYS = 128;
 
 /** A target that may be sent to. */
@@ -88,14 +86,21 @@ export class HintedHandoff implements Mechanism {
     if (incarnation > (this.alive.get(from) ?? -1)) this.alive.set(from, incarnation);
     const { needsRepair } = this.hints;
     this.lossesTold.set(from, needsRepair.lossesOf(from));
-    const { count, bytes } = this.hints.heldFor(from);
-    if (!this.looks.isStopped && this.isUp(from)) this.appear(from, bytes <= HURRIED_BYTES_MAX);
+    const { count } = this.hints.heldFor(from);
+    if (count + this.unacknowledged.countOf(from) > 0) this.hurry(from);
+    if (!this.looks.isStopped && this.isUp(from)) this.appear(from);
     return {
       kind: "hints-held",
       count,
       isIncomplete: needsRepair.has(from),
       lastGeneration,
     };
+  }
+
+  /** The sender may be in a long pause from the time before the target began to wait. */
+  private hurry(target: NodeId): void {
+    if (!this.deliveries.isAwaitedBy(target)) this.appearances.get(target)?.sender?.wake();
+    this.deliveries.noteAsked(target);
   }
 
   /** `from` has fetched from the others what it lacked when it asked last; what was lost since keeps its mark. */
@@ -170,14 +175,11 @@ export class HintedHandoff implements Mechanism {
     return view.isUp(target) || (this.alive.get(target) ?? -1) > view.incarnationOf(target);
   }
 
-  /**
-   * @param isAwaited the target serves nobody until it has its hints, and they are few: nothing is gained by letting it
-   * settle first
-   */
-  private appear(target: NodeId, isAwaited = false): void {
+  /** A target that is syncing serves nobody until it has its hints, so it is not left to settle first. */
+  private appear(target: NodeId): void {
     const known = this.appearanceOf(target);
     if (known.sender !== undefined) return;
-    if (!isAwaited && this.node.clock.monoMs() < known.dueMs) return;
+    if (!this.deliveries.isAwaitedBy(target) && this.node.clock.monoMs() < known.dueMs) return;
     if (this.hints.heldFor(target).count === 0 && this.unacknowledged.countOf(target) === 0) return;
     known.sender = new HintSender(this.deliveries, target, () => (known.sender = undefined));
   }

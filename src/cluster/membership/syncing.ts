@@ -25,11 +25,15 @@ const ASK_TIMEOUT_MS = 1000;
 /** Between the first two rounds of questions; each further pause is twice as long, up to `intervalMs`. */
 const FIRST_PAUSE_MS = 25;
 const LONGEST_PAUSE_MS = 500;
+/** The longest pause while hints are arriving: the node serves this soon after the last one. */
+const ARRIVING_PAUSE_MS = 50;
 
 /** One time of catching up. */
 class SyncSession {
   /** Nodes from which nothing more is to come. */
   readonly done = new Set<NodeId>();
+  /** How many hints each node held when it answered last. */
+  readonly held = new Map<NodeId, number>();
   /** The last of this node's that others have told of. */
   lastGeneration = 0;
   /** Somebody had to drop hints for this node. */
@@ -178,6 +182,9 @@ export class Syncing {
       this.rolledBack(node, lastGeneration);
     if (isIncomplete) session.wereHintsLost = true;
     if (count === 0) session.done.add(node);
+    else if (count < (session.held.get(node) ?? Infinity))
+      session.pauseMs = Math.min(session.pauseMs, ARRIVING_PAUSE_MS);
+    session.held.set(node, count);
     return count === 0;
   }
 

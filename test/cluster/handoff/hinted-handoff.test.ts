@@ -88,14 +88,42 @@ test("1 MiB a second to one target from all nodes together", async () => {
   expect(bytes).toBeLessThan(0.6 * 1024 * 1024);
 });
 
-test("at most 128 are under way, to all targets together", async () => {
-  const world = await filled(150);
-  for (let i = 0; i < 150; i++) await world.add(`c${i}`, "v", 1, C);
-  world.peers.answer = () => new Promise(() => undefined);
+/** The first `count` calls are acknowledged at once, and the others never. */
+function answerOnly(world: HintWorld, count: number): void {
+  world.peers.answer = (node, message) =>
+    count-- > 0 ? world.peers.store(node, message) : new Promise(() => undefined);
+}
+
+test("at most 128 are under way, to all targets that serve together", async () => {
+  const world = await filled(300);
+  for (let i = 0; i < 300; i++) await world.add(`c${i}`, "v", 1, C);
+  world.peers.answer = (node, message) =>
+    world.peers.calls.filter((call) => call.node === node).length <= 128
+      ? world.peers.store(node, message)
+      : new Promise(() => undefined);
   world.set(B, "alive");
   world.set(C, "alive");
   await world.pass(20_000);
   expect(world.peers.inFlight).toBe(128);
+});
+
+test("a target that is syncing gets its hints at once, with at most 1 MiB in flight", async () => {
+  const world = await filled(60, 100_000);
+  answerOnly(world, 40);
+  world.handoff.answerHeld(B, 2 * GENERATION);
+  await world.pass(100, 10);
+  expect([world.peers.calls.length, world.peers.inFlight]).toEqual([50, 10]);
+});
+
+test("a target that begins to sync does not wait out a long backoff", async () => {
+  const world = await filled(1);
+  world.peers.answer = () => Promise.reject(TIMEOUT);
+  world.set(B, "alive");
+  await world.pass(100_000, 1000);
+  world.peers.answer = undefined;
+  world.handoff.answerHeld(B, GENERATION + 1);
+  await world.pass(20, 10);
+  expect(world.held()).toBe(0);
 });
 
 test("a hint is deleted only when the target has acknowledged it", async () => {
@@ -174,19 +202,17 @@ test("replay stops while the target goes down, and goes on when it is back", asy
 
 test("replay rests between pages while hints for the target are being written", async () => {
   const world = await filled(128 + 20);
-  let page: (() => void)[] = [];
-  world.peers.answer = (node, message) =>
-    new Promise((resolve) => page.push(() => resolve(world.peers.store(node, message))));
+  let added: Promise<void> | undefined;
+  world.peers.answer = async (node, message) => {
+    await (added ??= world.add("z", "v"));
+    return world.peers.store(node, message);
+  };
   world.set(B, "alive");
-  await world.pass(LATEST_START_MS, 50);
-  expect(page).toHaveLength(128);
-  await world.add("z", "v");
-  for (const release of page) release();
-  page = [];
+  while (world.peers.calls.length < 128) await world.pass(50, 50);
   await world.pass(900, 50);
-  expect(page).toHaveLength(0);
+  expect(world.peers.calls).toHaveLength(128);
   await world.pass(200, 50);
-  expect(page).toHaveLength(21);
+  expect(world.peers.calls).toHaveLength(128 + 21);
 });
 
 test("a key that an up node did not acknowledge makes no hint; it is sent again as it is then", async () => {

@@ -1,0 +1,22 @@
+/** A node that comes back catches up as fast as it can take hints (docs/decisions/catching-up.md). */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { CatchUpRun, runCatchUp } from "../support/catch-up-run.ts";
+import { freshSeeds } from "../support/fresh-seeds.ts";
+
+setDefaultTimeout(120_000);
+
+const seed = freshSeeds(1)[0]!;
+
+test.each([
+  [3, 1000],
+  [10, 500],
+])(
+  `of %d nodes one is ready within twice the %d ms that the missed writes took: seed ${seed}`,
+  (nodes, writingMs) => expect(runCatchUp(seed, nodes, writingMs)).toBe(""),
+);
+
+test(`a node catches up while clients go on writing at full speed: seed ${seed}`, () => {
+  const { ratio, hintsLeft, lost } = new CatchUpRun(seed, 3).figures(500, true);
+  expect(ratio).toBeLessThan(8);
+  expect([hintsLeft, lost]).toEqual([0, 0]);
+});
