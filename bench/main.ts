@@ -12,6 +12,7 @@ const FILES = {
   cluster: "cluster",
   overload: "overload",
   "catch-up": "catch-up",
+  "slow-node": "slow-node",
   strong: "strong",
   large: "large",
   links: "links",

@@ -1,0 +1,175 @@
+/**
+ * Three nodes of which one is stopped for 200 ms of each second, beside three nodes of etcd:
+ *
+ *   bun run bench slow-node [--rounds 5] [--seconds 7] [--rate 60] [--only hutch] [--checkout DIR]
+ *
+ * Each kind of request has an open loop of `--rate` a second through the two other nodes, and all loops run together.
+ * The p99 is taken in a calm stretch, and again from 5 s after the first stop on. Of etcd the leader is stopped; any
+ * node of hutch is the first owner of a third of the keys.
+ */
+import { parseArgs } from "node:util";
+import { Prng } from "../src/base/prng.ts";
+import { uniform } from "../src/load/key-choice.ts";
+import { Load } from "../src/load/load-generator.ts";
+import { KEY_TEXT, type Protocol, hutchProtocol, patchKey } from "../src/load/protocol.ts";
+import { Tally } from "../src/load/tally.ts";
+import type { Workload } from "../src/load/workload.ts";
+import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
+import { countProtocol } from "./support/count-protocol.ts";
+import { inMs, rangeText } from "./support/figures.ts";
+import { only, runThrough } from "./support/run-load.ts";
+
+const { values } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "7" },
+    rate: { type: "string", default: "60" },
+    only: { type: "string" },
+    checkout: { type: "string" },
+  },
+});
+const VALUE_BYTES = 100;
+const KEYS = 300;
+/** Enough for the requests that are due during a stop. */
+const CONNECTIONS = 32;
+const WARMUP_MS = 5000;
+const NOTICE_MS = 5000;
+const STOPPED_MS = 200;
+const PERIOD_MS = 1000;
+/** Of etcd the leader. */
+const SLOW = 0;
+
+type Protocols = Readonly<Record<string, Protocol>>;
+type Tallies = ReadonlyMap<string, Tally>;
+interface Round {
+  readonly calm: Tallies;
+  readonly slow: Tallies;
+}
+
+/** Each write has an `Idempotency-Key` of its own. */
+function idempotentProtocol(bucket: string): Protocol {
+  const header = "Idempotency-Key: ";
+  const plain = hutchProtocol(bucket, VALUE_BYTES, [header + KEY_TEXT]);
+  const headerAt = plain.write(0).indexOf(header) + header.length;
+  let count = 0;
+  const write = (key: number): Buffer => {
+    const request = plain.write(key);
+    patchKey(request, headerAt, count++);
+    return request;
+  };
+  return { ...plain, write };
+}
+
+function incrProtocol(bucket: string): Protocol {
+  const body = JSON.stringify(["INCR", KEY_TEXT]);
+  const request = Buffer.from(
+    `POST /redis/${bucket} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+  );
+  const keyAt = request.indexOf(KEY_TEXT);
+  const write = (key: number): Buffer => {
+    patchKey(request, keyAt, key);
+    return request;
+  };
+  return { ...hutchProtocol(bucket, VALUE_BYTES), write };
+}
+
+async function protocolsOf(cluster: Cluster): Promise<Protocols> {
+  const plain = { GET: cluster.protocol(VALUE_BYTES), PUT: cluster.protocol(VALUE_BYTES) };
+  if (cluster.name === "etcd") return plain;
+  const { hostname, port } = cluster.targets[SLOW]!;
+  const init = { method: "PUT", body: `{"strong":true}` };
+  const made = await fetch(`http://${hostname}:${port}/v1/buckets/strong`, init);
+  if (!made.ok) throw new Error(`Cannot make the strong bucket: ${await made.text()}`);
+  return {
+    ...plain,
+    "PUT with Idempotency-Key": idempotentProtocol("idempotent"),
+    PATCH: countProtocol("counts"),
+    INCR: incrProtocol("commands"),
+    "strong PUT": hutchProtocol("strong", VALUE_BYTES),
+  };
+}
+
+function eachKeyOnce(): Workload {
+  let key = 0;
+  const writes = only("write", () => key++);
+  return { ...writes, next: (operation) => key < KEYS && writes.next(operation) };
+}
+
+/** Stops the process for a part of each second. The result ends that, and leaves the process running. */
+function stutter(pid: number): () => Promise<void> {
+  const ending = new AbortController();
+  const ended = (async () => {
+    while (!ending.signal.aborted) {
+      process.kill(pid, "SIGSTOP");
+      await Bun.sleep(STOPPED_MS);
+      process.kill(pid, "SIGCONT");
+      await Bun.sleep(PERIOD_MS - STOPPED_MS);
+    }
+  })();
+  return () => {
+    ending.abort();
+    return ended;
+  };
+}
+
+async function talliesAfter(ms: number, loads: ReadonlyMap<string, Load>): Promise<Tallies> {
+  await Bun.sleep(ms);
+  const tallies = new Map([...loads].map(([kind, load]) => [kind, (load.tally = new Tally())]));
+  await Bun.sleep(Number(values.seconds) * 1000);
+  for (const load of loads.values()) load.tally = new Tally();
+  return tallies;
+}
+
+async function measure(cluster: Cluster): Promise<Round> {
+  const common = { targets: cluster.targets.toSpliced(SLOW, 1), connections: CONNECTIONS };
+  const protocols = Object.entries(await protocolsOf(cluster));
+  for (const [kind, protocol] of protocols)
+    if (kind !== "GET") await runThrough({ ...common, protocol, workload: eachKeyOnce() });
+  const loads = new Map<string, Load>();
+  for (const [kind, protocol] of protocols) {
+    const workload = only(kind === "GET" ? "read" : "write", uniform(new Prng(kind), KEYS));
+    const load = new Load({ ...common, protocol, workload, ratePerSecond: Number(values.rate) });
+    loads.set(kind, load);
+    await load.start();
+  }
+  const calm = await talliesAfter(WARMUP_MS, loads);
+  const endStutter = stutter(cluster.pid(SLOW));
+  const slow = await talliesAfter(NOTICE_MS, loads);
+  await Promise.all([endStutter(), ...loads.values().map((load) => load.stop())]);
+  return { calm, slow };
+}
+
+function printRows(store: string, rounds: readonly Round[]): void {
+  for (const kind of rounds[0]!.calm.keys()) {
+    const tallies = (stretch: keyof Round): Tally[] => rounds.map((own) => own[stretch].get(kind)!);
+    const p99s = (stretch: keyof Round): number[] =>
+      tallies(stretch).map((tally) => tally.latency().quantileMs(0.99));
+    const [calm, slow] = [p99s("calm"), p99s("slow")];
+    const ratios = slow.map((ms, at) => ms / calm[at]!);
+    const problems = [...tallies("calm"), ...tallies("slow")].map((tally) => tally.problemText());
+    const cells = [store, kind, ...[calm, slow, ratios].map((own) => rangeText(own, inMs))];
+    console.log(`| ${cells.join(" | ")} | ${problems.join("").replace(" · ", "") || "none"} |`);
+  }
+}
+
+const stores = Object.entries({
+  hutch: () => startHutchCluster(3, [], values.checkout),
+  ...(HAS_ETCD && { etcd: () => startEtcdCluster(3) }),
+}).filter(([name]) => name === (values.only ?? name));
+if (!HAS_ETCD) console.log("etcd is not installed: there is nothing to measure beside");
+if (stores.length === 0) {
+  console.log(`Cannot measure "${values.only}": want hutch, or etcd where it is installed`);
+  process.exit(64);
+}
+const rounds = stores.map((): Round[] => []);
+for (let round = 0; round < Number(values.rounds); round++)
+  for (const [at, [, start]] of stores.entries()) {
+    const cluster = await start();
+    rounds[at]!.push(await measure(cluster).finally(() => cluster.stop()));
+  }
+console.log(
+  `One node of three is stopped for ${STOPPED_MS} ms of each second; of etcd it is the leader.\n`,
+);
+console.log("| store | request | calm p99, ms | p99 beside it, ms | ratio (goal: 2) | failed |");
+console.log(`|${" --- |".repeat(6)}`);
+for (const [at, [name]] of stores.entries()) printRows(name, rounds[at]!);
