@@ -1,7 +1,7 @@
 /**
  * Three nodes of which one is stopped for 200 ms of each second, beside three nodes of etcd:
  *
- *   bun run bench slow-node [--rounds 5] [--seconds 7] [--rate 60] [--only hutch] [--checkout DIR]
+ *   bun run bench slow-node [--rounds 5] [--seconds 6] [--rate 60] [--only hutch] [--checkout DIR]
  *
  * Each kind of request has an open loop of `--rate` a second through the two other nodes, and all loops run together.
  * The p99 is taken in a calm stretch, and again from 5 s after the first stop on. Of etcd the leader is stopped; any
@@ -22,7 +22,7 @@ import { only, runThrough } from "./support/run-load.ts";
 const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "7" },
+    seconds: { type: "string", default: "6" },
     rate: { type: "string", default: "60" },
     only: { type: "string" },
     checkout: { type: "string" },
@@ -32,7 +32,8 @@ const VALUE_BYTES = 100;
 const KEYS = 300;
 /** Enough for the requests that are due during a stop. */
 const CONNECTIONS = 32;
-const WARMUP_MS = 5000;
+/** The compiler takes ten seconds to warm hutch up; a shorter time would flatter the ratio. */
+const WARMUP_MS = { hutch: 10_000, etcd: 1000 };
 const NOTICE_MS = 5000;
 const STOPPED_MS = 200;
 const PERIOD_MS = 1000;
@@ -132,7 +133,7 @@ async function measure(cluster: Cluster): Promise<Round> {
     loads.set(kind, load);
     await load.start();
   }
-  const calm = await talliesAfter(WARMUP_MS, loads);
+  const calm = await talliesAfter(WARMUP_MS[cluster.name], loads);
   const endStutter = stutter(cluster.pid(SLOW));
   const slow = await talliesAfter(NOTICE_MS, loads);
   await Promise.all([endStutter(), ...loads.values().map((load) => load.stop())]);
