@@ -248,6 +248,7 @@ async function assemble(
       links,
       admin,
       metrics,
+      refusals: admin.strain.refusals,
       others,
       neighbours,
       scripts,
@@ -313,7 +314,7 @@ function appOptionsOf(
   { config, ports, directory }: NodeParts,
   node: Pick<
     AppOptions,
-    "kv" | "links" | "admin" | "others" | "neighbours" | "scripts" | "channels"
+    "kv" | "links" | "admin" | "others" | "neighbours" | "scripts" | "channels" | "refusals"
   > & {
     readonly metrics: Metrics;
   },

@@ -123,6 +123,15 @@ groups:
           summary: "p99 of {{ $labels.operation }} is {{ $value | humanizeDuration }}"
           description: The nodes log slow requests with what they waited for (event slow_request).
           runbook_url: docs/operations.md#slow-requests
+      # A node stands aside for 15 s at a time, and only while writes reach it: half of the time is enough.
+      - alert: HutchNodeSlow
+        expr: avg_over_time(hutch_standing_aside[5m]) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than the other nodes"
+          description: Other nodes mint its writes and lead its strong keys. Its own clients still wait for it.
+          runbook_url: docs/operations.md#slow-node
       - alert: HutchFailing
         expr: hutch:kv_failed:ratio5m > 0.01
         for: 5m

@@ -6,6 +6,7 @@ import type { Metrics } from "../base/metrics.ts";
 import type { NodeId } from "../gossip/member.ts";
 import type { Datagrams } from "../ports/transport.ts";
 import { OtherNodes } from "./admin/other-nodes.ts";
+import { Strain } from "./admin/strain.ts";
 import { SharedCursors } from "./listing/shared-cursors.ts";
 import { SharedScripts } from "./coordinator/shared-scripts.ts";
 import { AntiEntropy } from "./anti-entropy/anti-entropy.ts";
@@ -39,6 +40,7 @@ export class ClusterNode {
   readonly healer: Healer;
   readonly load: OwnLoad;
   readonly others: OtherNodes;
+  readonly strain: Strain;
   readonly cursors: SharedCursors;
   readonly scripts: SharedScripts;
   readonly channels: SharedChannels;
@@ -62,6 +64,7 @@ export class ClusterNode {
     const restorer = new Restorer(node, antiEntropy, layouts, buckets, coordinator);
     this.healer = new Healer(node, restorer);
     this.others = new OtherNodes(node);
+    this.strain = new Strain(node, membership.delay);
     this.cursors = new SharedCursors(node);
     this.scripts = new SharedScripts(node);
     this.channels = new SharedChannels(node);
@@ -81,6 +84,7 @@ export class ClusterNode {
       this.ring,
       load,
       this.others,
+      this.strain,
       this.cursors,
       this.scripts,
       // `node.ts` stops the channels and defines their metrics, also for a lone node.

@@ -6,6 +6,7 @@ import { PROBLEM_MEDIA_TYPE } from "./text/problem.ts";
 import { PROBLEM_KINDS } from "../base/errors.ts";
 import type { Handler, Route } from "./exchange/route.ts";
 import { utf8 } from "../base/bytes.ts";
+import { admissionOffsetOf } from "./exchange/admitted-request.ts";
 import { bytesAnswer, typedHeaders } from "./exchange/answers.ts";
 
 type Json = Record<string, unknown>;
@@ -133,7 +134,8 @@ function answersOf(route: Route): Json {
 /** Problems by status; several codes of one status stand in one description. */
 function problemsOf(route: Route): Json {
   const ofTokens = route.role === "none" ? [] : TOKEN_PROBLEMS;
-  const codes = [...route.problems, ...COMMON_PROBLEMS, ...ofTokens];
+  const ofAdmission = admissionOffsetOf(route.path) < 0 ? [] : (["overloaded"] as const);
+  const codes = new Set([...route.problems, ...ofAdmission, ...COMMON_PROBLEMS, ...ofTokens]);
   const byStatus = Map.groupBy(codes, (code) => PROBLEM_KINDS[code].status);
   const content = { [PROBLEM_MEDIA_TYPE]: { schema: { $ref: "#/components/schemas/Problem" } } };
   return Object.fromEntries(

@@ -72,7 +72,17 @@ export interface LinkSummary {
   readonly refused: number;
 }
 
-export interface NodeSummary {
+/** Each member is left out for a node that is well. */
+export interface NodeStrain {
+  /** The node stands aside: others mint its writes and lead its strong keys. */
+  readonly slow?: true;
+  /** How long a slow node keeps work waiting; left out where it does not answer, or has just recovered. */
+  readonly delayMs?: number;
+  /** Requests that its admission control has refused. */
+  readonly refusedLastMinute?: number;
+}
+
+export interface NodeSummary extends NodeStrain {
   readonly id: string;
   readonly address: string;
   readonly peerAddress: string;

@@ -45,6 +45,16 @@ describe("hutch status", () => {
     expect(statusLines({ ...answer, cluster: closed }, WIDE)[4]).toBe(
       "writes      refused by n2: the disk is full",
     );
+    const strained = [
+      node("n1", { refusedLastMinute: 1200 }),
+      node("n2", { slow: true, delayMs: 203 }),
+    ];
+    const lines = statusLines({ ...answer, nodes: strained }, WIDE);
+    expect(lines.slice(4, 6)).toEqual([
+      "slow        n2 delays work by 203 ms and leaves its writes to other nodes",
+      "overloaded  n1 refused 1,200 requests in the last minute",
+    ]);
+    expect(lines.at(-1)).toStartWith("slow   n2");
     expect(statusLines(answer, WIDE)).toEqual([
       "cluster     hutch  ab01",
       "layout      version 3, 4 partitions, 3 copies of each key",

@@ -7,6 +7,7 @@ import * as message from "../../src/cluster/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 import { CHANNEL_ANSWER, CHANNEL_QUESTION } from "../../src/cluster/coordinator/shared-channels.ts";
+import { STRAIN_ANSWER } from "../../src/cluster/admin/strain.ts";
 import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../src/cluster/membership/slow-nodes.ts";
 
 const part = fc.nat(1000).map((thousandths) => thousandths / 1000);
@@ -119,6 +120,19 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     covers: ["cluster/membership/slow-nodes.ts ASIDE_QUESTION"],
     valid: fc.record({ delayMs: fc.nat() }).map(ASIDE_QUESTION.encode),
     ...ASIDE_QUESTION,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "strain of a node",
+    covers: ["cluster/admin/strain.ts STRAIN_ANSWER"],
+    valid: fc
+      .record({
+        delayMs: fc.nat(),
+        refusedLastMinute: fc.nat(),
+        slowNodes: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 3 }),
+      })
+      .map(STRAIN_ANSWER.encode),
+    ...STRAIN_ANSWER,
     refusals: ["decode"],
   }),
   decoder({

@@ -60,6 +60,7 @@ const CAUSES = {
     'hutch_http_kv_seconds_bucket{operation="read",outcome="ok",le="4"}': "0+9x120",
     'hutch_http_kv_seconds_bucket{operation="read",outcome="ok",le="+Inf"}': "0+9x120",
   },
+  HutchNodeSlow: { hutch_standing_aside: "1x120" },
   HutchFailing: {
     'hutch_http_kv_seconds_count{operation="read",outcome="ok"}': "0+9x120",
     'hutch_http_kv_seconds_count{operation="read",outcome="failed"}': "0+1x120",

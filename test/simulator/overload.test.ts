@@ -1,11 +1,16 @@
 /** Overload in virtual time (docs/decisions/admission.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import type { NodeSummary } from "../../src/quorum/administration.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";
 import { FloodRun, runFlood } from "../support/flood-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
 setDefaultTimeout(120_000);
+
+interface OpenApi {
+  paths: Record<string, { get: { responses: { 503: { description: string } } } }>;
+}
 
 test.each(freshSeeds(1))(
   "at three times the capacity 80 %% of it succeeds, a quiet bucket is served, and all recovers: seed %d",
@@ -64,6 +69,24 @@ test("every interface of keys is refused alike, and health and administration ar
   }
   for (const heard of cluster.world.runUntil(Promise.all(others)))
     expect(heard).toMatchObject({ status: 200 });
+  const refusedSeenBy = (node: number) =>
+    cluster
+      .json<{ nodes: NodeSummary[] }>(node, "/v1/cluster/nodes")
+      .nodes.map(({ refusedLastMinute }) => refusedLastMinute);
+  cluster.world.run(5000);
+  const [, total] = /^hutch_admission_refused_total (\d+)/m.exec(
+    cluster.request(0, "/metrics").text,
+  )!;
+  expect(refusedSeenBy(1)).toEqual([Number(total), undefined, undefined]);
+  cluster.world.run(60_000);
+  expect(refusedSeenBy(1)).toEqual([undefined, undefined, undefined]);
+  const { paths } = cluster.json<OpenApi>(0, "/v1/openapi.json");
+  for (const path of [
+    "/v1/kv/{bucket}/{key}",
+    "/v1/kv64/{bucket}/{key}",
+    "/unstorage/{bucket}/{key}",
+  ])
+    expect(paths[path]!.get.responses[503].description).toContain("overloaded");
 });
 
 test("a flood on the Redis port is held back: every command succeeds, and another bucket is served", () => {

@@ -1,5 +1,6 @@
 /** One slow node of three, in virtual time (docs/decisions/slow-nodes.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import type { NodeSummary } from "../../src/quorum/administration.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { TROUBLES, runSlowNode } from "../support/slow-node-run.ts";
@@ -29,6 +30,23 @@ function withSlowDisks(...slow: number[]) {
 
 test("where all nodes are slow, none stands aside", () => {
   expect(withSlowDisks(0, 1, 2).aside).toEqual([]);
+});
+
+test("every node names the slow one, also while that does not answer, and until it has recovered", () => {
+  const { cluster } = withSlowDisks(2);
+  const slowAt = (node: number) =>
+    cluster
+      .json<{ nodes: NodeSummary[] }>(node, "/v1/cluster/nodes")
+      .nodes.filter((own) => own.slow);
+  for (const node of [0, 1, 2]) {
+    expect(slowAt(node)).toMatchObject([{ id: "n3", state: "up" }]);
+    expect(slowAt(node)[0]!.delayMs).toBeGreaterThanOrEqual(80);
+  }
+  cluster.machines[2]!.pause(400);
+  expect(slowAt(0).map(({ id, delayMs }) => [id, delayMs])).toEqual([["n3", undefined]]);
+  cluster.machines[2]!.disk.faults.syncDelayMs = { min: 0.2, max: 2 };
+  cluster.world.run(28_000);
+  expect([0, 1, 2].flatMap(slowAt)).toEqual([]);
 });
 
 test("a node that stands aside mints the keys of which it is the only replica", () => {

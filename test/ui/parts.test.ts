@@ -70,6 +70,19 @@ describe("the health of a cluster in a sentence", () => {
     expect(of("up").title).toBe("The node is well");
   });
 
+  test("names slow nodes and those that refuse requests", () => {
+    const sample = sampleOf(["up", "up", "up"]);
+    const strains = [
+      { refusedLastMinute: 1000 },
+      { refusedLastMinute: 200 },
+      { slow: true, delayMs: 203 },
+    ];
+    const nodes = sample.nodes.map((node, at) => ({ ...node, ...strains[at] }));
+    const { level, title, detail } = healthOf({ ...sample, nodes });
+    expect([level, title]).toEqual(["warn", "n3 is slow; n1 and n2 refused requests"]);
+    expect(detail).toMatch(/203 ms.*1,200 requests/);
+  });
+
   test("one of three down leaves a quorum, two do not", () => {
     const one = of("up", "down", "up");
     expect(one).toMatchObject({ level: "warn", title: "n2 is down" });

@@ -54,7 +54,8 @@ const STATE_STYLES: Readonly<Record<NodeSummary["state"], Style>> = {
   left: "dim",
 };
 
-export function stateCell({ state }: Pick<NodeSummary, "state">): Cell {
+export function stateCell({ state, slow }: Pick<NodeSummary, "state" | "slow">): Cell {
+  if (slow && state === "up") return { text: "slow", style: "yellow" };
   return { text: state, style: STATE_STYLES[state] };
 }
 
@@ -103,7 +104,7 @@ export function statusLines(answer: StatusAnswer, width: number): readonly strin
     { title: "data", align: "right", cell: (node) => sizeText(node.bytes) },
     { title: "hints for it", align: "right", cell: hintsCell },
   ];
-  return [...headLines(answer), "", ...tableLines(columns, nodes, width)];
+  return [...headLines(answer), ...strainLines(nodes), "", ...tableLines(columns, nodes, width)];
 }
 
 function headLines({ cluster, node }: StatusAnswer): string[] {
@@ -124,6 +125,21 @@ function headLines({ cluster, node }: StatusAnswer): string[] {
           `writes      ${styled("red", `refused by ${visible(node)}`)}: ${visible(closedToWrites)}`,
         ]),
   ];
+}
+
+/** A line for each node that is slow, and for each that refuses requests. */
+function strainLines(nodes: readonly NodeSummary[]): string[] {
+  const slow = nodes.flatMap(({ id, slow, delayMs }) => {
+    const delay = delayMs === undefined ? "" : ` delays work by ${countText(delayMs)} ms and`;
+    const name = styled("yellow", visible(id));
+    return slow ? [`slow        ${name}${delay} leaves its writes to other nodes`] : [];
+  });
+  const overloaded = nodes.flatMap(({ id, refusedLastMinute: count = 0 }) => {
+    const requests = `${countText(count)} ${count === 1 ? "request" : "requests"}`;
+    const name = styled("red", visible(id));
+    return count > 0 ? [`overloaded  ${name} refused ${requests} in the last minute`] : [];
+  });
+  return [...slow, ...overloaded];
 }
 
 export async function hints(options: Options): Promise<void> {

@@ -23,6 +23,7 @@ import { LayoutOperations } from "./layout-operations.ts";
 import { NodeSnapshots } from "./node-snapshots.ts";
 import { ScaleReport } from "./scale-report.ts";
 import { defineStoreMetrics } from "./store-metrics.ts";
+import { Strain } from "./strain.ts";
 import { repairNow, repairReport, scrubAlone, scrubAndHeal } from "./upkeep.ts";
 
 /** What only a node among others has. */
@@ -32,12 +33,14 @@ export interface ClusterMechanisms {
   readonly membership: NodeMembership;
   readonly healer: Healer;
   readonly load: OwnLoad;
+  readonly strain: Strain;
 }
 
 const SUSPECTS_SHOWN_MAX = 1000;
 
 export class Admin {
   readonly report: ClusterReport;
+  readonly strain: Strain;
   readonly scale: ScaleReport;
   readonly jobs: AdminJobs;
   readonly layout: LayoutOperations;
@@ -59,7 +62,8 @@ export class Admin {
     this.#metrics = metrics;
     this.#tombstones = tombstones;
     this.#cluster = cluster;
-    this.report = new ClusterReport(node, cluster?.membership.gossip);
+    this.strain = cluster?.strain ?? new Strain(node);
+    this.report = new ClusterReport(node, this.strain, cluster?.membership.gossip);
     this.scale = new ScaleReport(node, cluster?.load);
     this.jobs = new AdminJobs(node);
     this.layout = new LayoutOperations(node, this.report, this.jobs, cluster?.layouts);

@@ -22,6 +22,7 @@ import type { GossipService } from "../membership/gossip-service.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { CopyBytes } from "./layout-plan.ts";
+import type { Strain } from "./strain.ts";
 import type { StatusReply } from "../peers/peer-messages.ts";
 import { survey } from "../peers/topics.ts";
 
@@ -37,15 +38,18 @@ export class ClusterReport {
   /** This node takes no new work. */
   isDraining = false;
   readonly #node: LocalNode;
+  readonly #strain: Strain;
   readonly #gossip: GossipService | undefined;
   /** The last answer of each node of the present view. */
   readonly #lastReplies = new Map<NodeId, StatusReply>();
   /** Everybody who asks while a survey is under way gets that one. */
   #survey: Promise<ReadonlyMap<NodeId, StatusReply>> | undefined;
+  #nodes: Promise<readonly NodeSummary[]> | undefined;
 
   /** @param gossip left out by a node alone */
-  constructor(node: LocalNode, gossip: GossipService | undefined) {
+  constructor(node: LocalNode, strain: Strain, gossip: GossipService | undefined) {
     this.#node = node;
+    this.#strain = strain;
     this.#gossip = gossip;
   }
 
@@ -71,9 +75,16 @@ export class ClusterReport {
     };
   }
 
-  async nodes(): Promise<readonly NodeSummary[]> {
+  nodes(): Promise<readonly NodeSummary[]> {
+    this.#nodes ??= this.#describeNodes().finally(() => (this.#nodes = undefined));
+    return this.#nodes;
+  }
+
+  async #describeNodes(): Promise<readonly NodeSummary[]> {
     const { view } = this.#node;
     const replies = await this.#ask();
+    // A second timeout would only bring a silent node nearer to an open circuit breaker.
+    const strainOf = await this.#strain.survey([...replies.keys()]);
     const partitions = ownedCounts(view.layout);
     const hintsFor = sumByTarget([...replies.values()]);
     return nodesOf(view).map((node) => {
@@ -88,6 +99,7 @@ export class ClusterReport {
         keys: status?.keys ?? 0,
         bytes: status?.bytes ?? 0,
         hintsFor: hintsFor.get(node.id)?.count ?? 0,
+        ...(view.isUp(node.id) && strainOf(node.id)),
       };
     });
   }

@@ -36,6 +36,7 @@ export class NodeMembership implements Mechanism {
   readonly gossip: GossipService;
   readonly syncing: Syncing;
   readonly duplicates: DuplicateNodeGuard;
+  readonly delay: OwnDelay;
   readonly slowNodes: SlowNodes;
   readonly lives: MemberLives;
   /** To be said before the start: this node was away for too long, and has to fetch what it lacks before it serves. */
@@ -54,13 +55,13 @@ export class NodeMembership implements Mechanism {
     const { clock, events } = node;
     this.node = node;
     this.peers = peers;
-    const delay = new OwnDelay(clock, node.store);
+    this.delay = new OwnDelay(clock, node.store);
     this.guard = new PauseGuard(
       clock,
       (gapMs) => this.paused(gapMs),
-      (lateMs) => delay.beat(lateMs),
+      (lateMs) => this.delay.beat(lateMs),
     );
-    this.slowNodes = new SlowNodes(node, delay);
+    this.slowNodes = new SlowNodes(node, this.delay);
     peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.gossip = new GossipService(node, peers, datagrams, this.guard);
     this.syncing = new Syncing(node, antiEntropy, this.gossip);

@@ -18,7 +18,7 @@ import { IDEMPOTENCY_WINDOW_MS } from "../replica/idempotency.ts";
 import type { OwnDelay } from "./own-delay.ts";
 
 /** A node is slow with a delay of at least so much, and of so many times the asker's. */
-const SLOW_MS = 20;
+export const SLOW_MS = 20;
 const SLOW_RATIO = 4;
 const LEASE_MS = 15_000;
 /** Between two questions to one node. */

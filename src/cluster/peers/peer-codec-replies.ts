@@ -61,6 +61,7 @@ export const REPLY_CODES = {
   fence: 149,
   channels: 150,
   aside: 151,
+  strain: 152,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** Entries of one page of a scan. */

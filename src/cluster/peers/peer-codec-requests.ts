@@ -57,6 +57,7 @@ export const REQUEST_CODES = {
   fence: 21,
   channels: 22,
   aside: 23,
+  strain: 24,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

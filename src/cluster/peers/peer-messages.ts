@@ -133,6 +133,8 @@ export const TOPIC_KINDS = {
   channels: BODY,
   /** Is the receiver so slow that it should stand aside (`membership/slow-nodes.ts`)? */
   aside: BODY,
+  /** Is the receiver slow or overloaded, and which slow nodes does it know (`admin/strain.ts`)? */
+  strain: BODY,
   /** Which buckets does the receiver have entries or keys of (`listing/bucket-inventory.ts`)? */
   inventory: BODY,
   /** How far has the receiver collected the tombstones of a bucket (`node/floor-exchange.ts`)? */

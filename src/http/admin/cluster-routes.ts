@@ -100,6 +100,9 @@ const NEW_VERSION = {
   answers: { 202: "agreed; Location has the job that follows it" },
 } as const;
 
+const NODES_SUMMARY =
+  "The nodes; a slow one has `slow` and `delayMs`, an overloaded one `refusedLastMinute`";
+
 export const clusterRoutes: readonly Route[] = [
   {
     ...openView(
@@ -109,7 +112,7 @@ export const clusterRoutes: readonly Route[] = [
     ),
     headers: NODE_HEADERS,
   },
-  openView("/v1/cluster/nodes", "The nodes", async ({ services }) => ({
+  openView("/v1/cluster/nodes", NODES_SUMMARY, async ({ services }) => ({
     nodes: await services.admin.report.nodes(),
   })),
   { ...openView("/v1/cluster/ring", "Who owns what", ringOf), query: RING_QUERY },

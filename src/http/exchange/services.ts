@@ -1,4 +1,5 @@
 /** What all requests share: the node and its limits, and what the REST face itself counts, keeps and bounds. */
+import type { LastMinute } from "../../base/last-minute.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -53,6 +54,8 @@ export interface AppOptions {
   readonly origins?: readonly string[];
   /** Where the REST face counts; `admin.metrics()` is expected to print it. */
   readonly metrics?: Metrics;
+  /** Where admission control counts its refusals for the list of nodes. */
+  readonly refusals?: LastMinute;
   /** The tokens that are let in. Where it is left out: everybody, for everything. */
   readonly access?: Access;
   /** Milliseconds from which on a single-key operation is logged; 0 or left out: none is. */
@@ -100,7 +103,7 @@ export function httpServices(options: AppOptions) {
     bodies: new BodyReader(clock, limits, counters),
     room,
     largeAnswers: new LargeAnswers(clock, limits, memory),
-    admission: new Admission(clock, metrics),
+    admission: new Admission(clock, metrics, options.refusals),
     counters,
     requestIds,
     hotAnswers: new HotAnswers(kv, counters, requestIds, access),

@@ -8,6 +8,7 @@
  *
  * Invariant: a request that is refused has had no effect.
  */
+import { LastMinute } from "../../base/last-minute.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
@@ -46,11 +47,13 @@ export class Admission {
   readonly load: ConcurrencyLimit;
   readonly #clock: Clock;
   readonly #queue = new FairQueue<Waiter>();
+  readonly #refusals: LastMinute;
   #waitingBytes = 0;
   #refused = 0;
   #isServing = false;
 
-  constructor(clock: Clock, metrics?: Metrics) {
+  constructor(clock: Clock, metrics?: Metrics, refusals = new LastMinute()) {
+    this.#refusals = refusals;
     this.#clock = clock;
     this.load = new ConcurrencyLimit(clock, () => this.#serve());
     metrics?.count(
@@ -85,7 +88,7 @@ export class Admission {
     );
     const isRefused =
       waiting >= (lane?.room ?? Infinity) || fullness >= (waiting < ROOM_MIN ? 2 : 1);
-    if (isRefused) this.#refused++;
+    if (isRefused) this.#countRefusal();
     return isRefused;
   }
 
@@ -105,9 +108,14 @@ export class Admission {
     if (applicant.patienceMs === Infinity) return;
     waiter.timer = this.#clock.after(applicant.patienceMs, () => {
       this.#remove(waiter);
-      this.#refused++;
+      this.#countRefusal();
       applicant.refuse();
     });
+  }
+
+  #countRefusal(): void {
+    this.#refused++;
+    this.#refusals.add(this.#clock.monoMs());
   }
 
   #serve(): void {

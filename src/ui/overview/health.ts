@@ -30,6 +30,8 @@ export function healthOf(sample: LiveSample): Health {
       title: `${listed(syncing)} ${syncing.length === 1 ? "is" : "are"} catching up`,
       detail: `It gets what it missed before it speaks for its partitions again. Reads and writes go on.`,
     };
+  const strained = underStrain(nodes);
+  if (strained !== undefined) return strained;
   const held = hints.reduce((sum, { count }) => sum + count, 0);
   if (held > 0) {
     const oldest = Math.min(...hints.map(({ oldestMs }) => oldestMs));
@@ -45,6 +47,32 @@ export function healthOf(sample: LiveSample): Health {
     detail:
       `${formatCount(cluster.q)} partitions in ${counted(copies, "copy", "copies")} each; ` +
       "every owner is up and holds what it should.",
+  };
+}
+
+/** Slow nodes and refused requests; `undefined` where there are neither. */
+function underStrain(nodes: LiveSample["nodes"]): Health | undefined {
+  const slow = nodes.filter((node) => node.slow);
+  const overloaded = nodes.filter((node) => node.refusedLastMinute);
+  if (slow.length + overloaded.length === 0) return undefined;
+  const names = (some: typeof nodes): string => listed(some.map(({ id }) => id));
+  const refused = overloaded.reduce((sum, node) => sum + (node.refusedLastMinute ?? 0), 0);
+  const delayMs = Math.max(0, ...slow.map((node) => node.delayMs ?? 0));
+  const [verb, its] = slow.length === 1 ? ["is", "its"] : ["are", "their"];
+  const titles = [
+    slow.length > 0 && `${names(slow)} ${verb} slow`,
+    refused > 0 && `${names(overloaded)} refused requests`,
+  ];
+  const details = [
+    delayMs > 0 && `Work waits there for up to ${formatCount(delayMs)} ms.`,
+    slow.length > 0 && `Other nodes take over ${its} writes, and all data stays replicated.`,
+    refused > 0 &&
+      `${counted(refused, "request")} got 503 in the last minute because of overload, and had no effect.`,
+  ];
+  return {
+    level: "warn",
+    title: titles.filter(Boolean).join("; "),
+    detail: details.filter(Boolean).join(" "),
   };
 }
 

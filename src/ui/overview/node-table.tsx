@@ -10,6 +10,12 @@ import { type Column, Table, column, numbers } from "../parts/table.tsx";
 const PHI_HINT =
   "How long nothing was heard of it, against what is usual; the greater, the likelier it is down";
 
+const REFUSED: Column<NodeSummary> = numbers(
+  "Refused",
+  ({ refusedLastMinute = 0 }) => formatCount(refusedLastMinute),
+  "Requests that it refused in the last minute because it was overloaded",
+);
+
 export function NodeTable({ sample }: { readonly sample: LiveSample }) {
   const { nodes, node: self } = sample;
   const colourOf = coloursOf(nodes.map(({ id }) => id));
@@ -17,7 +23,7 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
   const bytesMost = Math.max(1, ...nodes.map(({ bytes }) => bytes));
   const columns: readonly Column<NodeSummary>[] = [
     column("Node", (node) => <Name node={node} isSelf={node.id === self} />),
-    column("State", ({ state }) => <NodeState state={state} />),
+    column("State", ({ state, slow }) => <NodeState state={state} slow={slow} />),
     numbers("Phi", ({ id, phi }) => (id === self ? "" : phi.toFixed(1)), PHI_HINT),
     column("Zone", ({ zone }) => zoneText(zone)),
     column("Load, of all copies", ({ partitions }) => (
@@ -28,6 +34,7 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
     )),
     numbers("Keys", ({ keys }) => formatCount(keys), "Of which this node has a copy"),
     numbers("Hints for it", ({ hintsFor }) => formatCount(hintsFor)),
+    ...(nodes.some(({ refusedLastMinute }) => refusedLastMinute) ? [REFUSED] : []),
   ];
   return (
     <Table

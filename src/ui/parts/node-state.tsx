@@ -1,11 +1,17 @@
 /** A node's state as a mark and a word: the word is what counts, the colour only helps. */
 import type { NodeSummary } from "../../quorum/administration.ts";
 
-export function NodeState({ state }: { readonly state: NodeSummary["state"] }) {
+interface NodeStateProps {
+  readonly state: NodeSummary["state"];
+  readonly slow?: NodeSummary["slow"] | undefined;
+}
+
+export function NodeState({ state, slow }: NodeStateProps) {
+  const word = slow && state === "up" ? "slow" : state;
   return (
     <span class="state">
-      <i class={`dot is-${state}`} aria-hidden="true" />
-      {state}
+      <i class={`dot is-${word}`} aria-hidden="true" />
+      {word}
     </span>
   );
 }

@@ -110,7 +110,7 @@ function NodeList({ nodes, colourOf, focused, onFocus }: NodeListProps) {
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
   return (
     <ul class="plain ring-nodes" aria-label="Owners; press one to see its partitions alone">
-      {nodes.map(({ id, state, zone, partitions }) => (
+      {nodes.map(({ id, state, slow, zone, partitions }) => (
         <li key={id}>
           <button
             type="button"
@@ -123,7 +123,7 @@ function NodeList({ nodes, colourOf, focused, onFocus }: NodeListProps) {
             <span>
               {id} <small>{zoneText(zone)}</small>
             </span>
-            <NodeState state={state} />
+            <NodeState state={state} slow={slow} />
             <span />
             <small>
               {counted(partitions, "copy", "copies")} of partitions,{" "}
