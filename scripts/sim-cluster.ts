@@ -18,6 +18,8 @@ const KIND_RUNS: readonly OwnRun[] = [
   "linked",
   "kind changes",
   "flood",
+  "catch-up",
+  "timeouts",
   "slow node",
 ];
 const SEEDS_END = 2 ** 31;

@@ -167,8 +167,8 @@ export const KNOBS = {
     "Time for one request that brings no X-Timeout. Longer: rides out slow disks; clients wait longer for an " +
     "error. At most request-timeout-max."),
   replicaTimeoutMs: knob("requests", duration("1ms", "10m"), ms("500ms"),
-    "Time for one replica to answer one read or write. Shorter: a stalled node costs less; too short: slow disks " +
-    "look like dead ones. Never more than the request has left."),
+    "Time for one replica to answer one read or write, for each MiB of a larger value. Shorter: a stalled node costs " +
+    "less; too short: slow disks look like dead ones. Never more than the request has left."),
   requestTimeoutMaxMs: knob("requests", duration("1ms", "10m"), ms("60s"),
     "The longest X-Timeout that is accepted. Part of the relation that keeps deletes deleted: see gc-delay."),
   keyBytesMax: knob("requests", size("1", "1KiB"), 256,

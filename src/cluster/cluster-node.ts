@@ -54,7 +54,7 @@ export class ClusterNode {
     this.load = load;
     this.tombstones = new Tombstones(node);
     const antiEntropy = new AntiEntropy(node, this.tombstones);
-    const handoff = new HintedHandoff(node);
+    const handoff = new HintedHandoff(node, antiEntropy);
     const buckets = new BucketExchange(node);
     this.ring = new RingChange(node, antiEntropy, buckets);
     const { layouts } = this.ring;

@@ -40,6 +40,7 @@ export type OwnRun =
   | "strong commands"
   | "strong retries"
   | "flood"
+  | "timeouts"
   | "catch-up"
   | "slow node"
   | "large"

@@ -36,6 +36,7 @@ import type { OwnRun } from "./bugs.ts";
 import type { HuntedRun } from "./hunt.ts";
 import { runStrongRetries } from "../support/strong-retries-run.ts";
 import { runCatchUp } from "../support/catch-up-run.ts";
+import { runTimeouts } from "../support/timeouts-run.ts";
 import { runFlood } from "../support/flood-run.ts";
 import { runSlowNode } from "../support/slow-node-run.ts";
 
@@ -99,6 +100,7 @@ const OWN_RUNS = {
   "strong commands": runStrongCommands,
   "strong retries": runStrongRetries,
   flood: runFlood,
+  timeouts: runTimeouts,
   "catch-up": runCatchUp,
   "slow node": (seed) => runSlowNode(seed),
   large: runLarge,

@@ -74,4 +74,76 @@ export const LOAD: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "paced-without-quorum",
+    what: "Catching up makes room for clients while no quorum serves them.",
+    foundBy: "timeouts",
+    edits: [
+      {
+        file: "cluster/pacing/background-pace.ts",
+        find: "if (this.load.awaitsQuorum?.() === true) return 1;",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "backlog-forgotten",
+    what: "The keys that a slow replica's backlog has no room for wait for the next round of anti-entropy.",
+    foundBy: "timeouts",
+    edits: [
+      {
+        file: "cluster/handoff/backlog-repair.ts",
+        find: "backlog.partitions.add(place.partition);",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "equal-retries",
+    what: "Each retry of a write has as little time as the attempt that timed out.",
+    foundBy: "timeouts",
+    edits: [
+      {
+        file: "cluster/replicated/replication.ts",
+        find: "isTimeout ? 2 * patience : patience",
+        replace: "patience",
+      },
+    ],
+  },
+  {
+    name: "long-first-open",
+    what: "A circuit breaker stays open for a second after a short stall.",
+    foundBy: "timeouts",
+    edits: [
+      {
+        file: "cluster/peers/peer-breaker.ts",
+        find: "FIRST_OPEN_MS = 100;",
+        replace: "FIRST_OPEN_MS = 1000;",
+      },
+    ],
+  },
+  {
+    name: "late-link-dropped",
+    what: "A link whose messages are steadily a little late is closed.",
+    foundBy: "timeouts",
+    edits: [
+      {
+        file: "cluster/peers/peer-server-link.ts",
+        find: "isStarved && this.age",
+        replace: "this.age",
+      },
+    ],
+  },
+  {
+    name: "one-timeout-for-all-sizes",
+    what: "A large value has as little time as a small one.",
+    foundBy: "timeouts",
+    edits: [
+      {
+        file: "cluster/peers/transfer-time.ts",
+        find: "Math.max(1, bytes / BYTES_PER_TIMEOUT)",
+        replace: "1",
+      },
+    ],
+  },
 ];

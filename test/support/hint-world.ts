@@ -143,6 +143,9 @@ export class HintWorld {
   readonly incarnations = new Map<NodeId, number>();
   layoutNodes: readonly NodeId[] = NAMES;
   owners: readonly NodeId[] = [SELF, B, C];
+  /** Partitions whose trees were pushed to another node, and how that ends. */
+  readonly pushed: number[] = [];
+  isPushComplete = true;
   private readonly changes: Partial<HintOptions>;
 
   private constructor(
@@ -171,7 +174,7 @@ export class HintWorld {
       ...{ partition: 7, internalKey, fingerprint: 7, hashLow: 7, hashHigh: 7 },
     });
     this.hints = this.local.hints;
-    this.handoff = new HintedHandoff(this.local);
+    this.handoff = new HintedHandoff(this.local, { push: (partition) => this.push(partition) });
     this.handoff.start();
   }
 
@@ -199,6 +202,11 @@ export class HintWorld {
     if (how === "clean") await this.opened.close();
     const disk = how === "clean" ? this.disk : this.disk.powerLoss("strict");
     return HintWorld.on(disk, this.clock, this.peers, this.changes);
+  }
+
+  private async push(partition: number) {
+    this.pushed.push(partition);
+    return { isComplete: this.isPushComplete, bytesSent: 0 };
   }
 
   view(): ClusterView {

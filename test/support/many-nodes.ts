@@ -399,7 +399,9 @@ export class ManyNode {
     });
     const { local } = this;
     this.hints = local.hints;
-    this.handoff = new HintedHandoff(local);
+    this.handoff = new HintedHandoff(local, {
+      push: async () => ({ isComplete: false, bytesSent: 0 }),
+    });
     this.handoff.start();
     this.extension = cluster.options.extend?.(this);
     this.exchange = new BucketExchange(local);

@@ -25,6 +25,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { Routine } from "../pacing/routine.ts";
 import type { HintsHeldReply } from "../peers/peer-messages.ts";
 import { HintSender, currentRecord, jittered } from "./hint-sender.ts";
+import { BacklogRepair, type TreePusher } from "./backlog-repair.ts";
 import { Deliveries } from "./deliveries.ts";
 import type { UnacknowledgedKeys } from "./unacknowledged-keys.ts";
 
@@ -44,16 +45,18 @@ export class HintedHandoff implements Mechanism {
   private readonly hints: HintStore;
   readonly deliveries: Deliveries;
   private readonly unacknowledged: UnacknowledgedKeys;
+  private readonly backlog: BacklogRepair;
   private readonly appearances = new Map<NodeId, Appearance>();
   /** Incarnations that said themselves that they are alive; one entry for each node of the cluster. */
   private readonly alive = new Map<NodeId, number>();
   /** What had been lost of each target's hints when it asked last: a repair that it reports began after that. */
   private readonly lossesTold = new Map<NodeId, number>();
-  /** Targets with a sweep or a conversion under way. */
+  /** Targets with a sweep, a conversion or the repair of a backlog under way. */
   private readonly housekeeping = new Set<NodeId>();
   private readonly looks: Routine;
 
-  constructor(node: LocalNode) {
+  constructor(node: LocalNode, antiEntropy: TreePusher) {
+    this.backlog = new BacklogRepair(node, antiEntropy);
     this.node = node;
     this.hints = node.hints;
     this.deliveries = new Deliveries(node);
@@ -122,7 +125,8 @@ export class HintedHandoff implements Mechanism {
     this.deliveries.counters.unacknowledged++;
     if (this.unacknowledged.note(target, internalKey)) return;
     this.deliveries.counters.forgotten++;
-    this.hints.needsRepair.mark(target, "unacknowledged");
+    if (!this.backlog.note(target, internalKey))
+      this.hints.needsRepair.mark(target, "unacknowledged");
   }
 
   defineMetrics(metrics: Metrics): void {
@@ -157,6 +161,22 @@ export class HintedHandoff implements Mechanism {
     this.viewChanged();
     for (const target of this.hints.targets())
       if (this.hints.isSweepDue(target)) this.keepHouse(target, () => this.hints.sweep(target));
+    const { view } = this.node;
+    for (const target of this.backlog.targets())
+      if (!view.planned.has(target)) this.backlog.forget(target);
+      else if (view.isServing(target) && this.unacknowledged.countOf(target) === 0)
+        this.repairBacklog(target);
+  }
+
+  private repairBacklog(target: NodeId): void {
+    const { needsRepair } = this.hints;
+    this.keepHouse(target, async () => {
+      await this.backlog.push(target);
+      if (this.backlog.has(target) || !needsRepair.isOnlyBacklog(target)) return;
+      // The count of losses begins anew, so a repair that the target reports later covers none of them.
+      this.lossesTold.set(target, 0);
+      await needsRepair.clear(target, needsRepair.lossesOf(target));
+    });
   }
 
   private consider(target: NodeId): void {

@@ -19,12 +19,17 @@ export const MARKS = new OwnTable("needs-repair/");
 /** The first loss, Unix ms. */
 const MARK: Message<number> = message(u64, 1);
 
+/** The reason of a loss that this node repairs itself (`backlog-repair.ts`). */
+export const BACKLOG_LOSS = "backlog";
+
 export class NeedsRepair {
   private readonly store: Store;
   private readonly clock: Clock;
   private readonly logger: Logger;
   /** Losses of each marked target since the start, the mark that was found then counting as one. */
   private readonly losses = new Map<NodeId, number>();
+  /** Targets whose losses are all `BACKLOG_LOSS`, and of this life. */
+  private readonly onlyBacklog = new Set<NodeId>();
   /** Marks that are in the store or on their way. */
   private readonly written = new Set<NodeId>();
   /** Hints were lost, and nobody knows for which nodes: all are marked, except those that have been repaired since. */
@@ -54,6 +59,10 @@ export class NeedsRepair {
 
   has(target: NodeId): boolean {
     return this.losses.has(target) || (this.isAnybodyMarked && !this.repaired.has(target));
+  }
+
+  isOnlyBacklog(target: NodeId): boolean {
+    return this.onlyBacklog.has(target) && !this.isAnybodyMarked;
   }
 
   /** How much has been lost, for `clear`. */
@@ -87,6 +96,8 @@ export class NeedsRepair {
   lose(target: NodeId, reason: string): void {
     const before = this.lossesOf(target);
     this.losses.set(target, before + 1);
+    if (reason !== BACKLOG_LOSS) this.onlyBacklog.delete(target);
+    else if (before === 0) this.onlyBacklog.add(target);
     if (before === 0) this.logger.warn("hints_lost", { target, reason });
   }
 
@@ -113,6 +124,7 @@ export class NeedsRepair {
     if (this.lossesOf(target) !== losses) return;
     if (this.isAnybodyMarked) this.repaired.add(target);
     if (!this.losses.delete(target)) return;
+    this.onlyBacklog.delete(target);
     this.written.delete(target);
     await this.store.apply(new WriteBatch().delete(MARKS.key(target)));
   }

@@ -29,6 +29,7 @@ import { type Bucket, Buckets, type KeyPlace } from "../buckets/bucket-propertie
 import { HintStore } from "../hints/hint-store.ts";
 import { KeyCount } from "../keyspace/key-count.ts";
 import { type Store, originIdOf } from "../../storage/store.ts";
+import { awaitsQuorum } from "../view/missing-quorum.ts";
 import { BackgroundPace } from "../pacing/background-pace.ts";
 import { Deadlines, readTimeout } from "../pacing/deadlines.ts";
 import type { Peers, StatusReply } from "../peers/peer-messages.ts";
@@ -105,7 +106,7 @@ export class LocalNode {
   readonly amnesia: Amnesia;
   readonly leftOver = new LeftOver();
   /** What clients want of this node, also by way of others; background work makes room for it. */
-  readonly foreground = { inFlight: 0, operations: 0 };
+  readonly foreground = { inFlight: 0, operations: 0, awaitsQuorum: () => awaitsQuorum(this.view) };
   readonly pace: BackgroundPace;
   readonly deadlines: Deadlines;
   /** Writes of clients under way, by the view that they began with. */

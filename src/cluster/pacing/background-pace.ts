@@ -4,6 +4,7 @@
  *
  *   share of time    1 with no clients about, falling in a straight line to `SHARE_MIN` as the node gets busy: never to
  *                    nothing, or a busy cluster would stay unequal for ever
+ *                    1 as well while clients wait for a quorum that only catching up can bring back
  *   busy             the largest of: operations under way, operations a second, lateness of the loop, each as a part of
  *                    what counts as full
  *   bytes a second   at most `bytesPerSecond` times the share, on the network and the disks: what
@@ -42,6 +43,8 @@ export interface ForegroundLoad {
   readonly inFlight: number;
   /** Operations so far. */
   readonly operations: number;
+  /** Clients cannot be served before a node has caught up, so making room for them would only prolong that. */
+  awaitsQuorum?(): boolean;
 }
 
 export class BackgroundPace {
@@ -72,6 +75,7 @@ export class BackgroundPace {
   get share(): number {
     const { inFlight, operations } = this.load;
     this.sample(operations);
+    if (this.load.awaitsQuorum?.() === true) return 1;
     const late = Math.max(0, this.lateMs - LATE_IDLE_MS) / (LATE_BUSY_MS - LATE_IDLE_MS);
     const rate = this.perSecond / OPERATIONS_PER_SECOND_BUSY;
     const busy = Math.min(1, Math.max(inFlight / IN_FLIGHT_BUSY, rate, late));

@@ -11,7 +11,7 @@
  *
  * Two quartz clocks drift apart, so the least lag is forgotten slowly. Where the clock of the sender stood still, as
  * that of a virtual machine does that is moved, every message looks old from then on, and no network keeps all of them
- * for as long: `isOff` says so, and a new link measures anew.
+ * for as long: `isOff` says so, and where requests starve of it a new link measures anew.
  */
 
 /** Above the drift of any two clocks: 1,000 ppm. */

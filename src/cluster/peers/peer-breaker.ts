@@ -2,9 +2,12 @@
  * A circuit breaker for one peer: when requests keep failing, nobody waits for that peer for a while, then one request
  * finds out.
  *
- *   closed --5 failures in a row, or more than half of the last 20--> open --1 s--> half-open: one probe
+ *   closed --5 failures in a row, or more than half of the last 20--> open --wait--> half-open: one probe
  *     ^                                                                 ^-------------- it fails
  *     +---------------------------- any success ------------------------------------------- it succeeds
+ *
+ * The first wait is `FIRST_OPEN_MS`: a peer that has only stalled may be needed for every quorum, and all requests fail
+ * while the breaker is open. After a probe that failed it is `OPEN_MS`.
  *
  * Local to this node: it says nothing about membership (Nygard, "Release It!").
  */
@@ -13,6 +16,7 @@ const CONSECUTIVE_MAX = 5;
 const WINDOW = 20;
 const WINDOW_FAILURES_MAX = WINDOW / 2;
 const WINDOW_MASK = 2 ** WINDOW - 1;
+export const FIRST_OPEN_MS = 100;
 export const OPEN_MS = 1000;
 
 export class Breaker {
@@ -47,8 +51,8 @@ export class Breaker {
     this.consecutive++;
     this.note(1);
     if (this.state === "probing" || (this.state === "closed" && this.isTooMuch())) {
+      this.openUntilMs = nowMs + (this.state === "closed" ? FIRST_OPEN_MS : OPEN_MS);
       this.state = "open";
-      this.openUntilMs = nowMs + OPEN_MS;
     }
   }
 

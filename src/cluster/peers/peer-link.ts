@@ -29,6 +29,7 @@ import {
   type PeerReply,
   type PeerRequest,
 } from "./peer-messages.ts";
+import { BYTES_PER_TIMEOUT } from "./transfer-time.ts";
 import { isTraceable } from "./peer-trace.ts";
 import {
   BATCH_HEAD_BYTES,
@@ -81,9 +82,9 @@ export class PeerCounters {
   waitingBytes = 0;
 }
 
-/** From a request to its reply, or to the end of its time. */
 const LATE_MS = 20;
 
+/** From a request to its reply, or to the end of its time. */
 export type PeerTimes = Readonly<Record<PeerRequest["kind"], Histogram>>;
 
 export interface LinkContext extends ConnectionPorts {
@@ -124,6 +125,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
   /** In order of priority. */
   private readonly queues = [this.replica, this.client, this.repair] as const;
   private readonly inFlight = new SlotMap<number, Call>();
+  /** A call with more than `BYTES_PER_TIMEOUT`; the next one replaces it once it is settled. */
+  private largeCall: Call | undefined;
   private lastId = 0;
   /** Of this link in `counters.waitingBytes`. */
   private accountedBytes = 0;
@@ -204,6 +207,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
       return call.reject(this.notSent("overloaded"));
     }
     this.lastId = call.id;
+    if (writer.length - start > BYTES_PER_TIMEOUT && this.largeCall?.isSettled !== false)
+      this.largeCall = call;
     queue.push(call, start);
     this.breaker.begin();
     this.account();
@@ -330,13 +335,21 @@ export class PeerLink implements ConnectionEvents, Flushable {
 
   private timedOut(call: Call, outcome: PeerError["outcome"], nowMs: number): void {
     const isTelling =
-      call.deadlineMs - call.startMs >= TELLING_TIMEOUT_MS && this.connection.isOpen;
+      call.deadlineMs - call.startMs >= TELLING_TIMEOUT_MS &&
+      this.connection.isOpen &&
+      !this.isBehindLarge(call);
     if (isTelling) this.breaker.failed(nowMs);
     else if (call.isProbe) this.breaker.probeAbandoned();
     this.context.counters.timeouts++;
     this.noteIfLate(call, nowMs);
     call.times.record(nowMs - call.startMs);
     this.settleWith(call, new PeerError(outcome, "timeout", this.node));
+  }
+
+  /** A call that waits behind a large record says nothing about the peer, and must not cost that record its link. */
+  private isBehindLarge(call: Call): boolean {
+    const { largeCall } = this;
+    return largeCall !== undefined && largeCall !== call && !largeCall.isSettled;
   }
 
   private noteIfLate({ startMs, times }: Call, nowMs: number): void {

@@ -36,6 +36,12 @@ const NODE_REPLY_BYTES_MAX = 256 * 1024 * 1024;
 /** Of replies that are small because they only say `overloaded`. */
 const EXCESS_BYTES_MAX = 1024 * 1024;
 
+/**
+ * Messages that are steadily old may come from a clock that stood still, or wait in the queue of a slow node. Closing
+ * the link loses the requests in flight, so it waits until the age takes this part of a request's budget.
+ */
+const STARVED_SHARE = 0.8;
+
 const NOT_IMPLEMENTED = failedReply(
   "not-implemented",
   "Cannot answer: this version of hutch does not know the request",
@@ -108,8 +114,12 @@ export class ServerLink implements LinkEvents, Flushable {
       const frames = new FrameReader(bytes, this.version);
       // What was under way for long has spent its time there.
       const sentMs = arrivedMs - this.age.ageOf(frames.sentAtMs, arrivedMs);
-      while (!this.isEnded && frames.next()) this.take(frames, sentMs);
-      if (this.age.isOff(arrivedMs)) this.close();
+      let isStarved = false;
+      while (!this.isEnded && frames.next()) {
+        isStarved ||= arrivedMs - sentMs > STARVED_SHARE * frames.budgetMs;
+        this.take(frames, sentMs);
+      }
+      if (isStarved && this.age.isOff(arrivedMs)) this.close();
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       counters.badFrames++;

@@ -23,6 +23,7 @@ import { levelConsistency, neededOf, quorumOf } from "../../quorum/parse-consist
 import { ReadQuorum } from "../../quorum/read-quorum.ts";
 import { readTimeout } from "../pacing/deadlines.ts";
 import { sessionUnsatisfied, unavailable } from "../request/errors.ts";
+import { timeoutForReading } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Coordination } from "./coordination.ts";
@@ -166,11 +167,26 @@ export class ReadOperation {
       knownDigest: own === undefined ? EMPTY_BYTES : stateDigest(own),
       trace: options.trace,
     } as const;
-    const timeoutMs = Math.min(node.config.replicaTimeoutMs, leftMs);
-    node.peers.call(replica.node, message, timeoutMs, "replica").then(
+    const { replicaTimeoutMs } = node.config;
+    const timeoutMs = Math.min(
+      timeoutForReading(replicaTimeoutMs, this.place.bucket.properties),
+      leftMs,
+    );
+    const call = node.peers.call(replica.node, message, timeoutMs, "replica");
+    if (timeoutMs > replicaTimeoutMs) this.askNextUnless(call, replicaTimeoutMs);
+    call.then(
       (reply) => this.answered(replica, reply, own),
       (thrown: unknown) => this.failed(replica, thrown),
     );
+  }
+
+  /** A replica that may be sending a large value keeps its time. It may also be dead, so the next one is asked too. */
+  private askNextUnless(call: Promise<PeerReply>, withinMs: number): void {
+    const { clock, deadlines } = this.node;
+    const cancel = deadlines.alarm(clock.monoMs() + withinMs, () => {
+      if (!this.isDone) this.askNext();
+    });
+    call.then(cancel, cancel);
   }
 
   private answered(replica: ActingReplica, reply: PeerReply, own: Uint8Array | undefined): void {

@@ -6,6 +6,7 @@
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { decodeRecord } from "../../causality/record.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { timeoutForBytes } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { PeerError, type PeerRequest } from "../peers/peer-messages.ts";
 import type { ActingReplica } from "../view/replica-set.ts";
@@ -98,7 +99,8 @@ export class ReadRepair {
             record,
             side,
           };
-    const reply = await peers.call(node, message, config.replicaTimeoutMs, "repair");
+    const timeoutMs = timeoutForBytes(config.replicaTimeoutMs, record.length);
+    const reply = await peers.call(node, message, timeoutMs, "repair");
     return reply.kind === "stored";
   }
 }

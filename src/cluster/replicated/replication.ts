@@ -29,6 +29,7 @@ import {
   type PeerRequest,
   type SideEntry,
 } from "../peers/peer-messages.ts";
+import { timeoutForBytes } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Expiring } from "../pacing/deadlines.ts";
 import type { WritePlan } from "../replica/record-writer.ts";
@@ -210,12 +211,14 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.giveUp(undefined);
   }
 
-  private send(share: Share): void {
+  /** @param patience doubles with each timeout: a late reply is discarded, so equal attempts would all fail alike */
+  private send(share: Share, patience = 1): void {
     const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
-    const timeoutMs = Math.min(this.node.config.replicaTimeoutMs, Math.max(1, leftMs));
+    const attemptMs = timeoutForBytes(this.node.config.replicaTimeoutMs, this.record.length);
+    const timeoutMs = Math.min(patience * attemptMs, Math.max(1, leftMs));
     this.node.peers.call(share.node, this.messageFor(share), timeoutMs, "replica").then(
       (reply) => this.answered(share, reply),
-      (thrown: unknown) => this.unanswered(share, thrown),
+      (thrown: unknown) => this.unanswered(share, thrown, patience),
     );
   }
 
@@ -251,10 +254,11 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.look();
   }
 
-  private unanswered(share: Share, thrown: unknown): void {
+  private unanswered(share: Share, thrown: unknown, patience: number): void {
     const isTimeout = thrown instanceof PeerError && thrown.reason === "timeout";
     const isSilent = thrown instanceof PeerError && MAY_ANSWER_LATER.has(thrown.reason);
-    if (share.role === "primary" && isSilent && this.tryAgainLater(share)) return;
+    const nextPatience = isTimeout ? 2 * patience : patience;
+    if (share.role === "primary" && isSilent && this.tryAgainLater(share, nextPatience)) return;
     this.missed(share, isTimeout ? "timeout" : "failed");
   }
 
@@ -270,17 +274,17 @@ export class Replication implements WritePlan, Expiring, StoredHere {
    * answer, or be down for the failure detector too, and then somebody may stand in. False where it is no longer
    * needed.
    */
-  private tryAgainLater(share: Share): boolean {
+  private tryAgainLater(share: Share, patience: number): boolean {
     const { clock, deadlines } = this.node;
     const nextMs = clock.monoMs() + AGAIN_MS;
     if (this.isSettled || nextMs >= this.deadlineMonoMs || this.isDownNow(share.owner))
       return false;
-    deadlines.alarm(nextMs, () => this.tryAgain(share));
+    deadlines.alarm(nextMs, () => this.tryAgain(share, patience));
     return true;
   }
 
-  private tryAgain(share: Share): void {
-    if (!this.isSettled && !this.isDownNow(share.owner)) this.send(share);
+  private tryAgain(share: Share, patience: number): void {
+    if (!this.isSettled && !this.isDownNow(share.owner)) this.send(share, patience);
     else this.missed(share, "timeout");
   }
 

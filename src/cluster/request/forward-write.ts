@@ -12,6 +12,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import { WriteQuorum } from "../../quorum/write-quorum.ts";
 import { writeIndeterminate } from "./errors.ts";
+import { timeoutForBytes } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { COMMAND_VERSION } from "../peers/peer-protocol.ts";
 import { errorOfReply } from "../peers/peer-failure.ts";
@@ -50,7 +51,8 @@ export class WriteForwarding {
       request: { ...request, timeoutMs: Math.ceil(leftMs) },
       trace: request.trace,
     } as const;
-    const timeoutMs = isOnly ? leftMs : Math.min(config.replicaTimeoutMs, leftMs);
+    const attemptMs = timeoutForBytes(config.replicaTimeoutMs, request.value.length);
+    const timeoutMs = isOnly ? leftMs : Math.min(attemptMs, leftMs);
     const startedMs = clock.monoMs();
     const reply = await this.ask(node, message, startedMs + timeoutMs);
     const name = this.node.view.nameOf(node);

@@ -7,6 +7,7 @@
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { timeoutForBytes, timeoutForReading } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { PeerError } from "../peers/peer-messages.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
@@ -24,6 +25,7 @@ export class LeaderRoute {
   private readonly node: LocalNode;
   private readonly deadlineMonoMs: number;
   private readonly request: WriteRequest | undefined;
+  private readonly attemptMs: number;
   private readonly candidates: NodeId[];
   private refusal: HutchError | undefined;
   private isInDoubt = false;
@@ -40,6 +42,11 @@ export class LeaderRoute {
     this.node = node;
     this.deadlineMonoMs = deadlineMonoMs;
     this.request = request;
+    const { replicaTimeoutMs } = node.config;
+    this.attemptMs =
+      request === undefined
+        ? timeoutForReading(replicaTimeoutMs, place.bucket.properties)
+        : timeoutForBytes(replicaTimeoutMs, request.value.length);
     const promised = source === "owner" ? undefined : copies.leaderElsewhere(place);
     const others =
       source === "client"
@@ -73,7 +80,7 @@ export class LeaderRoute {
   private get timeoutMs(): number {
     const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
     const mayGoOn = this.isRepeatable && this.candidates.length > 0;
-    return mayGoOn ? Math.min(leftMs, this.node.config.replicaTimeoutMs) : leftMs;
+    return mayGoOn ? Math.min(leftMs, this.attemptMs) : leftMs;
   }
 
   /** Throws what no other node would answer otherwise, and what must not be asked twice. */

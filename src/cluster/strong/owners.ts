@@ -3,6 +3,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { OwnerSets } from "../../quorum/agreement.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { timeoutForBytes, timeoutForReading } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { ask } from "../peers/topics.ts";
 import {
@@ -52,11 +53,11 @@ export class StrongOwners {
     own?: Promise<ReplicaReply>,
     missed?: (owner: NodeId) => void,
   ): Promise<Heard> {
-    const { clock, config, id } = this.node;
+    const { clock, id } = this.node;
     own?.catch(() => undefined); // it may fail when nobody waits for it any more
     const startedMs = clock.monoMs();
     const leftMs = Math.min(ROUND_MS_MAX, deadlineMonoMs - startedMs);
-    const timeoutMs = Math.min(config.replicaTimeoutMs, leftMs);
+    const timeoutMs = Math.min(this.attemptMsOf(question), leftMs);
     if (timeoutMs <= 0) return NOTHING;
     const heard = new Map<NodeId, ReplicaReply>();
     const body = STRONG_QUESTION.encode(question);
@@ -89,6 +90,15 @@ export class StrongOwners {
     });
     timer?.cancel();
     return clock.monoMs() - startedMs > ROUND_MS_MAX ? NOTHING : new Map(heard);
+  }
+
+  private attemptMsOf(question: StrongQuestion): number {
+    const { replicaTimeoutMs } = this.node.config;
+    if (question.kind === "accept")
+      return timeoutForBytes(replicaTimeoutMs, question.record.length);
+    if (question.kind !== "look" && question.kind !== "promise") return replicaTimeoutMs;
+    const { bucket } = this.node.locate(question.internalKey);
+    return timeoutForReading(replicaTimeoutMs, bucket.properties);
   }
 
   private async wordOf(owner: NodeId, body: Uint8Array, timeoutMs: number): Promise<ReplicaReply> {

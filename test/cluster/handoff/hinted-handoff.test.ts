@@ -282,6 +282,33 @@ test("keys beyond the bound are not kept, and their target is marked", async () 
   expect(world.handoff.deliveries.counters.forgotten).toBe(1);
 });
 
+async function overflowed(): Promise<HintWorld> {
+  const world = await HintWorld.start();
+  world.set(B, "alive");
+  for (let i = 0; i <= UNACKNOWLEDGED_KEYS_MAX; i++)
+    world.handoff.noteUnacknowledged(B, keyOf(`k${i}`));
+  return world;
+}
+
+test("the mark of an overflow stays until the partitions of the dropped keys are pushed", async () => {
+  const world = await overflowed();
+  world.isPushComplete = false;
+  await world.pass(8000);
+  expect(new Set(world.pushed)).toEqual(new Set([7]));
+  expect(world.hints.needsRepair.has(B)).toBe(true);
+  world.isPushComplete = true;
+  await world.pass(2000);
+  expect(world.hints.needsRepair.has(B)).toBe(false);
+});
+
+test("that push leaves a mark to which another loss has contributed", async () => {
+  const world = await overflowed();
+  world.hints.needsRepair.mark(B, "damaged");
+  await world.pass(8000);
+  expect(world.pushed).toEqual([7]);
+  expect(world.hints.needsRepair.has(B)).toBe(true);
+});
+
 test("a hint that is too old is not sent but dropped, and its target marked", async () => {
   const world = await HintWorld.start({ hintTtlMs: HOUR, hintWindowMs: HOUR });
   await world.add("old", "v");

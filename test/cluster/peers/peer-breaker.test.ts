@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { Breaker, OPEN_MS } from "../../../src/cluster/peers/peer-breaker.ts";
+import { Breaker, FIRST_OPEN_MS, OPEN_MS } from "../../../src/cluster/peers/peer-breaker.ts";
 
 /** `f` a failure, `s` a success, at time 0. */
 function after(outcomes: string): Breaker {
@@ -27,8 +27,8 @@ describe("breaker", () => {
 
   test("open, it lets one request through after a while, and the next only after that one", () => {
     const breaker = after("fffff");
-    expect(breaker.allows(OPEN_MS - 1)).toBe(false);
-    expect(breaker.allows(OPEN_MS)).toBe(true);
+    expect(breaker.allows(FIRST_OPEN_MS - 1)).toBe(false);
+    expect(breaker.allows(FIRST_OPEN_MS)).toBe(true);
     breaker.begin();
     expect(breaker.allows(OPEN_MS)).toBe(false);
     breaker.failed(OPEN_MS);

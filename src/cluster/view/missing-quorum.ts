@@ -1,0 +1,22 @@
+/** Is a partition of this node without a quorum of serving owners until a node that is syncing has caught up? */
+import { ownersOf } from "../../ring/layout.ts";
+import type { ClusterView } from "./cluster-view.ts";
+
+/** A view is immutable, so each is looked at once. */
+const answers = new WeakMap<ClusterView, boolean>();
+
+export function awaitsQuorum(view: ClusterView): boolean {
+  return answers.getOrInsertComputed(view, hasAwaitingPartition);
+}
+
+function hasAwaitingPartition(view: ClusterView): boolean {
+  const { readLayout, self } = view;
+  const isSyncing = (id: string): boolean => view.isUp(id) && !view.isServing(id);
+  if (view.isWhole || !readLayout.members.some(({ id }) => isSyncing(id))) return false;
+  for (let partition = 0; partition < readLayout.q; partition++) {
+    const owners = ownersOf(readLayout, partition);
+    if (!owners.includes(self) || !owners.some(isSyncing)) continue;
+    if (2 * owners.filter((id) => view.isServing(id)).length <= owners.length) return true;
+  }
+  return false;
+}

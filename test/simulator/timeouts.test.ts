@@ -1,0 +1,11 @@
+/** A timeout causes no more work and no longer outage (docs/decisions/catching-up.md). */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { freshSeeds } from "../support/fresh-seeds.ts";
+import { TIMEOUT_SCENARIOS } from "../support/timeouts-run.ts";
+
+setDefaultTimeout(120_000);
+
+const seed = freshSeeds(1)[0]!;
+
+for (const [name, run] of Object.entries(TIMEOUT_SCENARIOS))
+  test(`${name}: seed ${seed}`, () => expect(run(seed)).toBe(""));
