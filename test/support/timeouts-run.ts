@@ -50,7 +50,8 @@ function overflowingBacklog(seed: number): string {
   const [{ local }, slow] = [cluster.clusterOf(0), cluster.clusterOf(2).local];
   let hasLeftService = false;
   slow.events.viewChanged.on(() => void (hasLeftService ||= !cluster.isServing(2)));
-  cluster.request(0, "/v1/kv/b/first", PUT);
+  // The backlog begins with keys that exist, so that it cannot drain while the link is cut.
+  for (let at = 0; at < 8; at++) cluster.request(0, `/v1/kv/b/f${at}`, PUT);
   cluster.world.run(1000);
   const heal = cluster.world.network.block("n1", "n3");
   const placeOf = (key: string) => local.placeOf(local.bucket("b"), utf8(key));
