@@ -1,11 +1,11 @@
 /**
  * Three nodes of which one is stopped for 200 ms of each second, beside three nodes of etcd:
  *
- *   bun run bench slow-node [--rounds 5] [--seconds 6] [--rate 60] [--only hutch] [--checkout DIR]
+ *   bun run bench slow-node [--rounds 5] [--seconds 6] [--rate 60] [--only hutch] [--checkout DIR] [--no-catch-up]
  *
  * Each kind of request has an open loop of `--rate` a second through the two other nodes, and all loops run together.
  * The p99 is taken in a calm stretch, and again from 5 s after the first stop on. Of etcd the leader is stopped; any
- * node of hutch is the first owner of a third of the keys.
+ * node of hutch is the first owner of a third of the keys. The rows of `catch-up.ts` follow, from fresh clusters.
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
@@ -13,10 +13,11 @@ import { uniform } from "../src/load/key-choice.ts";
 import { Load } from "../src/load/load-generator.ts";
 import { KEY_TEXT, type Protocol, hutchProtocol, patchKey } from "../src/load/protocol.ts";
 import { Tally } from "../src/load/tally.ts";
-import type { Workload } from "../src/load/workload.ts";
+import { eachKeyOnce } from "../src/load/workload.ts";
+import { CATCH_UP_ROWS, measureCatchUp } from "./support/catch-up.ts";
 import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
 import { countProtocol } from "./support/count-protocol.ts";
-import { inMs, rangeText } from "./support/figures.ts";
+import { inMs, perSecond, rangeText } from "./support/figures.ts";
 import { only, runThrough } from "./support/run-load.ts";
 
 const { values } = parseArgs({
@@ -26,6 +27,7 @@ const { values } = parseArgs({
     rate: { type: "string", default: "60" },
     only: { type: "string" },
     checkout: { type: "string" },
+    "no-catch-up": { type: "boolean", default: false },
   },
 });
 const VALUE_BYTES = 100;
@@ -90,12 +92,6 @@ async function protocolsOf(cluster: Cluster): Promise<Protocols> {
   };
 }
 
-function eachKeyOnce(): Workload {
-  let key = 0;
-  const writes = only("write", () => key++);
-  return { ...writes, next: (operation) => key < KEYS && writes.next(operation) };
-}
-
 /** Stops the process for a part of each second. The result ends that, and leaves the process running. */
 function stutter(pid: number): () => Promise<void> {
   const ending = new AbortController();
@@ -125,7 +121,8 @@ async function measure(cluster: Cluster): Promise<Round> {
   const common = { targets: cluster.targets.toSpliced(SLOW, 1), connections: CONNECTIONS };
   const protocols = Object.entries(await protocolsOf(cluster));
   for (const [kind, protocol] of protocols)
-    if (kind !== "GET") await runThrough({ ...common, protocol, workload: eachKeyOnce() });
+    if (kind !== "GET")
+      await runThrough({ ...common, protocol, workload: eachKeyOnce("write", KEYS) });
   const loads = new Map<string, Load>();
   for (const [kind, protocol] of protocols) {
     const workload = only(kind === "GET" ? "read" : "write", uniform(new Prng(kind), KEYS));
@@ -162,15 +159,37 @@ if (stores.length === 0) {
   console.log(`Cannot measure "${values.only}": want hutch, or etcd where it is installed`);
   process.exit(64);
 }
-const rounds = stores.map((): Round[] => []);
-for (let round = 0; round < Number(values.rounds); round++)
-  for (const [at, [, start]] of stores.entries()) {
-    const cluster = await start();
-    rounds[at]!.push(await measure(cluster).finally(() => cluster.stop()));
-  }
+
+/** By store. The stores take turns, each time with a fresh cluster. */
+async function roundsOf<Result>(run: (cluster: Cluster) => Promise<Result>): Promise<Result[][]> {
+  const results = stores.map((): Result[] => []);
+  for (let round = 0; round < Number(values.rounds); round++)
+    for (const [at, [, start]] of stores.entries()) {
+      const cluster = await start();
+      results[at]!.push(await run(cluster).finally(() => cluster.stop()));
+    }
+  return results;
+}
+
+const rounds = await roundsOf(measure);
 console.log(
   `One node of three is stopped for ${STOPPED_MS} ms of each second; of etcd it is the leader.\n`,
 );
 console.log("| store | request | calm p99, ms | p99 beside it, ms | ratio (goal: 2) | failed |");
 console.log(`|${" --- |".repeat(6)}`);
 for (const [at, [name]] of stores.entries()) printRows(name, rounds[at]!);
+if (!values["no-catch-up"]) {
+  const returns = await roundsOf(measureCatchUp);
+  console.log(`\n| a node comes back | ${stores.map(([name]) => name).join(" | ")} | goal |`);
+  console.log(`|${" --- |".repeat(stores.length + 2)}`);
+  const textOf = (figure: number): string => (figure < 100 ? figure.toFixed(2) : perSecond(figure));
+  for (const [field, what, goal = ""] of CATCH_UP_ROWS) {
+    const cells = returns.map((own) =>
+      rangeText(
+        own.map((round) => round[field]),
+        textOf,
+      ),
+    );
+    console.log(`| ${what} | ${cells.join(" | ")} | ${goal} |`);
+  }
+}
