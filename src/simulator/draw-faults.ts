@@ -27,6 +27,17 @@ export interface FaultDraws {
 const ALL_CRASH_CHANCE = 0.15;
 /** A cluster that is never up for longer than it takes to start answers nobody, and proves nothing. */
 const ALL_CRASH_EVERY_MS_MIN = 4000;
+/**
+ * These strike once in a run, at an instant, and last for seconds: a node needs so long to notice them. A flood costs
+ * as much real time as all the rest of a run, so it is rare.
+ */
+const LASTING_CHANCES: Partial<Record<FaultKind, number>> = {
+  stutter: 0.3,
+  "cut link": 0.3,
+  flood: 0.1,
+};
+/** Of the run. */
+const STUTTER_PERCENT = [40, 80] as const;
 const TIMED_PER_KIND_MAX = 3;
 const FOR_MS_MIN = 100;
 /** What happens at a step and is over when the step is hardly hurts it, unless the node dies of it. */
@@ -58,7 +69,22 @@ function drawRareSync(prng: Prng, draws: FaultDraws): Fault[] {
   return [{ kind: "sync error", when: { on, nth }, ...details, sync, calls: 1 }];
 }
 
+function drawLasting(kind: FaultKind, chance: number, prng: Prng, draws: FaultDraws): Fault[] {
+  const { durationMs, forMsMax, timedChance } = draws;
+  const isDrawn = prng.chance(draws.areAll ? 1 : Math.min(chance, timedChance));
+  if (!draws.kinds.includes(kind) || !isDrawn) return [];
+  // A node that stutters is never absent, so `forMsMax` does not bind it.
+  const forMs =
+    kind === "stutter"
+      ? prng.between(...STUTTER_PERCENT) * (durationMs / 100)
+      : prng.between(forMsMax >> 1, forMsMax);
+  const when = { atMs: prng.between(0, Math.max(0, Math.floor(durationMs - forMs))) };
+  return [{ kind, when, ...detailsOf(kind, prng, draws), forMs }];
+}
+
 function drawTimed(kind: FaultKind, prng: Prng, draws: FaultDraws): Fault[] {
+  const lastingChance = LASTING_CHANCES[kind];
+  if (lastingChance !== undefined) return drawLasting(kind, lastingChance, prng, draws);
   const chance =
     kind === "all crash" ? Math.min(ALL_CRASH_CHANCE, draws.timedChance) : draws.timedChance;
   const isDrawn = prng.chance(draws.areAll ? 1 : chance);
@@ -75,7 +101,7 @@ function drawTimed(kind: FaultKind, prng: Prng, draws: FaultDraws): Fault[] {
 }
 
 function drawTriggered(prng: Prng, draws: FaultDraws): Fault[] {
-  const kinds = draws.kinds.filter((kind) => kind !== "all crash");
+  const kinds = draws.kinds.filter((kind) => kind !== "all crash" && !(kind in LASTING_CHANCES));
   if (kinds.length === 0) return [];
   const deadly = kinds.filter((kind) => DEADLY.includes(kind));
   return Array.from({ length: prng.between(0, draws.triggeredMax) }, (_, i) => {
@@ -100,6 +126,7 @@ function detailsOf(kind: FaultKind, prng: Prng, draws: FaultDraws): Omit<Fault, 
       return { ...common, nodes: order.slice(0, prng.between(1, Math.max(1, nodes >> 1))) };
     case "one way":
     case "flap":
+    case "cut link":
       return { ...common, nodes: order.slice(0, 2) };
     case "link":
       return { ...common, nodes: [], paths: drawPaths(prng) };
@@ -117,6 +144,10 @@ function detailsOf(kind: FaultKind, prng: Prng, draws: FaultDraws): Omit<Fault, 
       return { ...common, delayMs: prng.pick([20, 100, 400]) };
     case "slow node":
       return { ...common, delayMs: prng.pick([1, 3]) };
+    case "stutter":
+      return { ...common, delayMs: prng.pick([100, 200, 400]) };
+    case "flood":
+      return { ...common, delayMs: prng.pick([5, 10]) };
     default:
       return common;
   }

@@ -14,6 +14,7 @@ import {
   type ChangeKind,
   FAULT_KINDS,
   type FaultKind,
+  GRAY_KINDS,
   PLAN_FORMAT,
   type Plan,
 } from "./plan.ts";
@@ -38,6 +39,8 @@ export interface DrawOptions {
 }
 
 const CHANGING_CHANCE = 0.5;
+/** Of the rings that stay, so many meet gray failures only, and are judged on their progress. */
+const GRAY_CHANCE = 0.15;
 /** Of the run, that a fault lasts at most. */
 const LONG_SHARE = 0.3;
 /** The least that the relations of the knobs allow. */
@@ -72,6 +75,7 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
   const clients = options.clients ?? (isChanging ? 4 : 5);
   const counting = prng.fork("counting");
   const counters = isChanging ? 0 : (options.counters ?? counting.pick([0, 0, 0, 3]));
+  const isGray = !isChanging && prng.fork("gray").chance(GRAY_CHANCE);
   return {
     format: PLAN_FORMAT,
     title: `seed ${seed}`,
@@ -96,8 +100,8 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
       durationMs,
       ...(isChanging ? ABSENCES : { diskForMsMax: longMs, forMsMax: longMs }),
       clockOffsetMsMax: CLOCK_OFFSET_MS_MAX[isChanging ? "changing" : "fixed"],
-      kinds: options.faults ?? FAULT_KINDS,
-      areAll: options.faults !== undefined,
+      kinds: options.faults ?? (isGray ? GRAY_KINDS : FAULT_KINDS),
+      areAll: options.faults !== undefined || isGray,
       timedChance: isChanging ? 0.1 : 0.5,
       triggeredMax: 8,
     }),

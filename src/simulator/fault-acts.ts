@@ -4,10 +4,12 @@ import { WALL_START_MS } from "../simulated-world/clock.ts";
 import type { Heal } from "../simulated-world/network.ts";
 import type { SimCluster } from "./cluster.ts";
 import { ROOMY_BYTES, SYNC_DELAY_MS } from "./disks.ts";
+import { flood } from "./flood.ts";
 import type { Fault } from "./plan.ts";
 import type { Troubles } from "./troubles.ts";
 
 const FLAP_MS = 1000;
+const STUTTER_EVERY_MS = 1000;
 const LOOK_EVERY_MS = 50;
 const CALLS_DEFAULT = 10;
 const DELAY_MS_DEFAULT = 100;
@@ -41,6 +43,10 @@ export class FaultActs {
       case "sleep":
       case "slow node":
         return this.slow(fault, victims[0]!);
+      case "stutter":
+        return this.stutter(fault, victims[0]!, this.cluster.nowMs + fault.forMs);
+      case "flood":
+        return this.flood(fault, victims[0]!);
       case "slow disk":
       case "stuck disk":
       case "full disk":
@@ -124,6 +130,31 @@ export class FaultActs {
     const machine = cluster.machines[index]!;
     machine.slowDown(delayMs);
     cluster.after(forMs, () => machine.slowDown(0));
+  }
+
+  private stutter(fault: Fault, index: number, untilMs: number): void {
+    const { cluster, troubles } = this;
+    const { delayMs = DELAY_MS_DEFAULT } = fault;
+    if (this.isOver || cluster.nowMs >= untilMs) return;
+    if (cluster.isUp(index)) {
+      troubles.disturbed(index, delayMs);
+      cluster.machines[index]!.pause(delayMs);
+    }
+    cluster.after(STUTTER_EVERY_MS, () => this.stutter(fault, index, untilMs));
+  }
+
+  /** It ends with the process that it has struck. */
+  private flood({ forMs, delayMs = DELAY_MS_DEFAULT }: Fault, index: number): void {
+    const { cluster, troubles } = this;
+    const [node, untilMs] = [cluster.node(index), cluster.nowMs + forMs];
+    const isAlive = (): boolean => cluster.isStarted(index) && cluster.node(index) === node;
+    troubles.disturbed(index, forMs);
+    void flood(
+      cluster,
+      index,
+      delayMs,
+      () => this.isOver || cluster.nowMs >= untilMs || !isAlive(),
+    );
   }
 
   private setClock({ kind, forMs, offsetMs = 0, driftPpm = 0 }: Fault, index: number): void {
@@ -214,6 +245,8 @@ export class FaultActs {
         return network.isolate(names[0]!, cluster.names);
       case "one way":
         return network.block(names[0]!, names[1] ?? others[0]!);
+      case "cut link":
+        return network.partition([names[0]!], [names[1] ?? others[0]!]);
       case "bridge":
         // The one in the middle is in neither part, and hears both.
         return network.partition(

@@ -14,11 +14,12 @@ import { type DotBook, checkClocks, checkDots, nameDots } from "../checkers/dots
 import type { History, Operation, Violation } from "../checkers/history.ts";
 import { checkMintedOnce } from "../checkers/minted-once.ts";
 import { checkQuorumReads, checkSessions, checkSessionWrites } from "../checkers/order.ts";
+import { checkProgress } from "../checkers/progress.ts";
 import { checkVersions } from "../checkers/versions.ts";
 import { WALL_START_MS } from "../simulated-world/clock.ts";
 import type { Changes } from "./changes.ts";
 import type { SimCluster } from "./cluster.ts";
-import type { Plan } from "./plan.ts";
+import { GRAY_KINDS, type Plan } from "./plan.ts";
 import { ringsOf } from "./run-parts.ts";
 import type { Troubles } from "./troubles.ts";
 
@@ -68,8 +69,13 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkWhole(cluster, changes),
     ...checkGone(cluster),
     ...checkAvailable(evidence),
+    ...(isGray(evidence.plan) ? checkProgress(history) : []),
   ];
   return { violations, burnt };
+}
+
+function isGray({ faults, changes }: Plan): boolean {
+  return changes.length === 0 && faults.every(({ kind }) => GRAY_KINDS.includes(kind));
 }
 
 /**

@@ -26,6 +26,7 @@ const CUTS: ReadonlySet<Fault["kind"]> = new Set([
   "bridge",
   "isolate",
   "flap",
+  "cut link",
 ]);
 const CUTS_AT_ONCE_MAX = 2;
 
@@ -116,6 +117,7 @@ export class Nemesis {
     if (CUTS.has(kind) && troubles.cutsNow() >= this.cutsAtOnceMax()) return false;
     if (CUTS.has(kind) || kind === "link") return true;
     if (first === undefined || troubles.held.has(first) || !cluster.isUp(first)) return false;
+    if (kind === "flood") return cluster.isStarted(first);
     return !KILLS.has(kind) || this.mayKill();
   }
 

@@ -41,9 +41,20 @@ export const FAULT_WORDS = {
   "full disk": "a disk has no room for a while",
   "sync error": "a sync fails, and with it the node",
   "few descriptors": "a process can open hardly any files",
+  stutter: "a node stands still for a part of each second",
+  "cut link": "two nodes do not hear each other, and all others hear both",
+  flood: "a node gets three times the writes that it can take",
 } as const;
 export type FaultKind = keyof typeof FAULT_WORDS;
 export const FAULT_KINDS = Object.keys(FAULT_WORDS) as FaultKind[];
+/** Gray failures leave every node alive and connected to most others, so the cluster has to make progress. */
+export const GRAY_KINDS: readonly FaultKind[] = [
+  "slow node",
+  "slow disk",
+  "stutter",
+  "cut link",
+  "flood",
+];
 
 /** Of a file from the loop, of a file from a worker or at a start, and of a directory. */
 export const SYNC_KINDS = ["sync", "syncNow", "syncDirectory"] as const;
@@ -171,7 +182,7 @@ const faultSchema = z.strictObject({
   /** Of a sync error: what kind of sync fails, and why it says so; `sync` and `io` where they are left out. */
   sync: z.enum(SYNC_KINDS).optional(),
   error: z.enum(["io", "no-space"]).optional(),
-  /** Of a slow disk or a slow node: what each sync, each event takes. */
+  /** What each sync of a slow disk, event of a slow node, stop of a stutter or record of a flood takes. */
   delayMs: ms.optional(),
   /** The stream that the rest is drawn from. */
   chance: z.string(),

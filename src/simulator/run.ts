@@ -21,6 +21,7 @@ import { differencesIn, hasAnythingDead, hasLosses, holdingsOf } from "./content
 import { judge } from "./judge.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
+import { checkRecovered } from "./recovery.ts";
 import { makeBuckets, readAll, storyOf } from "./run-parts.ts";
 import type { Figures, Verdict } from "./verdict.ts";
 import type { Holdings } from "../checkers/acknowledged.ts";
@@ -193,6 +194,7 @@ class Run {
     });
     this.burnt = found.burnt;
     this.violations.push(...found.violations, ...cluster.world.runUntil(this.counting.check()));
+    this.violations.push(...checkRecovered(cluster));
     if (cluster.isFailed) throw cluster.broken("a node ended", cluster.failures.join("; "));
   }
 

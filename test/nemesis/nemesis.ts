@@ -6,6 +6,7 @@
  */
 import { count } from "../../src/simulator/troubles.ts";
 import type { LinkShape } from "../support/link-shape.ts";
+import { flood } from "./flood.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 import { type Fault, type FaultKind, type Plan, describeFault, nameOf } from "./plan.ts";
@@ -16,6 +17,7 @@ const PATIENCE_MS = 5000;
 const PATIENCE_LOOK_MS = 250;
 /** A disk that is being filled is filled again so often: the node makes room by itself. */
 const FILL_EVERY_MS = 250;
+const STUTTER_EVERY_MS = 1000;
 
 export interface NemesisOptions {
   readonly plan: Plan;
@@ -78,6 +80,7 @@ export class Nemesis {
       case "one way":
       case "bridge":
       case "isolate":
+      case "cut link":
         return this.cuts === 0;
       case "loss":
       case "slow link":
@@ -105,6 +108,7 @@ export class Nemesis {
       case "one way":
       case "bridge":
       case "isolate":
+      case "cut link":
         return this.cut(fault);
       case "loss":
       case "slow link":
@@ -131,6 +135,10 @@ export class Nemesis {
     switch (fault.kind) {
       case "stop":
         return this.stop(fault, machine);
+      case "stutter":
+        return this.stutter(fault, machine);
+      case "flood":
+        return this.flood(fault, machine);
       case "full disk":
         return this.fillDisk(fault, machine);
       case "power loss":
@@ -157,6 +165,19 @@ export class Nemesis {
     machine.stop();
     await this.wait(forMs);
     machine.wake();
+  }
+
+  private async stutter(fault: Fault, machine: Machine): Promise<void> {
+    const { forMs, delayMs = 0 } = fault;
+    for (let ms = 0; ms < forMs && !this.isOver; ms += STUTTER_EVERY_MS) {
+      await this.stop({ ...fault, forMs: delayMs }, machine);
+      await this.wait(STUTTER_EVERY_MS - delayMs);
+    }
+  }
+
+  private async flood({ forMs }: Fault, machine: Machine): Promise<void> {
+    const tally = await flood(machine.url, () => this.wait(forMs));
+    this.options.tell(`flood of ${machine.name}: ${tally.succeeded} PUTs${tally.problemText()}`);
   }
 
   private async losePower({ kind, forMs }: Fault, machine: Machine): Promise<void> {
@@ -253,6 +274,7 @@ export function cutPairs({ kind, nodes }: Fault): readonly (readonly [number, nu
     case "one way":
       return large.map((to) => [first!, to] as const);
     case "isolate":
+    case "cut link":
       return bothWays([first!], nodes.slice(1));
     case "bridge":
       return bothWays(small, large.slice(1));

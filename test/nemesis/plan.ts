@@ -30,8 +30,13 @@ export const FAULT_KINDS = [
   "power loss",
   "sync error",
   "slow sync",
+  "stutter",
+  "cut link",
+  "flood",
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
+/** Under these alone the cluster has to make progress. */
+export const GRAY_KINDS: readonly FaultKind[] = ["slow sync", "stutter", "cut link", "flood"];
 
 export interface Fault {
   readonly kind: FaultKind;
@@ -47,7 +52,7 @@ export interface Fault {
   readonly offsetMs?: number;
   /** Of a full disk: bytes that are left. */
   readonly leftBytes?: number;
-  /** Of a sync: what each takes more. */
+  /** Of a sync: what each takes more. Of a stutter: how long the node is stopped in each second. */
   readonly delayMs?: number;
 }
 
@@ -99,6 +104,9 @@ const RHYTHMS: Readonly<Record<FaultKind, Rhythm>> = {
   "power loss": { every: [20, 45], for: [0, 2] },
   "sync error": { every: [30, 70], for: [0, 2] },
   "slow sync": { every: [40, 90], for: [3, 15] },
+  stutter: { every: [50, 100], for: [8, 20] },
+  "cut link": { every: [40, 90], for: [5, 15] },
+  flood: { every: [60, 120], for: [4, 8] },
 };
 
 export interface PlanOptions {
@@ -149,7 +157,12 @@ function drawDetails(kind: FaultKind, prng: Prng): Omit<Fault, "kind" | "atMs" |
   switch (kind) {
     case "kill":
     case "stop":
+    case "flood":
       return { nodes: one };
+    case "stutter":
+      return { nodes: one, delayMs: prng.pick([100, 200, 400]) };
+    case "cut link":
+      return { nodes: order.slice(0, 2), modes: [drawMode(prng), drawMode(prng)] };
     case "split":
     case "one way":
     case "bridge":

@@ -15,7 +15,7 @@ const WAIT_MS_MAX = 180_000;
 const EQUAL_MS_MAX = 15_000;
 
 interface NodesSeen {
-  readonly nodes: readonly { readonly id: string; readonly state: string }[];
+  readonly nodes: readonly { readonly id: string; readonly state: string; readonly slow?: true }[];
 }
 
 interface Ring {
@@ -62,6 +62,26 @@ export async function makeBuckets(world: RealWorld): Promise<void> {
   const look = async (): Promise<number> =>
     new Set(await Promise.all(world.present.map(textOf))).size;
   await until("all know the buckets", look, (texts) => texts === 1, WAIT_MS_MAX);
+}
+
+/** L8: no node stays slow, and each takes a write at ALL. @throws Error where that is not so in time */
+export async function untilRecovered(world: RealWorld): Promise<void> {
+  const complaintOf = async (index: number): Promise<string> => {
+    const init = { method: "PUT", body: "x", headers: { "X-Consistency": "ALL" } };
+    const heard = await world.send(index, `/v1/kv/recovered/${world.names[index]}`, init);
+    if (typeof heard === "string" || heard.status !== 204) return JSON.stringify(heard);
+    const { nodes } = await world.json<NodesSeen>(index, "/v1/cluster/nodes");
+    return nodes.flatMap(({ id, slow }) => (slow ? `${id} is slow` : [])).join();
+  };
+  for (const index of world.present) {
+    const what = `${world.names[index]} has recovered`;
+    await until(
+      what,
+      () => complaintOf(index),
+      (complaint) => complaint === "",
+      WAIT_MS_MAX,
+    );
+  }
 }
 
 /** Hints that are left when nobody has waited for so long. */

@@ -9,6 +9,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Waited } from "../../src/checkers/calm.ts";
 import { History, type Violation } from "../../src/checkers/history.ts";
+import { checkProgress } from "../../src/checkers/progress.ts";
 import { ClientRun } from "../../src/simulator/clients.ts";
 import { type Abilities, type Place, faketimePath } from "./abilities.ts";
 import { StrongClients } from "../support/strong-clients.ts";
@@ -20,10 +21,18 @@ import { Machine } from "./machine.ts";
 import { NamespaceNetwork } from "./namespaces.ts";
 import { Nemesis } from "./nemesis.ts";
 import { LoopbackNetwork, type Network } from "./network.ts";
-import type { Plan } from "./plan.ts";
+import { GRAY_KINDS, type Plan } from "./plan.ts";
 import { PowerLossDisk } from "./power-loss-disk.ts";
 import { RealWorld } from "./real-world.ts";
-import { explainAll, hintsAtRest, makeBuckets, readAll, ringsOf, untilAllUp } from "./rest.ts";
+import {
+  explainAll,
+  hintsAtRest,
+  makeBuckets,
+  readAll,
+  ringsOf,
+  untilAllUp,
+  untilRecovered,
+} from "./rest.ts";
 import { StallWatch } from "./stalls.ts";
 import { SyncFaults } from "./sync-faults.ts";
 
@@ -114,6 +123,8 @@ class Run {
     if (missing !== "") throw new Error(missing);
     this.tell("the cluster has formed; clients and faults begin");
     const nemesis = await this.underFire(machines, world, strong);
+    const isGray = this.options.plan.faults.every(({ kind }) => GRAY_KINDS.includes(kind));
+    const stopped = isGray ? checkProgress(this.history) : [];
     this.tell("all healed; the cluster comes to rest");
     for (const machine of machines) machine.start("the end");
     await untilAllUp(world, machines);
@@ -126,7 +137,11 @@ class Run {
     const { history, waits, failures } = this;
     failures.push(...nemesis.failures);
     const evidence = { history, machines, waits, finals, explained, rings, hints, failures };
-    return { nemesis, violations: [...judge(evidence), ...(await this.judgeStrong(strong))] };
+    const violations = [...judge(evidence), ...stopped, ...(await this.judgeStrong(strong))];
+    await untilRecovered(world).catch((thrown: unknown) =>
+      violations.push({ invariant: "L8", message: String(thrown), key: "" }),
+    );
+    return { nemesis, violations };
   }
 
   private async judgeStrong(strong: StrongClients): Promise<Violation[]> {

@@ -32,6 +32,8 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   L4: "no hint and no stand-in copy is left",
   L5: "every request is answered in time, whatever the answer",
   L6: "what is dead is collected",
+  L7: "slow nodes, slow disks, a cut link and a flood never stop the cluster",
+  L8: "after the faults no node stays slow or overloaded, and each takes writes",
   rest: "the cluster forms, follows each change, and comes to rest in time",
   healing: "what a damaged disk has lost is fetched from the others",
   "a node ended": "no node ends by itself",
