@@ -64,7 +64,7 @@ function underStrain(nodes: LiveSample["nodes"]): Health | undefined {
     refused > 0 && `${names(overloaded)} refused requests`,
   ];
   const details = [
-    delayMs > 0 && `Work waits there for up to ${formatCount(delayMs)} ms.`,
+    delayMs > 0 && `Work waits for up to ${formatCount(delayMs)} ms on ${names(slow)}.`,
     slow.length > 0 && `Other nodes take over ${its} writes, and all data stays replicated.`,
     refused > 0 &&
       `${counted(refused, "request")} got 503 in the last minute because of overload, and had no effect.`,
