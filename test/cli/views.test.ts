@@ -54,7 +54,7 @@ describe("hutch status", () => {
       "slow        n2 delays work by 203 ms and leaves its writes to other nodes",
       "overloaded  n1 refused 1,200 requests in the last minute",
     ]);
-    expect(lines.at(-1)).toStartWith("slow   n2");
+    expect(lines.at(-1)).toStartWith("up (slow)  n2");
     expect(statusLines(answer, WIDE)).toEqual([
       "cluster     hutch  ab01",
       "layout      version 3, 4 partitions, 3 copies of each key",

@@ -55,7 +55,7 @@ const STATE_STYLES: Readonly<Record<NodeSummary["state"], Style>> = {
 };
 
 export function stateCell({ state, slow }: Pick<NodeSummary, "state" | "slow">): Cell {
-  if (slow && state === "up") return { text: "slow", style: "yellow" };
+  if (slow && state === "up") return { text: "up (slow)", style: "yellow" };
   return { text: state, style: STATE_STYLES[state] };
 }
 
