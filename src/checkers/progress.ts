@@ -11,7 +11,7 @@ const OK_SHARE_MIN = 0.2;
 const OPERATIONS_MIN = 10;
 
 /** Only for a run in which no node dies and every majority stays connected. */
-export function checkProgress({ operations }: Pick<History, "operations">): Violation[] {
+export function checkProgress({ operations }: History): Violation[] {
   const stretches = Map.groupBy(operations, ({ startMs }) => Math.floor(startMs / STRETCH_MS));
   return [...stretches].flatMap(([at, own]) => {
     const ok = own.filter(({ outcome }) => outcome === "ok").length;

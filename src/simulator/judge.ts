@@ -19,7 +19,7 @@ import { checkVersions } from "../checkers/versions.ts";
 import { WALL_START_MS } from "../simulated-world/clock.ts";
 import type { Changes } from "./changes.ts";
 import type { SimCluster } from "./cluster.ts";
-import { GRAY_KINDS, type Plan } from "./plan.ts";
+import { type Fault, type FaultKind, GRAY_KINDS, type Plan } from "./plan.ts";
 import { ringsOf } from "./run-parts.ts";
 import type { Troubles } from "./troubles.ts";
 
@@ -74,8 +74,18 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
   return { violations, burnt };
 }
 
+/** The longest that are drawn. A written plan may have longer ones, with which a node is as good as dead. */
+const GRAY_DELAYS_MS: Partial<Record<FaultKind, number>> = {
+  "slow node": 3,
+  "slow disk": 400,
+  stutter: 400,
+  flood: 10,
+};
+
 function isGray({ faults, changes }: Plan): boolean {
-  return changes.length === 0 && faults.every(({ kind }) => GRAY_KINDS.includes(kind));
+  const isMild = ({ kind, delayMs = Infinity }: Fault): boolean =>
+    GRAY_KINDS.includes(kind) && delayMs <= (GRAY_DELAYS_MS[kind] ?? Infinity);
+  return changes.length === 0 && faults.every(isMild);
 }
 
 /**

@@ -22,6 +22,7 @@ import type { History, Operation, Violation } from "../../src/checkers/history.t
 import { checkLinearizable, checkRegister } from "../../src/checkers/linearizable.ts";
 import { checkMintedOnce } from "../../src/checkers/minted-once.ts";
 import { checkQuorumReads, checkSessionWrites, checkSessions } from "../../src/checkers/order.ts";
+import { checkProgress } from "../../src/checkers/progress.ts";
 import { checkVersions } from "../../src/checkers/versions.ts";
 import { A, B, BLIND, PLAIN, Story, seen, version } from "../support/story.ts";
 
@@ -388,6 +389,18 @@ const CLUSTERS: readonly Planted[] = [
     run: (isBad) => {
       const waited = { operation: "#1", node: "n1", startMs: 0, timeoutMs: 500, isExcused: false };
       return checkAnswered([{ ...waited, forMs: isBad ? 1001 : 1000 }]);
+    },
+  },
+  {
+    invariant: "L7",
+    what: "nothing succeeds for three seconds between good stretches",
+    run: (isBad) => {
+      const story = new Story();
+      for (let startMs = 0; startMs < 9000; startMs += 100) {
+        const isOk = isBad ? startMs < 3000 || startMs >= 6000 : startMs % 200 === 0;
+        story.get([], seen({}), { startMs, outcome: isOk ? "ok" : "fail" });
+      }
+      return checkProgress(story.history);
     },
   },
   {

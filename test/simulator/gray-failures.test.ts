@@ -1,7 +1,5 @@
-/** The faults that leave every node alive: each has its effect, and the checks of progress and recovery can fail. */
+/** The faults that leave every node alive: each has its effect, and the check of recovery can fail. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { Operation } from "../../src/checkers/history.ts";
-import { checkProgress } from "../../src/checkers/progress.ts";
 import type { NodeSummary } from "../../src/quorum/administration.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
@@ -47,18 +45,6 @@ test("a cut link parts two nodes, and no others", () => {
   const readAll = (node: number): number =>
     cluster.request(node, "/v1/kv/app/k", { headers: { "X-Consistency": "ALL" } }).status;
   expect([0, 1, 2].map((node) => readAll(node) === 404)).toEqual([true, false, false]);
-});
-
-test("checkProgress() finds a stretch without successes among good ones", () => {
-  const historyOf = (isOk: (startMs: number) => boolean) => ({
-    operations: Array.from({ length: 90 }, (_, at) => {
-      return { startMs: at * 100, outcome: isOk(at * 100) ? "ok" : "fail" } as Operation;
-    }),
-  });
-  expect(checkProgress(historyOf((ms) => ms % 200 === 0))).toEqual([]);
-  expect(checkProgress(historyOf((ms) => ms < 3000 || ms >= 6000))).toMatchObject([
-    { invariant: "L7", message: expect.stringContaining("from 3000 ms") },
-  ]);
 });
 
 test.each(freshSeeds(1))("safety, progress and recovery hold under all of them: seed %d", (seed) =>
