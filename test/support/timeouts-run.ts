@@ -85,11 +85,11 @@ function stalledQuorum(seed: number): string {
   const cluster = clusterOf(seed);
   killLast(cluster);
   steadily(cluster, 100);
+  const resumeMs = cluster.nowMs + 700;
   cluster.machines[1]!.pause(700);
-  const failed = steadily(cluster, 1500)
-    .slice(85)
-    .filter((status) => status !== 404);
-  return unless(failed.length === 0, { failed });
+  const failed = steadily(cluster, 700).filter((status) => status !== 404);
+  const idleMs = cluster.nowMs - resumeMs;
+  return unless(failed.length === 0 && idleMs < 400, { failed, idleMs });
 }
 
 function steadyLag(seed: number): string {
