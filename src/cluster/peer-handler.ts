@@ -57,6 +57,7 @@ export class NodePeerHandler {
       case "hint":
         return this.hint(request);
       case "coordinate":
+      case "insist":
         return this.coordinate(request, budgetMs);
       case "hints-held":
         return this.hintsHeld(request, from);
@@ -117,9 +118,11 @@ export class NodePeerHandler {
   }
 
   private coordinate(message: CoordinateMessage, budgetMs: number): Promise<PeerReply> {
-    const { bucket, key, request, trace } = message;
+    const { kind, bucket, key, request, trace } = message;
     if (trace !== undefined) request.trace = trace;
-    return this.coordinator.coordinate(bucket, key, request, budgetMs).then(coordinatedReply);
+    return this.coordinator
+      .coordinate(bucket, key, request, budgetMs, kind === "insist")
+      .then(coordinatedReply);
   }
 
   private async hintsHeld(message: HintsHeldMessage, from: NodeId): Promise<PeerReply> {

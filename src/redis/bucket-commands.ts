@@ -134,7 +134,7 @@ export class BucketCommands {
   read(parsed: Parsed): Reply | Promise<Reply> {
     // A command that has to wait does so before it holds any value.
     const turn = TurnWork.of(this.world.clock);
-    if (turn.isOver && !isLight(parsed)) return turn.next().then(() => this.read(parsed));
+    if (turn.isOver && !isLight(parsed)) return turn.next(parsed).then(() => this.read(parsed));
     const room = PRESENCE_COMMANDS.has(parsed.command.name)
       ? this.#roomWith(keysOf(parsed), () => PRESENT)
       : this.room(keysOf(parsed));

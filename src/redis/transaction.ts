@@ -7,12 +7,12 @@
  *     side, so that a hundred `SET`s share their syncs.
  *   - Any other command on several keys runs alone, and divides the transaction into the steps before and after it.
  *   - Commands without a key, such as `PUBLISH`, run after the steps.
- *   - When a step or a divider cannot be stored, nothing later runs.
+ *   - When a step or a divider cannot be stored, or the replies have no more room, nothing later runs.
  *   - The step of a watched key runs first, and only if the key has the version that `WATCH` read.
  */
 import { ANY_VERSION } from "./atomic-step.ts";
 import { CommandQueue, type Placed } from "./command-queue.ts";
-import { CommandError, OK, type Reply, ReplyRoom, textBytesOf } from "./reply.ts";
+import { CommandError, OK, REPLY_BYTES_MAX, type Reply, ReplyRoom, textBytesOf } from "./reply.ts";
 import { Abandoned } from "./meter.ts";
 
 export type Outcome = PromiseSettledResult<Reply>;
@@ -49,6 +49,14 @@ const NOT_RUN: Outcome = {
   status: "rejected",
   reason: new CommandError(
     "ERR The command has not run: an earlier part of the transaction failed",
+  ),
+};
+
+const NO_ROOM: Outcome = {
+  status: "rejected",
+  reason: new CommandError(
+    "ERR The command has run, but its reply is dropped: " +
+      `a transaction answers with ${REPLY_BYTES_MAX} bytes at most; want less at once`,
   ),
 };
 
@@ -229,7 +237,8 @@ async function runUnit(
       : await queue.step(key, commands, version);
   if (outcomes === undefined) return "changed";
   for (const [at, part] of parts.entries()) part.outcome = within(replies, outcomes[at]!);
-  return outcomes.some(isUnstored) ? "failed" : "done";
+  const isCut = parts.some(({ outcome }) => outcome === NO_ROOM);
+  return isCut || outcomes.some(isUnstored) ? "failed" : "done";
 }
 
 /** A reply that does not fit is dropped as soon as it is there, and not kept until the transaction ends. */
@@ -237,8 +246,9 @@ function within(replies: ReplyRoom, outcome: Outcome): Outcome {
   try {
     if (outcome.status === "fulfilled") replies.take(outcome.value);
     return outcome;
-  } catch (reason) {
-    return { status: "rejected", reason };
+  } catch (thrown) {
+    if (thrown instanceof CommandError) return NO_ROOM;
+    throw thrown;
   }
 }
 

@@ -1,7 +1,8 @@
 /**
  * The work that all commands of a node have done since the event loop last turned for them. A meter bounds one call,
  * but a pipeline on many keys makes many calls at once. Once their sum passes a limit, further calls wait for a later
- * turn. The call that came last goes first then, so a client with one command does not wait behind a long pipeline.
+ * turn. The newest call goes first in every second turn, so a client with one command does not wait behind a long
+ * pipeline. The oldest goes first in the other turns, so none waits for ever.
  *
  * Each waiting call is an unanswered command of a client, so the limits on those bound their number.
  */
@@ -18,7 +19,10 @@ export class TurnWork {
   memory: MemoryPressure | undefined = undefined;
   readonly #clock: Clock;
   #work = 0;
-  #waiting: (() => void)[] = [];
+  #waiting: { readonly arrival: number; readonly resume: () => void }[] = [];
+  readonly #arrivals = new WeakMap<object, number>();
+  #arrived = 0;
+  #isNewestFirst = false;
 
   private constructor(clock: Clock) {
     this.#clock = clock;
@@ -42,14 +46,19 @@ export class TurnWork {
     if (this.isOver) void this.#clock.sleep(0).then(() => this.#begin());
   }
 
-  /** Requires `isOver`. Another caller may use up the next turn, so the caller asks `isOver` again. */
-  next(): Promise<void> {
-    return new Promise((resolve) => void this.#waiting.push(resolve));
+  /**
+   * Requires `isOver`. Another caller may use up the next turn, so the caller asks `isOver` again. A
+   * `call` that waits again keeps its place.
+   */
+  next(call: object): Promise<void> {
+    const arrival = this.#arrivals.get(call) ?? this.#arrived++;
+    this.#arrivals.set(call, arrival);
+    return new Promise((resume) => void this.#waiting.push({ arrival, resume }));
   }
 
   /** Runs `work`, which pays `meter`, in this turn or in a later one. */
   run<Result>(meter: Meter, work: () => Result): Result | Promise<Result> {
-    if (this.isOver) return this.next().then(() => this.run(meter, work));
+    if (this.isOver) return this.next(meter).then(() => this.run(meter, work));
     try {
       return work();
     } finally {
@@ -64,6 +73,9 @@ export class TurnWork {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#work = 0;
-    for (const resume of waiting.reverse()) resume();
+    this.#isNewestFirst = !this.#isNewestFirst;
+    const direction = this.#isNewestFirst ? -1 : 1;
+    waiting.sort((one, other) => direction * (one.arrival - other.arrival));
+    for (const { resume } of waiting) resume();
   }
 }

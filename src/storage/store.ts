@@ -77,9 +77,12 @@ export class Store {
   private readonly scrubber: Scrubber;
   /** Copies of all of it in the data directory. */
   readonly diskSnapshots: DiskSnapshots;
+  /** No earlier process has written to it. */
+  readonly isNew: boolean;
   private ageTimer: Timer | undefined;
 
   private constructor(tables: TableSet, owner: StoreOwner, lastSequence: number) {
+    this.isNew = lastSequence === 0;
     this.tables = tables;
     this.views = tables.views;
     this.failStop = tables.failStop;

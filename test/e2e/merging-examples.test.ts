@@ -186,7 +186,13 @@ describe("by three writers with one node each", () => {
     const apps = cluster.urls.map((url) => cartsApp(new HutchClient({ urls: [url] })));
     const add = (index: number, turn: number) =>
       apps[index]!.request("/carts/all/items", { method: "POST", body: `${index}/${turn}` });
-    await byThree(async (index, turn) => add(index, turn));
+    await byThree(async (index, turn) => {
+      const response = await add(index, turn);
+      if (response.ok) return response;
+      // The application answers with the code of the error, which `surely` wants to see.
+      const { error } = await response.json();
+      throw Object.assign(new Error(`${response.status} ${error}`), { code: error });
+    });
     const { items } = await (await apps[0]!.request("/carts/all")).json();
     expect(new Set(items).size).toBe(3 * TURNS);
   });

@@ -13,6 +13,7 @@ import { bytes, nodeId, u32, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, encoded } from "./decoder.ts";
 import { storeOf } from "./own-entries-decoders.ts";
 import { ARCHIVED_RETRY } from "../../src/cluster/strong/retry-archive.ts";
+import type { CoordinateMessage } from "../../src/cluster/peers/peer-messages.ts";
 
 const COUNTER = 77;
 const ACTOR = parseActor("00".repeat(12));
@@ -22,8 +23,8 @@ const promised = fc.record({ term: whole, node: nodeId });
 const given = fc.array(fc.record({ group: u32, promised }), { maxLength: 3 });
 const copy = fc.option(bytes, { nil: undefined });
 const write = arbitraryRequest
-  .filter((request) => request.kind === "coordinate")
-  .map(({ request }) => request);
+  .filter((message) => message.kind === "coordinate" || message.kind === "insist")
+  .map((message) => (message as CoordinateMessage).request);
 const retry = fc.record({
   key: fc.uint8Array({ minLength: 8, maxLength: 8 }).map((digest) => digest.toHex()),
   body: u32,

@@ -210,6 +210,14 @@ test("others have a turn while a long pipeline is answered", async () => {
   expect([reads.at(-1), most]).toEqual([100, 16]);
 });
 
+test("a transaction whose replies have no more room says which commands have run", async () => {
+  const client = new TestClient();
+  const gets = Array.from({ length: 700 }, (_, at) => `GET a${at}\r\n`).join("");
+  const replies = await client.ask(`MULTI\r\n${gets}PUBLISH last x\r\nEXEC\r\n`);
+  expect(replies.includes("-ERR The command has run, but its reply is dropped")).toBe(true);
+  expect(replies.slice(-100)).toEndWith("an earlier part of the transaction failed\r\n");
+});
+
 test("an answer that would never end is refused", async () => {
   const client = new TestClient();
   const refusal = "-ERR Cannot answer with more than 67108864 bytes: want less at once\r\n";

@@ -31,6 +31,17 @@ test("TurnWork runs one heavy call in a turn, a newcomer first, and the memory g
   expect(await nextTurn()).toEqual([MADE_BYTES_MAX, "b"]);
 });
 
+test("TurnWork serves the oldest call, too, while a heavy one arrives in every turn", async () => {
+  const { call, nextTurn } = started();
+  for (const name of ["a", "b", "c"]) call(name, 2 * TURN_WORK_MAX);
+  const served: unknown[] = [];
+  for (let turn = 0; turn < 4; turn++) {
+    call(`new ${turn}`, 2 * TURN_WORK_MAX);
+    served.push((await nextTurn()).at(-1));
+  }
+  expect(served).toEqual(["new 0", "b", "new 2", "c"]);
+});
+
 test("TurnWork does not ask the memory guard after light calls", async () => {
   const { events, call, nextTurn } = started();
   for (let count = 0; count < 101; count++) call("light", TURN_WORK_MAX / 100);

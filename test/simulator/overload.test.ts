@@ -1,5 +1,7 @@
 /** Overload in virtual time (docs/decisions/admission.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { Admission } from "../../src/http/gate/admission.ts";
+import type { Clock } from "../../src/ports/clock.ts";
 import type { NodeSummary } from "../../src/quorum/administration.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";
 import { FloodRun, runFlood } from "../support/flood-run.ts";
@@ -36,6 +38,22 @@ test("a burst that the node can work off in time waits, and nothing is refused",
   expect(cluster.request(0, "/metrics").text).toMatch(
     /hutch_admission_waiting 0\n[^]*hutch_admission_in_flight 0\n|hutch_admission_in_flight 0\n[^]*hutch_admission_waiting 0\n/,
   );
+});
+
+test("requests that cannot wait overtake a burst together, and a standing queue one at a time", async () => {
+  let nowMs = 0;
+  const admission = new Admission({ monoMs: () => nowMs } as Clock);
+  const nothing = () => undefined;
+  const waiting = { token: "", bucket: "", bytes: 0, patienceMs: Infinity };
+  admission.wait({ ...waiting, begin: nothing, refuse: nothing });
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const uploads = [admission.overtake(() => promise), admission.overtake(() => promise)];
+  expect(uploads).not.toContain(undefined);
+  nowMs = 100;
+  expect(admission.overtake(() => promise)).toBeUndefined();
+  resolve();
+  await Promise.all(uploads);
+  expect(await admission.overtake(() => "alone")).toBe("alone");
 });
 
 test("every interface of keys is refused alike, and health and administration are not", () => {

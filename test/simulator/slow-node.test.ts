@@ -1,6 +1,7 @@
 /** One slow node of three, in virtual time (docs/decisions/slow-nodes.md). */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { NodeSummary } from "../../src/quorum/administration.ts";
+import type { Answer } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { TROUBLES, runSlowNode } from "../support/slow-node-run.ts";
@@ -47,6 +48,54 @@ test("every node names the slow one, also while that does not answer, and until 
   cluster.machines[2]!.disk.faults.syncDelayMs = { min: 0.2, max: 2 };
   cluster.world.run(28_000);
   expect([0, 1, 2].flatMap(slowAt)).toEqual([]);
+});
+
+test("where all owners of a key stand aside, unknown to each other, the first one mints", () => {
+  const cluster = new SimCluster("two aside", { nodes: 3 }).form();
+  cluster.request(0, "/v1/buckets/pair", { method: "PUT", body: `{"n":2}` });
+  cluster.world.run(1000);
+  for (const index of [1, 2]) {
+    const { aside, id } = cluster.clusterOf(index).local;
+    aside.set(id, { untilMs: Infinity, hasDoubts: false });
+  }
+  for (let key = 0; key < 20; key++) {
+    const counts = [0, 1, 2].map((node) =>
+      JSON.parse(
+        cluster.request(node, "/redis/pair", { method: "POST", body: `["INCR","k${key}"]` }).text,
+      ),
+    );
+    expect(counts).toEqual([{ result: 1 }, { result: 2 }, { result: 3 }]);
+  }
+});
+
+test("the lease of a node ends with its restart, in which it has forgotten it", () => {
+  const { cluster } = withSlowDisks(2);
+  const { id } = cluster.clusterOf(2).local;
+  const holders = () => [0, 1].filter((index) => cluster.clusterOf(index).local.aside.has(id));
+  expect(holders()).toEqual([0, 1]);
+  cluster.crash(2);
+  cluster.machines[2]!.disk.faults.syncDelayMs = { min: 0.2, max: 2 };
+  cluster.restart(2);
+  cluster.waitFor("the restart", () => cluster.isStarted(2) && cluster.isServing(2), 5000);
+  expect(holders()).toEqual([]);
+  expect(cluster.clusterOf(2).local.aside.lastDoubtMs).toBeGreaterThan(0);
+});
+
+test("a command that outlasts the drain of its node is minted by the next owner", () => {
+  const cluster = new SimCluster("late command", { nodes: 3 }).form();
+  const first = cluster.ownersOf("app", "k")[0]!;
+  const { aside, id, replica } = cluster.clusterOf(first).local;
+  const mint = spyOn(replica, "mint");
+  const sent = cluster.send(first, "/redis/app", { method: "POST", body: `["INCR","k"]` });
+  // The command has begun once it asks what the other replicas hold.
+  const { peers } = cluster.clusterOf(first).local;
+  const call = peers.call.bind(peers);
+  spyOn(peers, "call").mockImplementation((node, request, ...rest) => {
+    if (request.kind === "read") aside.set(id, { untilMs: Infinity, hasDoubts: false });
+    return call(node, request, ...rest);
+  });
+  expect(JSON.parse((cluster.world.runUntil(sent) as Answer).text)).toEqual({ result: 1 });
+  expect([aside.has(id), mint.mock.calls.length]).toEqual([true, 0]);
 });
 
 test("a node that stands aside mints the keys of which it is the only replica", () => {

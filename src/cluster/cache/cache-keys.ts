@@ -208,7 +208,7 @@ export class CacheKeys implements KeyProtocol {
   }
 
   private async writeLater(write: PendingWrite): Promise<CoordinatedWrite> {
-    while (this.node.mustYield(write.request)) await this.node.turnWork.next();
+    while (this.node.mustYield(write.request)) await this.node.turnWork.next(write);
     if (this.node.clock.monoMs() < write.mintByMonoMs) return this.writeNow(write);
     throw new HutchError(
       "unavailable",

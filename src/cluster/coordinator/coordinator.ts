@@ -231,12 +231,14 @@ export class Coordinator implements Mechanism {
     key: Uint8Array,
     request: WriteRequest,
     budgetMs: number,
+    isLastResort = false,
   ): Promise<CoordinatedWrite> {
     const epoch = this.gate.enter();
     try {
       const mintWithinMs = Math.max(0, budgetMs - MINT_MARGIN_MS);
       const write = this.gate.pending(bucketName, key, request, mintWithinMs);
-      return await this.protocols[write.place.bucket.kind.name].writeForwarded(write);
+      const protocol = this.protocols[write.place.bucket.kind.name];
+      return await protocol.writeForwarded(isLastResort ? { ...write, isLastResort } : write);
     } finally {
       this.gate.leave(epoch);
     }

@@ -5,7 +5,7 @@
  *   its delay is much longer       it ends the writes that it is minting, and grants a lease (`peers/stand-aside.ts`)
  *   while it stays slow            the asker renews the lease
  *
- * Invariant: a node grants a lease only while it holds none of another node, so some node always mints.
+ * Several nodes may stand aside. Where all owners of a key do, the first mints (`replicated/coordinate-put.ts`).
  */
 import type { Metrics } from "../../base/metrics.ts";
 import { flag, message, struct, varint } from "../../base/message-table.ts";
@@ -48,6 +48,8 @@ export class SlowNodes implements Mechanism {
   constructor(node: LocalNode, delay: OwnDelay) {
     this.#node = node;
     this.#delay = delay;
+    // The store remembers the attempts from before a restart, but not how they ended.
+    if (!node.store.isNew) node.aside.lastDoubtMs = node.clock.monoMs();
   }
 
   stop(): void {
@@ -101,7 +103,7 @@ export class SlowNodes implements Mechanism {
         ASK_TIMEOUT_MS,
         "client",
       );
-      if (answer !== undefined && answer.leaseMs > 0)
+      if (answer !== undefined)
         aside.set(peer, {
           untilMs: sentMs + answer.leaseMs - MARGIN_MS,
           hasDoubts: answer.hasDoubts,
@@ -115,17 +117,16 @@ export class SlowNodes implements Mechanism {
   async #answer(askersDelayMs: number): Promise<Uint8Array> {
     const { aside, clock, id } = this.#node;
     const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * askersDelayMs);
-    if (isSlow && aside.all.every((node) => node === id)) {
+    if (isSlow) {
       if (!aside.has(id)) this.#stepAside();
       aside.set(id, { untilMs: clock.monoMs() + LEASE_MS, hasDoubts: false });
     }
     await aside.draining;
     const nowMs = clock.monoMs();
-    const leaseMs = Math.floor((aside.leaseOf(id)?.untilMs ?? nowMs) - nowMs);
-    return ASIDE_ANSWER.encode({
-      leaseMs,
-      hasDoubts: nowMs - aside.lastDoubtMs < IDEMPOTENCY_WINDOW_MS,
-    });
+    const untilMs = aside.leaseOf(id)?.untilMs ?? nowMs;
+    const hasDoubts = aside.unsettled > 0 || nowMs - aside.lastDoubtMs < IDEMPOTENCY_WINDOW_MS;
+    if (!hasDoubts) aside.sparedUntilMs = untilMs;
+    return ASIDE_ANSWER.encode({ leaseMs: Math.floor(untilMs - nowMs), hasDoubts });
   }
 
   #stepAside(): void {

@@ -12,7 +12,7 @@ import { CorruptionError, HutchError } from "../../base/errors.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import { type Actor, makeActor } from "../../causality/actor.ts";
 import { ContextTokens } from "../../causality/context-token.ts";
-import type { NodeId } from "../../gossip/member.ts";
+import { type NodeId, generationOf } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Outbound } from "../../ports/outbound.ts";
@@ -136,7 +136,9 @@ export class LocalNode {
     this.answers = new KeyAnswers(this.tokens, this.trusted);
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new Buckets(store, newStamp, () => this.bucketsChanged());
-    this.aside = new StandAside(this.clock);
+    this.aside = new StandAside(this.clock, (node) =>
+      generationOf(this.view.members.get(node)?.record.incarnation ?? 0),
+    );
     this.fences = new BucketFences(store);
     this.floors = new BucketFloors(store);
     this.copies = new BucketCopies(this.buckets, views);
@@ -170,7 +172,7 @@ export class LocalNode {
     return this.replica.clock.tick(this.trusted.nowMs());
   }
 
-  /** Whether the write is a Redis command that has to wait for `turnWork.next()`. */
+  /** Whether the write is a Redis command that has to wait for `turnWork.next`. */
   mustYield({ condition }: WriteRequest): boolean {
     return condition.kind === "command" && this.turnWork.isOver;
   }

@@ -6,6 +6,7 @@
  *   merge        flags u8: bits 0-1 purpose, bit 2 conditional, bit 3 side | key | record | side key, side value
  *   hint         flags u8: bit 3 side | target 8 | its incarnation varint | key | record | side key, side value
  *   coordinate   bucket text | key | write (`peer-codec-write.ts`)
+ *   insist       as coordinate
  *
  * Everything without a width is a byte string with a varint length. The others are tables, in `peer-messages.ts`.
  */
@@ -58,6 +59,7 @@ export const REQUEST_CODES = {
   channels: 22,
   aside: 23,
   strain: 24,
+  insist: 25,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;
@@ -81,6 +83,7 @@ export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
     case "hint":
       return encodeHint(writer, request);
     case "coordinate":
+    case "insist":
       return encodeCoordinate(writer, request);
     default:
       return RARE.write(writer, request);
@@ -130,7 +133,9 @@ export function decodeRequest(code: number, reader: ByteReader): PeerRequest | u
     case REQUEST_CODES.hint:
       return decodeHint(reader);
     case REQUEST_CODES.coordinate:
-      return decodeCoordinate(reader);
+      return decodeCoordinate("coordinate", reader);
+    case REQUEST_CODES.insist:
+      return decodeCoordinate("insist", reader);
     default:
       return RARE.read(code, reader);
   }
@@ -172,9 +177,9 @@ function decodeHint(reader: ByteReader): HintMessage {
   };
 }
 
-function decodeCoordinate(reader: ByteReader): CoordinateMessage {
+function decodeCoordinate(kind: CoordinateMessage["kind"], reader: ByteReader): CoordinateMessage {
   return {
-    kind: "coordinate",
+    kind,
     bucket: readText(reader),
     key: reader.view(),
     request: decodeWriteRequest(reader),

@@ -61,6 +61,7 @@ const REPLY_TO: Readonly<Record<FrequentRequest["kind"], PeerReply["kind"]>> = {
   merge: "stored",
   hint: "stored",
   coordinate: "coordinated",
+  insist: "coordinated",
 };
 
 /** For metrics; only grow, except `waitingBytes`. */

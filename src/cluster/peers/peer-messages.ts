@@ -75,7 +75,8 @@ export interface HintMessage extends Traced {
 
 /** A client's write, to be minted and replicated by the receiver. */
 export interface CoordinateMessage extends Traced {
-  readonly kind: "coordinate";
+  /** `insist`: all owners within reach stand aside, and the receiver is to mint all the same. Since version 6. */
+  readonly kind: "coordinate" | "insist";
   readonly bucket: string;
   readonly key: Uint8Array;
   readonly request: WriteRequest;

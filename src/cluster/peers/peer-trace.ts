@@ -36,7 +36,13 @@ export function traceOf(request: PeerRequest): TraceContext | undefined {
 
 export function isTraceable(request: PeerRequest): request is FrequentRequest {
   const { kind } = request;
-  return kind === "read" || kind === "merge" || kind === "hint" || kind === "coordinate";
+  return (
+    kind === "read" ||
+    kind === "merge" ||
+    kind === "hint" ||
+    kind === "coordinate" ||
+    kind === "insist"
+  );
 }
 
 export function writeTrace(writer: ByteWriter, { traceId, spanId, state }: TraceContext): void {

@@ -2,7 +2,8 @@
  * The nodes that stand aside because they are slow, as far as this node knows, itself included
  * (docs/decisions/slow-nodes.md). Such a node stays a replica, but mints no writes and leads no keys.
  *
- * Invariant: another node's entry is a lease from that node, and ends here before it ends there.
+ * Invariant: another node's entry is a lease from that node, and ends here before it ends there. A node forgets
+ * its lease in a restart, so the lease ends here with the generation that granted it.
  */
 import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -22,11 +23,17 @@ export class StandAside {
   draining: Promise<void> | undefined;
   /** When a write with an `Idempotency-Key` that this node minted last ended in doubt; monotonic. */
   lastDoubtMs = -Infinity;
+  /** Such writes that it has minted and that have not ended. */
+  unsettled = 0;
+  /** Until then other nodes may believe that it has no doubts, so it mints nothing that must not be minted twice. */
+  sparedUntilMs = -Infinity;
+  readonly #generationOf: (node: NodeId) => number;
   readonly #clock: Clock;
   /** At most one for each member. */
-  readonly #leases = new Map<NodeId, AsideLease>();
+  readonly #leases = new Map<NodeId, AsideLease & { readonly generation: number }>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, generationOf: (node: NodeId) => number) {
+    this.#generationOf = generationOf;
     this.#clock = clock;
   }
 
@@ -38,7 +45,8 @@ export class StandAside {
     if (this.#leases.size === 0) return undefined;
     const lease = this.#leases.get(node);
     if (lease === undefined) return undefined;
-    const leftMs = lease.untilMs - this.#clock.monoMs();
+    const isRestarted = lease.generation !== this.#generationOf(node);
+    const leftMs = isRestarted ? -Infinity : lease.untilMs - this.#clock.monoMs();
     if (leftMs < -RETURN_MS) this.#leases.delete(node);
     return leftMs > 0 ? lease : undefined;
   }
@@ -48,7 +56,7 @@ export class StandAside {
   }
 
   set(node: NodeId, lease: AsideLease): void {
-    this.#leases.set(node, lease);
+    this.#leases.set(node, { ...lease, generation: this.#generationOf(node) });
   }
 
   /** What this node waits for before it mints a write that depends on the stored value; `undefined` for nothing. */

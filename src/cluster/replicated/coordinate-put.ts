@@ -14,6 +14,9 @@
  *
  * A Redis command does not pass over a minter that is alive for the other nodes: two minters would count twice.
  *
+ * An owner that stands aside (docs/decisions/slow-nodes.md) passes a write on. Where no other owner takes it, the first
+ * of those in ring order has to mint it.
+ *
  * Until something has been sent, a failure is 503 and certain; afterwards it is 504.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -87,14 +90,16 @@ export class WriteCoordination {
     const attempts = Math.min(minters.length, MINTERS_MAX);
     let refusal: HutchError | undefined;
     let doubt: HutchError | undefined;
+    let passing: NodeId[] | undefined;
     for (let attempt = 0; attempt < attempts; attempt++) {
       const node = minters[attempt]!;
       const isLast = attempt + 1 === attempts;
       const leftMs = write.deadlineMonoMs - this.node.clock.monoMs();
       if (leftMs <= 0) break;
       try {
-        if (node === set.view.self) return await this.coordinateHere(write, set);
-        return await this.forwarding.forward(write, node, leftMs, isLast);
+        if (node !== set.view.self)
+          return await this.forwarding.forward(write, node, leftMs, isLast);
+        return await (this.isPassingOn(set) ? this.passOn(write) : this.coordinateHere(write, set));
       } catch (thrown) {
         if (thrown instanceof PeerError) {
           if (thrown.outcome === "not-sent") {
@@ -102,13 +107,35 @@ export class WriteCoordination {
             continue;
           }
           doubt ??= lateForward(set, node, request);
-        } else if (isRefusal(thrown)) refusal = thrown;
+        } else if (isPassedOn(thrown)) (passing ??= []).push(node);
+        else if (isRefusal(thrown)) refusal = thrown;
         else if (doubt === undefined || !isSiblingLimit(thrown)) throw thrown;
         if (doubt !== undefined && !mayBeMintedTwice(request)) break;
       }
     }
+    const lastResort = set.owners.find((node) => passing?.includes(node));
+    if (doubt === undefined && lastResort !== undefined) return this.insist(write, set, lastResort);
     // Once somebody may have taken it, no refusal of somebody else makes the outcome certain.
     throw doubt ?? refusal ?? unavailable("write", 0, request.consistency.w);
+  }
+
+  private async insist(
+    write: PendingWrite,
+    set: ReplicaSet,
+    node: NodeId,
+  ): Promise<CoordinatedWrite> {
+    const { request } = write;
+    const leftMs = write.deadlineMonoMs - this.node.clock.monoMs();
+    if (leftMs <= 0) throw unavailable("write", 0, request.consistency.w);
+    if (node === set.view.self) return this.coordinateHere(write, set);
+    try {
+      return await this.forwarding.forward({ ...write, isLastResort: true }, node, leftMs, true);
+    } catch (thrown) {
+      if (!(thrown instanceof PeerError)) throw thrown;
+      throw thrown.outcome === "not-sent"
+        ? unavailable("write", 0, request.consistency.w)
+        : lateForward(set, node, request);
+    }
   }
 
   /** A write that another node has taken and sent here to be minted. Throws where this one is not to do that. */
@@ -120,10 +147,14 @@ export class WriteCoordination {
       ? set.view.isServing(self)
       : write.request.consistency.isSloppy && set.minters().length === 0;
     if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
-    const { aside } = this.node;
-    if (aside.has(self) && (set.minters(aside)[0] ?? self) !== self) return this.passOn(write);
+    if (write.isLastResort !== true && this.isPassingOn(set)) return this.passOn(write);
     this.refuseHopeless(set, write.request);
     return this.coordinateHere(write, set);
+  }
+
+  private isPassingOn(set: ReplicaSet): boolean {
+    const { aside, id } = this.node;
+    return aside.has(id) && (set.minters(aside)[0] ?? id) !== id;
   }
 
   /** The sender goes to the next owner, which must not mint before this node's earlier writes have ended. */
@@ -131,10 +162,7 @@ export class WriteCoordination {
     const { draining } = this.node.aside;
     if (draining !== undefined && dependsOnStored(write.request))
       await this.inTime(draining, write);
-    throw new HutchError(
-      "unavailable",
-      "Cannot take the write: this node is slow, and stands aside",
-    );
+    throw standingAside();
   }
 
   private refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
@@ -160,6 +188,7 @@ export class WriteCoordination {
     const { request, place, deadlineMonoMs } = write;
     const isOwner = set.isOwner(set.view.self);
     const purpose = request.kind === "delete" ? "delete" : "put";
+    const wasAside = this.node.aside.has(set.view.self);
     const pause = admitted(this.node.store, purpose);
     if (pause !== undefined) await this.waitFor(pause, write);
     const returning = dependsOnStored(request)
@@ -174,11 +203,12 @@ export class WriteCoordination {
       if (mustRead || (isOwner && this.isRepeatedChange(write))) await this.readFirst(write);
     }
     if (!isOwner) await this.leaseActor(write);
-    while (this.node.mustYield(request)) await this.node.turnWork.next();
+    while (this.node.mustYield(request)) await this.node.turnWork.next(write);
     // Nothing has been sent yet, and by now the write may be in other hands.
     const { clock } = this.node;
     if (clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs)
       throw unavailable("write", 0, request.consistency.w);
+    if (set.holders.length > 1) this.keepPromises(request, wasAside);
     const replication = new Replication(this.shared, set, place, request, deadlineMonoMs);
     if (!isOwner) this.standIn(replication, place);
     const nowMs = this.node.trusted.nowMsForWrite();
@@ -191,13 +221,30 @@ export class WriteCoordination {
     return this.result(write, outcome, replication, nowMs);
   }
 
+  /** Throws where minting would break what this node has told those that hold its lease. */
+  private keepPromises(request: WriteRequest, wasAside: boolean): void {
+    const { aside, clock, id } = this.node;
+    if (mayBeMintedTwice(request) || !aside.has(id)) return;
+    // The write has outlasted the drain, and the next owner may be minting.
+    if (!wasAside && aside.draining === undefined && dependsOnStored(request))
+      throw standingAside();
+    if (request.idempotencyKey === "" || clock.monoMs() >= aside.sparedUntilMs) return;
+    // No other owner takes it, so further leases make no such promise.
+    if (wasAside) aside.lastDoubtMs = clock.monoMs();
+    throw standingAside();
+  }
+
   /** No other owner may have heard of this attempt, so its retry has to ask this node, however slow it is. */
   private async notingDoubt(done: Promise<void>): Promise<void> {
+    const { aside, clock } = this.node;
+    aside.unsettled++;
     try {
       await done;
     } catch (thrown) {
-      this.node.aside.lastDoubtMs = this.node.clock.monoMs();
+      aside.lastDoubtMs = clock.monoMs();
       throw thrown;
+    } finally {
+      aside.unsettled--;
     }
   }
 
@@ -430,6 +477,15 @@ function mayGoOnWithout(thrown: unknown, request: WriteRequest): boolean {
   if (isSuspectState(thrown)) return true;
   // What will pass, or is not so for the next minter, is no reason to leave behind what a delete was to delete.
   return thrown instanceof HutchError && !dependsOnStored(request) && !isRefusal(thrown);
+}
+
+function standingAside(): HutchError {
+  const message = "Cannot take the write: this node is slow, and stands aside";
+  return new HutchError("unavailable", message, { data: { standsAside: true } });
+}
+
+function isPassedOn(thrown: unknown): boolean {
+  return thrown instanceof HutchError && thrown.data["standsAside"] === true;
 }
 
 /** A sibling too many may be the first attempt's own. */

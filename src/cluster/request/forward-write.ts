@@ -45,7 +45,7 @@ export class WriteForwarding {
     // Nobody else may be asked after this one, so it has all of the time.
     const isOnly = isLast || !mayBeMintedTwice(request);
     const message = {
-      kind: "coordinate",
+      kind: write.isLastResort === true ? "insist" : "coordinate",
       bucket: place.bucket.name,
       key,
       request: { ...request, timeoutMs: Math.ceil(leftMs) },

@@ -18,6 +18,8 @@ export interface PendingWrite {
   readonly mintByWallMs: number;
   /** Of a restored strong key: the write keeps this time, and is refused unless the key holds an earlier one. */
   readonly savedHlc?: number;
+  /** No other owner has taken it, so one that stands aside mints it all the same. */
+  readonly isLastResort?: boolean;
 }
 
 export function pendingWrite(

@@ -151,7 +151,7 @@ export class StrongWrites {
         const first = await archive.elsewhere(write, digestOfKey(write.request.idempotencyKey));
         recalled = { lead: outcome.lead, first };
       } else if (outcome.kind !== "busy") return outcome;
-      while (this.node.mustYield(write.request)) await this.node.turnWork.next();
+      while (this.node.mustYield(write.request)) await this.node.turnWork.next(write);
     }
   }
 

@@ -38,7 +38,8 @@ export function whenAdmitted(
   const bucket = bucketOffset === 0 ? "" : rawBucketOf(exchange, bucketOffset);
   if (admission.refuses(token, bucket)) return refusal(exchange);
   const { contentLength, isChunked } = exchange.head;
-  if (isChunked || contentLength > WAITING_BODY_BYTES_MAX) return run();
+  if (isChunked || contentLength > WAITING_BODY_BYTES_MAX)
+    return admission.overtake(run) ?? refusal(exchange);
   const patienceMs = Math.min(PATIENCE_MS_MAX, timeoutOf(exchange) / 2);
   return new Promise((resolve) => {
     const begin = (waitedMs: number): void => {

@@ -19,6 +19,8 @@ const WAIT_MS = 500;
 const WAITING_MAX = 4096;
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 const ROOM_MIN = 16;
+/** A queue that has not been empty for so long is no burst. */
+const STANDING_MS = 100;
 
 export interface Applicant {
   /** "" without tokens, and for a request that has no one bucket. */
@@ -51,6 +53,8 @@ export class Admission {
   #waitingBytes = 0;
   #refused = 0;
   #isServing = false;
+  #standingSinceMs = 0;
+  #overtaking = 0;
 
   constructor(clock: Clock, metrics?: Metrics, refusals = new LastMinute()) {
     this.#refusals = refusals;
@@ -92,9 +96,22 @@ export class Admission {
     return isRefused;
   }
 
+  /**
+   * Runs a request that cannot wait ahead of the queue. A standing queue is overtaken by one request at a time, or it
+   * would never move; `undefined` for a further one, which is counted as refused.
+   */
+  overtake<Result>(run: () => Result | Promise<Result>): Promise<Result> | undefined {
+    const isStanding =
+      this.#queue.size > 0 && this.#clock.monoMs() - this.#standingSinceMs >= STANDING_MS;
+    if (isStanding && this.#overtaking > 0) return void this.#countRefusal();
+    this.#overtaking++;
+    return Promise.try(run).finally(() => this.#overtaking--);
+  }
+
   /** Calls `begin` or `refuse` of the applicant, once and later. */
   wait(applicant: Applicant): void {
     const sinceMs = this.#clock.monoMs();
+    if (this.#queue.size === 0) this.#standingSinceMs = sinceMs;
     const waiter: Waiter = {
       applicant,
       sinceMs,
