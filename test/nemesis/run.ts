@@ -124,7 +124,7 @@ class Run {
     this.tell("the cluster has formed; clients and faults begin");
     const nemesis = await this.underFire(machines, world, strong);
     const isGray = this.options.plan.faults.every(({ kind }) => GRAY_KINDS.includes(kind));
-    const stopped = isGray ? checkProgress(this.history) : [];
+    const stopped: Violation[] = isGray ? [...checkProgress(this.history)] : [];
     this.tell("all healed; the cluster comes to rest");
     for (const machine of machines) machine.start("the end");
     await untilAllUp(world, machines);
@@ -133,19 +133,25 @@ class Run {
     const finals = await readAll(world, this.history);
     const explained = await explainAll(world, finals);
     const rings = await ringsOf(world);
+    const unanswered = await strong.end();
+    await untilRecovered(world).catch((thrown: unknown) =>
+      stopped.push({ invariant: "L8", message: String(thrown), key: "" }),
+    );
+    // The checkers come last: they hold up this process, and with it the relay between the nodes.
     this.tell(`${finals.length} keys are read; the history is judged`);
     const { history, waits, failures } = this;
     failures.push(...nemesis.failures);
     const evidence = { history, machines, waits, finals, explained, rings, hints, failures };
-    const violations = [...judge(evidence), ...stopped, ...(await this.judgeStrong(strong))];
-    await untilRecovered(world).catch((thrown: unknown) =>
-      violations.push({ invariant: "L8", message: String(thrown), key: "" }),
-    );
+    const violations = [
+      ...judge(evidence),
+      ...stopped,
+      ...(await this.judgeStrong(strong, unanswered)),
+    ];
     return { nemesis, violations };
   }
 
-  private async judgeStrong(strong: StrongClients): Promise<Violation[]> {
-    const wrong = (await strong.end()) || strong.judge();
+  private async judgeStrong(strong: StrongClients, unanswered: string): Promise<Violation[]> {
+    const wrong = unanswered || strong.judge();
     await saveRegisters(strong.calls, this.options.out);
     this.tell(`strong bucket: ${JSON.stringify(strong.figures)}`);
     return wrong === "" ? [] : [{ invariant: "strong bucket", message: wrong, key: "" }];

@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import type { Bucket } from "../../../src/cluster/buckets/bucket-properties.ts";
 import { ClusterReport } from "../../../src/cluster/admin/cluster-report.ts";
+import type { Strain } from "../../../src/cluster/admin/strain.ts";
 import type { GossipService } from "../../../src/cluster/membership/gossip-service.ts";
 import { NO_PEERS } from "../../../src/cluster/view/alone.ts";
 import type { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
@@ -99,7 +100,8 @@ function reportOn(world: World, state = LayoutState.first(layout)): ClusterRepor
     placeOf: () => ({ partition: 1 }),
   });
   const phiOf = (id: string) => (id === idOf("n3") ? Number.POSITIVE_INFINITY : 0.126);
-  return new ClusterReport(node, { phiOf } as GossipService);
+  const noStrain = { survey: async () => () => ({}) } as unknown as Strain;
+  return new ClusterReport(node, noStrain, { phiOf } as GossipService);
 }
 
 const healthy = (): World => ({
