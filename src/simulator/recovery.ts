@@ -1,13 +1,10 @@
 /** L8: when the faults are over, no node stays slow or overloaded, and each takes a write at `ALL` again. */
 import type { Violation } from "../checkers/history.ts";
-import type { Answer } from "./clients.ts";
 import type { SimCluster } from "./cluster.ts";
 
 /** A delay is remembered for ten seconds, and the last lease lasts fifteen more. */
 const RETURN_MS_MAX = 30_000;
 const LOOK_EVERY_MS = 1000;
-/** The first writes after the faults may fail, and succeed milliseconds later (seed 783668046). */
-const ATTEMPTS_MAX = 5;
 const IDLE = /^hutch_admission_waiting 0$/m;
 
 /** To be called when the cluster is at rest. */
@@ -21,10 +18,7 @@ export function checkRecovered(cluster: SimCluster): Violation[] {
   return cluster.present.flatMap((index) => {
     const name = cluster.names[index]!;
     const init = { method: "PUT", body: name, headers: { "X-Consistency": "ALL" } };
-    const write = (): Answer => cluster.request(index, `/v1/kv/recovered/${name}`, init);
-    let { status, text } = write();
-    for (let attempt = 1; attempt < ATTEMPTS_MAX && status !== 204; attempt++)
-      ({ status, text } = write());
+    const { status, text } = cluster.request(index, `/v1/kv/recovered/${name}`, init);
     const complaints = [
       standsAside(index) && "still stands aside",
       !IDLE.test(cluster.request(index, "/metrics").text) && "still has requests in its queue",

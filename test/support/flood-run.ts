@@ -106,15 +106,12 @@ export class FloodRun {
   }
 }
 
-/**
- * What is wrong, "" for nothing. The goal for the goodput is 0.8. Some seeds miss it, such as 1024519956 with 0.75, in
- * which a node stands aside during the flood.
- */
-export function runFlood(seed: number, goodputMin = 0.7): string {
+/** What is wrong, "" for nothing. */
+export function runFlood(seed: number): string {
   const figures = new FloodRun(seed).figures();
   const { goodput, inDoubt, quiet, failedAfterwards, hasLeftService, lost, refusedAndStored } =
     figures;
-  const isGraceful = goodput >= goodputMin && inDoubt < 0.01 && quiet >= 0.99 && !hasLeftService;
+  const isGraceful = goodput >= 0.8 && inDoubt < 0.01 && quiet >= 0.99 && !hasLeftService;
   return isGraceful && failedAfterwards + lost + refusedAndStored === 0
     ? ""
     : JSON.stringify(figures);

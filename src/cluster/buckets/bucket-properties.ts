@@ -118,6 +118,11 @@ export class Buckets {
     return this.table.hash;
   }
 
+  /** The reading at the start met damage, and the table has not been healed since. */
+  get isPartlyRead(): boolean {
+    return this.isIncomplete;
+  }
+
   /** Whether damage may have taken entries that are not in memory either. */
   get isDamaged(): boolean {
     return this.isIncomplete || this.damaged.size > 0;

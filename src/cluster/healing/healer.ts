@@ -31,6 +31,7 @@ import {
   lostRangeOf,
   type Store,
 } from "../../storage/store.ts";
+import { BUCKETS } from "../buckets/bucket-properties.ts";
 import { partitionsLost } from "../keyspace/lost-partitions.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type LostPiece, piecesOf } from "./lost-pieces.ts";
@@ -83,7 +84,7 @@ export class Healer {
 
   /** Begins with what an earlier life has lost; the node's composition has given it a new incarnation. */
   start(): void {
-    if (this.store.lostRanges.length === 0) return;
+    if (this.isSound && !this.awaitsBuckets) return;
     this.told.sinceMs = this.node.clock.wallMs();
     this.kick();
   }
@@ -113,6 +114,13 @@ export class Healer {
 
   get isSound(): boolean {
     return this.store.lostRanges.length === 0;
+  }
+
+  /** Damage beside the bucket table can stop its reading, too. No lost range leads to its healing then. */
+  private get awaitsBuckets(): boolean {
+    const { buckets } = this.node;
+    if (!buckets.isPartlyRead || this.isAlone) return false;
+    return !this.store.lostRanges.some((range) => BUCKETS.meets(range));
   }
 
   /** One attempt at all that is lost. Settles when it is over; `isSound` says how it ended. */
@@ -170,7 +178,7 @@ export class Healer {
       this.failed("all", thrown);
     }
     await this.rebuildTrees();
-    if (this.isSound) return this.ended();
+    if (this.isSound && !this.awaitsBuckets) return this.ended();
     const hasChanged = this.store.lostRanges !== before;
     this.schedule(hasChanged ? RETRY_MS : this.retryMs);
     this.retryMs = hasChanged ? RETRY_MS : Math.min(this.retryMs * 2, RETRY_MS_MAX);
@@ -204,6 +212,8 @@ export class Healer {
       if (this.isStopped) return;
       if (piece.kind !== "sole") await this.tryPiece(piece);
     }
+    if (this.awaitsBuckets)
+      await this.restorer.ownKeys.find(({ table }) => table === BUCKETS)?.restore?.();
   }
 
   private async tryPiece(piece: LostPiece): Promise<void> {
