@@ -24,6 +24,16 @@ export class OwnDelay {
     return [...this.#longestMs.values()].sort((a, b) => b - a)[RANK - 1] ?? 0;
   }
 
+  /**
+   * As `ms`, or the longest delay of this second and the one before. A load that reaches all nodes at once shows here
+   * before it shows in the `ms` of any other node.
+   */
+  get recentMs(): number {
+    const second = Math.floor(this.#clock.monoMs() / 1000);
+    const longestOf = (at: number): number => this.#longestMs.get(at) ?? 0;
+    return Math.max(this.ms, longestOf(second), longestOf(second - 1));
+  }
+
   /** To be called by a frequent timer, which was late by so much. */
   beat(lateMs: number): void {
     const nowMs = this.#clock.monoMs();

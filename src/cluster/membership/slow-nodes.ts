@@ -65,7 +65,7 @@ export class SlowNodes implements Mechanism {
     );
     metrics.gauge(
       "hutch_standing_aside",
-      "1 while this node is so much slower than others that they mint its writes and lead its keys",
+      "1 while this node is so much slower than others that they coordinate its writes and lead its keys",
       () => Number(aside.has(id)),
     );
   }
@@ -94,7 +94,7 @@ export class SlowNodes implements Mechanism {
       if (tries > 0) await clock.sleep(AGAIN_MS);
       if (!peers.isReachable(peer)) continue;
       const sentMs = clock.monoMs();
-      const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#delay.ms) });
+      const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#delay.recentMs) });
       const answer = await hear(
         peers,
         peer,
