@@ -1,8 +1,8 @@
 /**
  * Lets real servers write the files in `dumps/`, one alone and one in cluster mode for each program:
  *
- *   micromamba create -p /tmp/redis-8.8 -c conda-forge redis-server=8.8     # or valkey-server=9.1, and so on
- *   bun test/records/record-dumps.ts /tmp/redis-8.8/bin/redis-server ...
+ *   micromamba create -p PREFIX -c conda-forge redis-server=8.8     # or valkey-server=9.1, and so on
+ *   bun test/records/record-dumps.ts PREFIX/bin/redis-server ...
  *
  * A server gets those of the commands that it knows. `dump-rows.test.ts` says which keys each file has.
  */

@@ -186,6 +186,40 @@ for (const [kind, properties] of Object.entries(KINDS))
       expect(a.ask("LLEN from", "LLEN to")).toEqual([0, 30]);
     });
 
+    test("MSET, DEL and SMOVE change each key by itself, and lose no concurrent change of it", () => {
+      const clients = [a, b, c];
+      const members = times(12).map((at) => `m${at}`);
+      a.ask(`SADD waiting ${members.join(" ")}`);
+      const moving = members.map((member, at) =>
+        clients[at % 3]!.send(`SMOVE waiting moved ${member}`),
+      );
+      expect(world.runUntil(Promise.all(moving)).flat()).toEqual(members.map(() => 1));
+      expect(a.ask("SCARD waiting", "SCARD moved")).toEqual([0, 12]);
+      const setting = clients.map((client, at) => client.send(`MSET one ${at} own${at} ${at}`));
+      world.runUntil(Promise.all(setting));
+      expect(a.ask("MGET own0 own1 own2")).toEqual([["0", "1", "2"]]);
+      const deleting = clients.map((client) => client.send("DEL one own0 own1 own2"));
+      const counts = world.runUntil(Promise.all(deleting)).flat() as number[];
+      expect(counts.reduce((sum, count) => sum + count)).toBe(4);
+    });
+
+    test("a command on several keys divides a transaction into two atomic steps", () => {
+      a.ask("HSET halves x 0 y 0", "SADD united m");
+      const step = ["HINCRBY halves x 1", "HINCRBY halves y 1"];
+      const seen: number[][] = [];
+      let isWriting = true;
+      const writing = async () => {
+        for (const _ of times(10)) await a.exec(...step, "SUNIONSTORE union united none", ...step);
+        isWriting = false;
+      };
+      const reading = async () => {
+        while (isWriting) seen.push(list((await b.send("HMGET halves x y"))[0]).map(Number));
+      };
+      world.runUntil(Promise.all([writing(), reading()]));
+      expect(seen.filter(([x, y]) => x !== y)).toEqual([]);
+      expect(seen.some(([x]) => x! % 2 === 1)).toBe(true);
+    });
+
     test("a script on one key is one step", () => {
       const script =
         "local n = redis.call('GET', KEYS[1]) or 0 redis.call('SET', KEYS[1], n + 1) return n + 1";

@@ -98,6 +98,22 @@ test("a command that outlasts the drain of its node is minted by the next owner"
   expect([aside.has(id), mint.mock.calls.length]).toEqual([true, 0]);
 });
 
+test("a node that others spare the question for an earlier attempt refuses a PATCH with a key", () => {
+  const cluster = new SimCluster("spared", { nodes: 3 }).form();
+  const untilMs = cluster.nowMs + 3000;
+  for (const index of [0, 1, 2]) {
+    const { aside, clock, id } = cluster.clusterOf(index).local;
+    aside.set(id, { untilMs: Infinity, hasDoubts: false });
+    aside.sparedUntilMs = clock.monoMs() + 3000;
+  }
+  const init = { method: "PATCH", body: `{"increment":1}`, headers: { "Idempotency-Key": "once" } };
+  const patch = (node: number) => cluster.request(node, "/v1/kv/counts/k", init);
+  expect([0, 1, 2].map((node) => patch(node).status)).toEqual([503, 503, 503]);
+  expect(cluster.request(0, "/v1/kv/counts/k").status).toBe(404);
+  cluster.world.run(untilMs - cluster.nowMs + 100);
+  expect([0, 1, 2].map((node) => JSON.parse(patch(node).text))).toEqual([1, 1, 1]);
+});
+
 test("a node that stands aside mints the keys of which it is the only replica", () => {
   const { cluster, write, aside } = withSlowDisks(2);
   expect(aside).toEqual([2]);
