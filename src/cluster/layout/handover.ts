@@ -215,12 +215,13 @@ export class Handover {
   ): Promise<void> {
     const { store, clock, pace, leftOver } = this.node;
     leftOver.begin(partition, bucket);
-    for (let isWhole = false; !isWhole;) {
+    // Each page begins where the last one ended, and not before all the deletions so far.
+    for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
       await store.admit("delete");
       const startMs = clock.monoMs();
-      const page = this.read(partition, range);
+      const page = this.read(partition, { lower, upper: range.upper });
       const { records } = page;
-      isWhole = page.isWhole;
+      lower = page.next;
       // What is left after a stop waits for the next life.
       if (records.length > 0 && this.isStopped) return;
       if (records.length === 0) break;
@@ -234,7 +235,7 @@ export class Handover {
     leftOver.end(partition, bucket);
   }
 
-  /** A page of what is there; whole where nothing is behind it. Nothing is stored there meanwhile. */
+  /** A page of what is there. Nothing is stored there meanwhile. */
   private read(partition: number, range: KeyRange): DropPage {
     const records: ScannedEntry[] = [];
     using scan = new PartitionScan(this.node.store, [partition], range, false);
@@ -243,7 +244,7 @@ export class Handover {
       records.push({ key: scan.key.slice(), record: scan.value.slice() });
       bytes += scan.value.length;
     }
-    return { records, bytes, isWhole: !scan.isValid };
+    return { records, bytes, next: scan.isValid ? scan.key.slice() : undefined };
   }
 }
 
@@ -262,7 +263,8 @@ export function dropRecords(node: LocalNode, records: readonly ScannedEntry[]): 
 interface DropPage {
   readonly records: readonly ScannedEntry[];
   readonly bytes: number;
-  readonly isWhole: boolean;
+  /** The key at which the next page begins; `undefined` after the last page. */
+  readonly next: Uint8Array | undefined;
 }
 
 interface BucketRange {
