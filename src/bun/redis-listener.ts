@@ -15,7 +15,7 @@ export interface RedisListenerOptions {
 }
 
 /** With one more the new one is told so and closed. */
-const CLIENTS_MAX = 10_000;
+export const CLIENTS_MAX = 10_000;
 /** Answers that a client has not taken; with more it is full. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** A client that takes nothing of its answers for so long is cut off: it may have vanished, which nobody is told. */

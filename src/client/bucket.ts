@@ -67,7 +67,7 @@ import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./upload.ts";
 import type { WatchLine } from "./watching.ts";
 import { type HeaderFields, type WireRequest, bucketPath, keyPath, writeHeaders } from "./wire.ts";
 
-const UPDATE_ATTEMPTS_MAX = 10;
+export const UPDATE_ATTEMPTS_MAX = 10;
 const UPDATE_PAUSE_MS_MIN = 10;
 const UPDATE_PAUSE_MS_MAX = 500;
 

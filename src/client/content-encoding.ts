@@ -16,7 +16,7 @@ const FORMATS: Readonly<Record<string, string>> = {
   zstd: "zstd",
 };
 /** A few kilobytes can say so much that a process dies of them. More is an error. */
-const DECODED_BYTES_MAX = 256 * 1024 * 1024;
+export const DECODED_BYTES_MAX: number = 256 * 1024 * 1024;
 
 /** Whether this runtime can store a value so. All have gzip and deflate. */
 export function canEncode(contentEncoding = ""): boolean {

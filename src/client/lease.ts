@@ -36,7 +36,7 @@ interface Renewal {
 /** The condition says all that a write follows. */
 const STRONG = { consistency: "STRONG", context: "" } as const;
 const TTL_DEFAULT = "30s";
-const TTL_MS_MIN = 5000;
+export const TTL_MS_MIN = 5000;
 const RENEWALS = 3;
 /** Of its time since the last renewal was begun, the clocks of two machines taken into account. */
 const SAFE_SHARE = 0.9;

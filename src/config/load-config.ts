@@ -46,7 +46,7 @@ export interface LoadedConfig {
 }
 
 /** Variables of the program that are not knobs. */
-const OTHER_VARIABLES: readonly string[] = [
+export const OTHER_VARIABLES: readonly string[] = [
   "HUTCH_URL",
   "HUTCH_CONFIG",
   "HUTCH_TOKEN",

@@ -18,7 +18,7 @@ import { kindOf } from "./bucket-kind.ts";
 
 export type Level = Exclude<Consistency["level"], "">;
 
-const LEVELS: ReadonlyMap<string, Level> = new Map([
+export const LEVELS: ReadonlyMap<string, Level> = new Map([
   ["ONE", "ONE"],
   ["QUORUM", "QUORUM"],
   ["ALL", "ALL"],

@@ -92,7 +92,7 @@ const KEY_BYTES_MAX = 1024;
 /** The name of the command, or a script that calls it. */
 const COPY = /\bcopy\b/i;
 /** Of the values that travel with a write to the node that runs it. */
-const CARRIED_BYTES_MAX = 16 * 1024 * 1024;
+export const CARRIED_BYTES_MAX = 16 * 1024 * 1024;
 /** Keys of one command that wait for their read at the same time. */
 const READS_AT_ONCE = 1024;
 /** A smaller collection is decoded within a millisecond or two. */

@@ -6,8 +6,8 @@ import { fixedPrefixOf, matcherOf } from "./glob.ts";
 import { CommandError, type Reply } from "./reply.ts";
 import type { Words } from "./words.ts";
 
-const CHANNEL_BYTES_MAX = 1024;
-const MESSAGE_BYTES_MAX = 1024 * 1024;
+export const CHANNEL_BYTES_MAX = 1024;
+export const MESSAGE_BYTES_MAX = 1024 * 1024;
 /** Of `PUBSUB CHANNELS`: the bytes of the names times those of the pattern from its first wildcard on. */
 const MATCH_WORK_MAX = 8 * 1024 * 1024;
 

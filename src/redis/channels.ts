@@ -8,9 +8,9 @@ import { fixedPrefixOf, matcherOf } from "./glob.ts";
 import { CommandError } from "./reply.ts";
 
 /** Of one node; a further `SUBSCRIBE` or `PSUBSCRIBE` is refused. */
-const SUBSCRIPTIONS_MAX = 100_000;
+export const SUBSCRIPTIONS_MAX = 100_000;
 /** Of all distinct patterns of a node, behind their fixed prefixes. Every message is matched against them. */
-const WILDCARD_BYTES_MAX = 8192;
+export const WILDCARD_BYTES_MAX = 8192;
 /** In the reply to `PUBSUB CHANNELS`; more are refused. */
 export const NAMES_MAX = 10_000;
 

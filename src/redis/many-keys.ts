@@ -27,7 +27,7 @@ type Entry = readonly [least: number, most: number, run: Run, keys?: number | ty
 /** Of one page of a listing. */
 const PAGE_KEYS = 1000;
 /** An answer has no more keys than this; SCAN gives any number of them. */
-const KEYS_MAX = 100_000;
+export const KEYS_MAX = 100_000;
 /** Keys that one command changes at the same time. */
 const SIDE_BY_SIDE = 256;
 const NO_BYTES = new Uint8Array(0);

@@ -6,9 +6,9 @@ import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
 import { type Outcome, Transaction, type Watched } from "./transaction.ts";
 
 /** Beyond them `EXEC` discards the transaction. */
-const QUEUED_MAX = 10_000;
-const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
-const WATCHED_MAX = 100;
+export const QUEUED_MAX = 10_000;
+export const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
+export const WATCHED_MAX = 100;
 const QUEUED = new Status("QUEUED");
 
 export type Queued = readonly string[];

@@ -63,7 +63,7 @@ const PIECE_BYTES = 256 * 1024;
 /** Of one connection in each of its turns at an overloaded node. */
 const TURN_COMMANDS = 8;
 /** More do not fit into a value, unless the bucket takes longer ones. */
-const WORDS_MAX = 256 * 1024;
+export const WORDS_MAX = 256 * 1024;
 /** Of a client that has not shown a token yet. */
 const STRANGER_LIMITS: CommandLimits = { words: 10, bytes: 16 * 1024 };
 const NO_AUTH = new Failure("NOAUTH Authentication required.");

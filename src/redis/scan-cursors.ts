@@ -15,7 +15,7 @@ export interface ScanCursors {
 const START = new Uint8Array(0);
 export const INVALID_CURSOR = "ERR invalid cursor";
 /** Scans under way; with one more the one that has waited longest has to begin again. */
-const CURSORS_MAX = 10_000;
+export const CURSORS_MAX = 10_000;
 /** A key has at most 1,024 bytes, and each three digits at most. */
 const DIGITS = /^[1-9]\d{0,3100}$/;
 

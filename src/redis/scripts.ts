@@ -9,7 +9,7 @@ import { sha1Hex } from "./sha1.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
 /** With one more the oldest is forgotten, as if the node had been started again. */
-const SCRIPTS_MAX = 1000;
+export const SCRIPTS_MAX = 1000;
 
 export class Scripts {
   readonly #sources = new Map<string, string>();

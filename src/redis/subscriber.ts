@@ -8,8 +8,8 @@ import type { Listener, Publication, SubscriptionKind } from "./channels.ts";
 import { fixedPrefixOf } from "./glob.ts";
 
 /** Of messages that wait for one client whose connection is full, and for all clients of a node. */
-const PENDING_BYTES_MAX = 8 * 1024 * 1024;
-const NODE_PENDING_BYTES_MAX = 64 * 1024 * 1024;
+export const PENDING_BYTES_MAX = 8 * 1024 * 1024;
+export const NODE_PENDING_BYTES_MAX = 64 * 1024 * 1024;
 /** Of those that wait for another reason, such as a slow reply before them. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 /** What a message takes beside its text. */

@@ -11,8 +11,8 @@ import { utf8 } from "../../base/bytes.ts";
 import { parseInstant, rfc3339 } from "../../base/dates.ts";
 import { KEEP_SIBLINGS, newest, plainBucket } from "../newest.ts";
 
-const KEY_BYTES_MAX = 512;
-const VALUE_BYTES_MAX = 25 * 1024 * 1024;
+export const KEY_BYTES_MAX: number = 512;
+export const VALUE_BYTES_MAX: number = 25 * 1024 * 1024;
 /** The end of the year 9999, as far as instants can be written. */
 const SECONDS_MAX = 253_402_300_799;
 /** Of one `get`. */

@@ -298,7 +298,7 @@ function isFileOrLost(path: string): boolean {
 }
 
 /** No record has a longer value. */
-const FILE_BYTES_MAX = 16 * 1024 * 1024;
+export const FILE_BYTES_MAX = 16 * 1024 * 1024;
 /** What the runtime says of a file whose name tells nothing. */
 const UNKNOWN_TYPE = "application/octet-stream";
 

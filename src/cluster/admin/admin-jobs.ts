@@ -12,7 +12,7 @@ import type { Job } from "../../quorum/administration.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
 /** Running and remembered; the oldest finished one goes first, and where all run, nothing new begins. */
-const JOBS_MAX = 100;
+export const JOBS_MAX = 100;
 
 /** Says how far the work is: a share, 0..1, and where it stands in words. */
 export type OnProgress = (progress: number, detail: string) => void;

@@ -9,7 +9,7 @@ import { checkDefaultConsistency } from "../../quorum/parse-consistency.ts";
 import { WHOLE_VALUE_BYTES_MAX } from "../../quorum/whole-value.ts";
 import { COPIES_MAX as N_MAX } from "../../ring/layout.ts";
 
-const SIBLINGS_MAX_MAX = 1000;
+export const SIBLINGS_MAX_MAX = 1000;
 const MIB = 1024 * 1024;
 export const VALUE_BYTES_MAX_MAX = MIB * MIB;
 const TTL_MAX_SECONDS = 10 * 365 * 86_400;

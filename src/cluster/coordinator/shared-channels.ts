@@ -37,7 +37,7 @@ const QUESTION_TIMEOUT_MS = 500;
 const BATCH_MESSAGES_MAX = 1024;
 const BATCH_BYTES_MAX = 256 * 1024;
 /** Of the messages that wait for one node. Further ones are dropped for that node, and counted. */
-const QUEUE_BYTES_MAX = 16 * 1024 * 1024;
+export const QUEUE_BYTES_MAX = 16 * 1024 * 1024;
 const MESSAGE_BYTES = 128;
 const BUCKET_BYTES_MAX = 63;
 const FORMAT = 1;

@@ -34,7 +34,7 @@ const RESTORE_PREFIX = "/v1/restore/";
 const N_MAX = 15;
 const SIBLINGS_MAX = 1000;
 /** Of a cache that does not say. */
-const CACHE_BYTES = 64 * 1024 * 1024;
+export const CACHE_BYTES = 64 * 1024 * 1024;
 
 /** What a client may set; what it leaves out is the default (`PUT`) or stays (`PATCH`). */
 export const BUCKET_BODY = z.strictObject({

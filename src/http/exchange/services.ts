@@ -69,9 +69,9 @@ export interface AppOptions {
 }
 
 /** Each has some keys in memory, and costs the other nodes a question every two seconds. */
-const WATCHERS_MAX = 256;
+export const WATCHERS_MAX = 256;
 /** Of large values on their way to clients, each with some MiB in memory; one that comes in counts as four. */
-const TRANSFERS_MAX = 64;
+export const TRANSFERS_MAX = 64;
 /** Pages with values that are read at once: each takes 16 MiB, and in a cluster twice as much besides. */
 const VALUE_PAGES_MAX = 2;
 

@@ -16,8 +16,8 @@ import { FairQueue, type Lane } from "./fair-queue.ts";
 
 const WAIT_MS = 500;
 /** Of all lanes. Beyond them only a lane with fewer than `ROOM_MIN` takes more, up to twice as much. */
-const WAITING_MAX = 4096;
-const WAITING_BYTES_MAX = 32 * 1024 * 1024;
+export const WAITING_MAX = 4096;
+export const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 const ROOM_MIN = 16;
 /** A queue that has not been empty for so long is no burst. */
 const STANDING_MS = 100;

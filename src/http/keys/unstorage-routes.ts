@@ -25,7 +25,7 @@ const PREFIX = "/unstorage/";
 /** What the driver puts behind a base. */
 const ALL_BELOW = ":";
 /** Of one answer; a cache with more is listed by `/v1/kv`. */
-const KEYS_MAX = 100_000;
+export const KEYS_MAX = 100_000;
 
 const ITEM = { path: `${PREFIX}{bucket}/{key}` } as const;
 const WRITTEN = { ...ITEM, role: "write", headers: WRITE_HEADERS } as const;

@@ -9,8 +9,8 @@ import { parseInstant } from "../../base/dates.ts";
 /** 10 years of 365 days. */
 export const TTL_MS_MAX = 10 * 365 * 86_400_000;
 export const TTL_MS_MIN = 1000;
-const CONTENT_TYPE_LENGTH_MAX = 256;
-const CONTENT_ENCODING_LENGTH_MAX = 64;
+export const CONTENT_TYPE_LENGTH_MAX = 256;
+export const CONTENT_ENCODING_LENGTH_MAX = 64;
 export const IDEMPOTENCY_KEY_LENGTH_MAX = 200;
 /** What `curl -d` says without being asked; it counts as not given. */
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
@@ -58,7 +58,7 @@ export type Etags = "*" | readonly string[];
 
 /** One tag and what follows it; a tag may hold commas. */
 const ETAG = /\s*(W\/)?"([\x21\x23-\x7e]*)"\s*(,|$)/y;
-const ETAGS_MAX = 64;
+export const ETAGS_MAX = 64;
 /** What a header block may have; a body could bring more. */
 const ETAGS_CHARACTERS_MAX = 16 * 1024;
 

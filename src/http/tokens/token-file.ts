@@ -17,7 +17,7 @@ import { parseJsonText } from "../text/json-text.ts";
 
 /** Tokens in one file. Every request with an unknown token is compared with all of them. */
 export const TOKENS_MAX = 1000;
-const SCOPES_MAX = 64;
+export const SCOPES_MAX = 64;
 /** Of an empty text: what `printf "$TOKEN" | sha256sum` says where the variable is not set. */
 const DIGEST_OF_NOTHING = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 

@@ -16,7 +16,7 @@ import {
 } from "./values.ts";
 
 /** Of calls within calls. Each takes several frames of the node's own stack. */
-const DEPTH_MAX = 200;
+export const DEPTH_MAX = 200;
 /** Of tables that `__index` or `__newindex` lead through, as in Lua. */
 const CHAIN_MAX = 100;
 const CALL_WORK = 3;

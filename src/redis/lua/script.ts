@@ -19,7 +19,7 @@ type Compiled = (run: Run) => readonly LuaValue[];
 /** Beyond either, the oldest script is compiled again when it is asked for. Closures take much memory. */
 const COMPILED_MAX = 256;
 const COMPILED_LENGTH_MAX = 256 * 1024;
-const SCRIPT_LENGTH_MAX = 64 * 1024;
+export const SCRIPT_LENGTH_MAX = 64 * 1024;
 /** Units of work for a run, and for each byte of its source. The outcome must not depend on the cache, so all pay. */
 const RUN_WORK = 200;
 const SOURCE_WORK = 8;

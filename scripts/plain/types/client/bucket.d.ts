@@ -3,6 +3,7 @@ import { type Codec } from "./codecs.js";
 import { Lease, type LeaseOptions } from "./lease.js";
 import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./types.js";
 import { type UploadSource } from "./upload.js";
+export declare const UPDATE_ATTEMPTS_MAX = 10;
 export interface BucketOptions<
 	Value,
 	Input = Value

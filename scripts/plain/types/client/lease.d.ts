@@ -9,6 +9,7 @@ interface Target {
 	put(key: string, value: string, options: WriteOptions): Promise<Written>;
 	delete(key: string, options: WriteOptions): Promise<Written>;
 }
+export declare const TTL_MS_MIN = 5e3;
 export declare class Lease {
 	#private;
 	readonly key: string;

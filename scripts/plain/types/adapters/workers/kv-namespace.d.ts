@@ -6,6 +6,8 @@
 * refused says how to.
 */
 import { type HutchClient } from "../../client/index.js";
+export declare const KEY_BYTES_MAX: number;
+export declare const VALUE_BYTES_MAX: number;
 export type ValueType = "text" | "json" | "arrayBuffer" | "stream";
 /** A stream of whichever runtime: each has a type of its own for them. */
 export type PutValue = string | ArrayBuffer | ArrayBufferView | {
