@@ -14,7 +14,7 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   ulimits:
-    nofile: 65536
+    nofile: 524288
 
 x-environment: &environment
   HUTCH_LISTEN: 0.0.0.0:7001

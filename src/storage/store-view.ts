@@ -4,6 +4,9 @@
  * A view names the memtables and the open tables of one moment. Readers that live longer than one call (iterators,
  * snapshots) pin the view; a table that no live view names any more is closed, and its file unlinked when the manifest
  * has forgotten it.
+ *
+ * Uses are counted in two steps, views of a level and levels of a table. A level that the next view shares costs one
+ * count, whatever its size.
  */
 import { assert } from "../base/assert.ts";
 import { compareBytes } from "../base/bytes.ts";
@@ -47,6 +50,8 @@ export class ViewOwner {
   private readonly disk: Disk;
   private readonly blobs: BlobUses;
   private readonly pins = new Map<StoreView, number>();
+  private readonly levelUses = new UseCounts<readonly Table[]>();
+  private readonly tableUses = new UseCounts<Table>();
   /** Tables that the manifest has forgotten; unlinked when the last view lets go. */
   private readonly obsolete = new Set<Table>();
   /** Settles when the files of all tables that were let go are gone. */
@@ -57,7 +62,7 @@ export class ViewOwner {
     this.disk = disk;
     this.blobs = blobs;
     this.current = first;
-    this.pins.set(first, 1);
+    this.hold(first);
   }
 
   /** Readers that hold a view other than the current one, for the metrics. */
@@ -86,7 +91,7 @@ export class ViewOwner {
   swap(next: StoreView, removed: readonly Table[] = []): void {
     const before = this.current;
     this.current = next;
-    this.pins.set(next, 1);
+    this.hold(next);
     for (const table of removed) this.obsolete.add(table);
     this.release(before);
   }
@@ -99,14 +104,21 @@ export class ViewOwner {
     this.usedArena.drop();
   }
 
+  private hold(view: StoreView): void {
+    this.pins.set(view, 1);
+    for (const level of view.levels)
+      if (this.levelUses.add(level)) for (const table of level) this.tableUses.add(table);
+  }
+
   private closeUnused(released: StoreView): void {
     const views = [...this.pins.keys()];
     for (const memtable of released.frozen)
       if (!views.some(({ active, frozen }) => active === memtable || frozen.includes(memtable)))
         this.usedArena.keep(memtable.bytes.buffer as SharedArrayBuffer); // made by Memtable
-    for (const table of released.levels.flat())
-      if (!views.some(({ levels }) => levels.some((level) => level.includes(table))))
-        this.drop(table);
+    for (const level of released.levels) {
+      if (!this.levelUses.remove(level)) continue;
+      for (const table of level) if (this.tableUses.remove(table)) this.drop(table);
+    }
   }
 
   private drop(table: Table): void {
@@ -114,5 +126,25 @@ export class ViewOwner {
     if (!this.obsolete.delete(table)) return;
     const removal = removeUnusedSoon(this.disk, fileName("table", table.metadata.id));
     this.removals = Promise.all([this.removals, removal, this.blobs.letGo(table.metadata)]);
+  }
+}
+
+class UseCounts<Item> {
+  private readonly counts = new Map<Item, number>();
+
+  /** True for the first use. */
+  add(item: Item): boolean {
+    const count = this.counts.get(item) ?? 0;
+    this.counts.set(item, count + 1);
+    return count === 0;
+  }
+
+  /** True for the last use. */
+  remove(item: Item): boolean {
+    const count = this.counts.get(item);
+    assert(count !== undefined, "a use that ends was counted");
+    if (count === 1) return this.counts.delete(item);
+    this.counts.set(item, count - 1);
+    return false;
   }
 }

@@ -23,6 +23,7 @@ import { DiskSnapshots } from "./disk-snapshots.ts";
 import { type FailStop, isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";
 import { Flusher } from "./flusher.ts";
+import { sumsOf } from "./levels/level-sums.ts";
 import type { LostRange } from "./levels/lost-ranges.ts";
 import type { LogOwner } from "./log/log-format.ts";
 import type { StoreOptions } from "./options.ts";
@@ -34,7 +35,6 @@ import { Snapshot } from "./snapshot.ts";
 import { SpaceGuard } from "./space-guard.ts";
 import type { StorePorts } from "./store-ports.ts";
 import type { ViewOwner } from "./store-view.ts";
-import { dataBytesOf } from "./table/table-metadata.ts";
 import { TableSet } from "./table-set.ts";
 import type { WriteBatch } from "./write-batch.ts";
 import { WritePath } from "./write-path.ts";
@@ -338,11 +338,10 @@ export class Store {
     const { writePath, flusher, compactor, quarantine, admission, space } = this;
     const { views, manifest } = this.tables;
     const { current } = views;
-    const levels = manifest.state.levels.tables.map((tables) => ({
-      tables: tables.length,
-      bytes: tables.reduce((sum, table) => sum + dataBytesOf(table), 0),
-      entries: tables.reduce((sum, table) => sum + table.entryCount - table.deletionCount, 0),
-    }));
+    const levels = manifest.state.levels.tables.map((level) => {
+      const { dataBytes, putCount } = sumsOf(level);
+      return { tables: level.length, bytes: dataBytes, entries: putCount };
+    });
     const memtables = [current.active, ...current.frozen];
     const memtableEntries = memtables.reduce((sum, table) => sum + table.keyCount, 0);
     return {
@@ -366,7 +365,7 @@ export class Store {
       isCompacting: compactor.isRunning,
       quarantinedTables: quarantine.quarantinedCount,
       lostRanges: current.lostRanges.length,
-      mappedTables: current.levels.flat().filter((table) => table.isMapped).length,
+      mappedTables: this.tables.mappedCount,
       pinnedViews: views.pinnedCount,
       delayedWrites: admission.delayedCount,
       refusedWrites: admission.refusedCount,

@@ -3,14 +3,16 @@
  *
  *   a job writes tables -> `install`: open them -> edit of the manifest, synced -> next view
  */
-import { CorruptionError } from "../base/errors.ts";
+import { CorruptionError, HutchError } from "../base/errors.ts";
 import { OneByOne } from "../base/one-by-one.ts";
+import { DiskError } from "../ports/disk.ts";
 import { BlobUses } from "./blobs/blob-uses.ts";
 import { FailStop, isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";
+import { type Levels, movedBy } from "./levels/levels.ts";
 import { addLostRanges, rangeFrom } from "./levels/lost-ranges.ts";
 import type { Manifest } from "./levels/manifest.ts";
-import type { ManifestEdit } from "./levels/manifest-edit.ts";
+import { dataFilesOf, type ManifestEdit } from "./levels/manifest-edit.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
 import type { StoreOptions } from "./options.ts";
 import { removeTable } from "./remove-unused.ts";
@@ -19,6 +21,9 @@ import { ViewOwner } from "./store-view.ts";
 import { BlockCache } from "./table/block-cache.ts";
 import { type ReadMode, Table } from "./table/table.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
+
+/** For logs, workers and connections, in the advice of a refused start. */
+const SPARE_DESCRIPTORS = 4096;
 
 export class TableSet {
   readonly ports: StorePorts;
@@ -32,6 +37,12 @@ export class TableSet {
   /** Listed, but damaged so that they do not open, and not replaced yet: all that they had counts as lost. */
   closed: readonly TableMetadata[] = [];
   private readonly cache: BlockCache;
+  /** The tables of the current view, by id. */
+  private readonly shown = new Map<number, Table>();
+  /** Those of them that had no map when they were last counted. */
+  private readonly unmapped = new Set<Table>();
+  /** The levels of the manifest that the current view was made of. */
+  private shownLevels: Levels["tables"] = [];
 
   /** Begins with an empty memtable, for which the caller makes the log segment, and without an open table. */
   constructor(ports: StorePorts, options: StoreOptions, manifest: Manifest) {
@@ -51,6 +62,13 @@ export class TableSet {
     });
   }
 
+  /** The tables of the current view that are read through a map. */
+  get mappedCount(): number {
+    if (this.options.readMode === "read") return 0;
+    for (const table of this.unmapped) if (table.isMapped) this.unmapped.delete(table);
+    return this.shown.size - this.unmapped.size;
+  }
+
   /** At start: all that the manifest lists. Returns the files that are damaged; what does not open is in no view. */
   openAll(mode: ReadMode): readonly string[] {
     const opened: Table[] = [];
@@ -63,18 +81,20 @@ export class TableSet {
         opened.push(table);
         if (table.isBloomDamaged) damaged.push(file); // rewriting it loses nothing
       } catch (error) {
-        if (!(error instanceof CorruptionError)) throw error;
+        if (!(error instanceof CorruptionError)) throw this.whyNotOpened(error, opened.length);
         this.ports.logger.error("table_not_opened", { file, reason: error.message });
         damaged.push(file);
       }
     }
+    const openIds = new Set(opened.map(({ metadata }) => metadata.id));
+    this.closed = this.manifest.state.levels.tables.flat().filter(({ id }) => !openIds.has(id));
     this.show({}, opened);
     return damaged;
   }
 
   /**
-   * Makes `edit` durable and shows readers what it leads to. The tables that it adds were just written; where the disk
-   * does not take the edit, they go.
+   * Makes `edit` durable and shows readers what it leads to. The tables that it adds, unless it only moves them, were
+   * just written; where the disk does not take the edit, they go.
    *
    * @param installed called when it is durable; has to call `show` in the same turn
    */
@@ -82,7 +102,8 @@ export class TableSet {
     edit: ManifestEdit,
     installed: (show: () => void) => void = (show) => show(),
   ): Promise<void> {
-    const outputs = (edit.added ?? []).map(({ table }) => table);
+    const moved = movedBy(edit);
+    const outputs = (edit.added ?? []).map(({ table }) => table).filter(({ id }) => !moved.has(id));
     const opened = await this.openOutputs(outputs);
     try {
       await this.manifest.append(edit, () => installed(() => this.show(edit, opened)));
@@ -94,21 +115,53 @@ export class TableSet {
   }
 
   /** The view that the manifest describes now, after `edit`. A memtable goes with its log segment. */
-  private show({ removed = [], removedWalIds = [] }: ManifestEdit, opened: readonly Table[]): void {
+  private show(edit: ManifestEdit, opened: readonly Table[]): void {
     const { active, frozen, levels } = this.views.current;
     const { tables, lostRanges } = this.manifest.state.levels;
-    const before = levels.flat();
-    const byId = new Map([...before, ...opened].map((table) => [table.metadata.id, table]));
-    this.closed = tables.flat().filter(({ id }) => !byId.has(id));
+    const { shown, shownLevels } = this;
+    const removed = this.forget(edit);
+    for (const table of opened) {
+      shown.set(table.metadata.id, table);
+      if (!table.isMapped) this.unmapped.add(table);
+    }
+    this.shownLevels = tables;
     const unknown = this.closed.map((table) => rangeFrom(table.smallestKey, undefined, table));
     this.views.swap(
       {
         active,
-        frozen: frozen.filter(({ walId }) => !removedWalIds.includes(walId)),
-        levels: tables.map((level) => level.flatMap(({ id }) => byId.get(id) ?? [])),
+        frozen: frozen.filter(({ walId }) => edit.removedWalIds?.includes(walId) !== true),
+        levels: tables.map((level, at) =>
+          level === shownLevels[at] ? levels[at]! : level.flatMap(({ id }) => shown.get(id) ?? []),
+        ),
         lostRanges: addLostRanges(lostRanges, unknown),
       },
-      before.filter(({ metadata }) => removed.includes(metadata.id)),
+      removed,
+    );
+  }
+
+  /** Returns the open tables that `edit` removes for good. */
+  private forget(edit: ManifestEdit): readonly Table[] {
+    const moved = movedBy(edit);
+    const gone = new Set(edit.removed?.filter((id) => !moved.has(id)));
+    this.closed = this.closed.filter(({ id }) => !gone.has(id));
+    const tables = [...gone].flatMap((id) => this.shown.get(id) ?? []);
+    for (const table of tables) {
+      this.shown.delete(table.metadata.id);
+      this.unmapped.delete(table);
+    }
+    return tables;
+  }
+
+  /** Every table and every blob keeps a descriptor, so that a read never has to find one. */
+  private whyNotOpened(error: unknown, openCount: number): unknown {
+    if (!(error instanceof DiskError) || error.kind !== "too-many-files") return error;
+    const fileCount = dataFilesOf(this.manifest.state).length;
+    return new HutchError(
+      "io-error",
+      `Cannot open the store: its ${fileCount} tables and blobs need a file descriptor each, and none was left ` +
+        `after ${openCount} tables; raise the limit of open files (ulimit -n, LimitNOFILE) to at least ` +
+        `${2 * fileCount + SPARE_DESCRIPTORS}`,
+      { cause: error },
     );
   }
 

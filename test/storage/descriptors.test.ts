@@ -162,7 +162,28 @@ test("the switch to a new manifest that cannot be made durable stops it: edits m
   const disk = new SimDisk({ seed: "switch" });
   const manifest = new Manifest(disk, owner, EMPTY_STATE, () => 7, 1);
   disk.faults.failNth("syncDirectory", 2, "too-many-files");
-  const append = (): Promise<void> => manifest.append({ flushedSequence: 1 });
+  const addedWalIds = Array.from({ length: 100 }, (_, i) => i + 1); // more than doubles the file
+  const append = (): Promise<void> => manifest.append({ addedWalIds });
   await expect(append()).rejects.toThrow("Cannot switch");
   await expect(append()).rejects.toThrow("Cannot switch");
+});
+
+test("a start with more tables than descriptors says how many it needs, and loses nothing", async () => {
+  const disk = new SimDisk({ seed: "many" });
+  const options = { ...OPTIONS, level0Trigger: 90, level0Slowdown: 95, level0Stop: 100 };
+  const opened = await openStore(worldOn(disk), options);
+  const acknowledged: Acknowledged = new Map();
+  for (let i = 0; i < 30; i++) {
+    await write(opened, `key-${i}`, "x", acknowledged);
+    await opened.store.flush();
+  }
+  await opened.close();
+  const limited = disk.kill();
+  limited.faults.openFilesMax = 20;
+  await expect(openStore(worldOn(limited), options)).rejects.toThrow(
+    /its 30 tables and blobs need a file descriptor each.* raise the limit of open files .* at least 4156/,
+  );
+  const raised = limited.kill();
+  raised.faults.openFilesMax = Infinity;
+  expectSame(await openStore(worldOn(raised), options), acknowledged);
 });

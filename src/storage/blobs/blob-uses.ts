@@ -20,6 +20,8 @@ export class BlobUses {
   readonly reader: BlobReader;
   private readonly disk: Disk;
   private readonly uses = new Map<number, Use>();
+  /** Those of which less than `USED_SHARE_MIN` is needed. Every flush asks, so they are not searched for. */
+  private readonly sparse = new Map<number, Use>();
 
   constructor({ disk, compression }: StorePorts) {
     this.disk = disk;
@@ -35,6 +37,7 @@ export class BlobUses {
       }
       use.usedBytes += bytes;
       use.tables++;
+      this.classify(id, use);
     }
   }
 
@@ -45,6 +48,7 @@ export class BlobUses {
       const use = this.uses.get(id)!; // `hold` has made it
       use.usedBytes -= bytes;
       use.tables--;
+      this.classify(id, use);
       if (use.tables > 0) continue;
       this.uses.delete(id);
       this.reader.forget(id);
@@ -60,12 +64,16 @@ export class BlobUses {
   wasted(bytesMax: number): ReadonlySet<number> {
     const wasted = new Set<number>();
     let copiedBytes = 0;
-    for (const [id, { usedBytes, fileBytes }] of this.uses) {
-      if (usedBytes >= fileBytes * USED_SHARE_MIN) continue;
+    for (const [id, { fileBytes }] of this.sparse) {
       copiedBytes += fileBytes * USED_SHARE_MIN;
       if (wasted.size > 0 && copiedBytes > bytesMax) break;
       wasted.add(id);
     }
     return wasted;
+  }
+
+  private classify(id: number, use: Use): void {
+    if (use.tables > 0 && use.usedBytes < use.fileBytes * USED_SHARE_MIN) this.sparse.set(id, use);
+    else this.sparse.delete(id);
   }
 }

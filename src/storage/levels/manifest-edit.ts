@@ -16,6 +16,7 @@ import {
   applyLevelsEdit,
   type Levels,
   type LevelsEdit,
+  movedBy,
 } from "./levels.ts";
 import type { LostRange } from "./lost-ranges.ts";
 
@@ -95,8 +96,11 @@ function formatOf({ format = 1, added = [] }: ManifestEdit): number {
 
 function verifiedAfter(
   before: ReadonlyMap<number, number>,
-  { removed = [], verified = [] }: ManifestEdit,
+  edit: ManifestEdit,
 ): ReadonlyMap<number, number> {
+  const { verified = [] } = edit;
+  const moved = movedBy(edit);
+  const removed = (edit.removed ?? []).filter((id) => !moved.has(id));
   if (verified.length === 0 && !removed.some((id) => before.has(id))) return before;
   const after = new Map(before);
   for (const { id, atMs } of verified) after.set(id, atMs);

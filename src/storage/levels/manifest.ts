@@ -4,8 +4,9 @@
  *   CURRENT = name of the manifest, newline, CRC-32 of the name in eight hex digits, newline
  *
  * An edit is installed in memory only after its record is synced, and files it removes are unlinked only after that. A
- * manifest is rewritten at every start and when it has grown past `MANIFEST_BYTES_MAX`: the new one is written whole
- * and synced, CURRENT is replaced by rename, the directory is synced, and only then is the old one unlinked.
+ * manifest is rewritten at every start and when it has grown to twice its first edit, the snapshot, so that rewriting
+ * costs in proportion to the edits however many tables there are. The new one is written whole and synced, CURRENT is
+ * replaced by rename, the directory is synced, and only then is the old one unlinked.
  */
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -36,8 +37,8 @@ import {
   type ManifestState,
 } from "./manifest-edit.ts";
 
-/** Rewritten when larger: about 5,000 edits. */
-export const MANIFEST_BYTES_MAX = 1024 * 1024;
+/** A manifest up to this size is not rewritten: about 5,000 edits. */
+const SMALL_MANIFEST_BYTES = 1024 * 1024;
 
 export interface LoadedManifest {
   /** Of the file. */
@@ -114,6 +115,8 @@ function replay(name: string, scan: LogScan): ManifestState {
 interface OpenLog {
   readonly file: DiskFile;
   readonly salt: number;
+  /** The file is rewritten when it is larger. */
+  readonly bytesMax: number;
   bytes: number;
   /** Of the next edit. */
   sequence: number;
@@ -126,7 +129,7 @@ export class Manifest {
   private readonly random: () => number;
   private log: OpenLog;
   private readonly edits = new OneByOne();
-  private readonly bytesMax: number;
+  private readonly smallBytes: number;
   /** What the next start will read is unknown, and nothing may follow it. */
   private failure: unknown;
 
@@ -136,12 +139,12 @@ export class Manifest {
     owner: LogOwner,
     state: ManifestState,
     random: () => number,
-    bytesMax = MANIFEST_BYTES_MAX,
+    smallBytes = SMALL_MANIFEST_BYTES,
   ) {
     this.disk = disk;
     this.owner = owner;
     this.random = random;
-    this.bytesMax = bytesMax;
+    this.smallBytes = smallBytes;
     this.state = state;
     this.log = this.writeNew();
   }
@@ -180,7 +183,7 @@ export class Manifest {
     log.sequence++;
     this.state = { ...next, nextFileId: Math.max(next.nextFileId, this.state.nextFileId) };
     install();
-    if (log.bytes > this.bytesMax) this.rewrite();
+    if (log.bytes > log.bytesMax) this.rewrite();
   }
 
   private write(edit: Uint8Array): void {
@@ -240,7 +243,8 @@ export class Manifest {
     }
     this.removeOthers(name);
     this.state = state;
-    return { file, salt, bytes: bytes.length, sequence: 2 };
+    const bytesMax = Math.max(this.smallBytes, 2 * bytes.length);
+    return { file, salt, bytesMax, bytes: bytes.length, sequence: 2 };
   }
 
   /** A start or a rewriting that was cut short may have used this number for a file that nothing refers to. */
