@@ -1,4 +1,4 @@
-# Recording rules and alerts for a hutch cluster. Each alert names what to do: docs/operations.md has a section for it.
+# Recording rules and alerts for a hutch cluster. Each alert links to its runbook in docs/operations.md.
 #
 #   scrape_configs:
 #     - job_name: hutch
@@ -28,15 +28,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} node(s) of {{ $labels.job }} are down"
-          description: Reads and writes go on with the other owners; hints are kept for hint-window.
+          description: The other replicas keep serving reads and writes, and store hints for the node during hint-window.
           runbook_url: docs/operations.md#node-down
       - alert: HutchNodeUnreachable
         expr: up{job=~".*hutch.*"} == 0 or up == 0 and on (job, instance) max_over_time(hutch_build_info[1d])
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: Prometheus gets no metrics from it. If no node calls it down, its client port is the trouble.
+          summary: "{{ $labels.instance }} is unreachable"
+          description: Prometheus cannot scrape the node. If the other nodes see it as up, check access to its client port.
           runbook_url: docs/operations.md#node-down
       - alert: HutchNodeSyncing
         expr: hutch_syncing == 1
@@ -44,84 +44,84 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has been syncing for half an hour"
-          description: It still asks the others for what it missed, and answers no reads by itself.
+          description: The node is still fetching the writes that it missed, and does not serve reads from its own data.
           runbook_url: docs/operations.md#node-syncing
       - alert: HutchHintsGrowing
         expr: hutch_hints_oldest_age_seconds > 3600 and on (job, instance) sum by (job, instance) (hutch_hints_held) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} keeps hints that are {{ $value | humanizeDuration }} old"
-          description: After hint-ttl they are dropped, and only repair brings the copies together.
+          summary: "{{ $labels.instance }} holds hints that are {{ $value | humanizeDuration }} old"
+          description: Hints are dropped after hint-ttl. Only anti-entropy then delivers these writes to the replica.
           runbook_url: docs/operations.md#hints-growing
       - alert: HutchHintsDropped
         expr: increase(hutch_hints_dropped_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} dropped hints that were too old"
-          description: The nodes that they were for lack these writes until they are repaired.
+          description: The target replicas lack these writes until anti-entropy repairs them.
           runbook_url: docs/operations.md#hints-growing
       - alert: HutchRepairBehind
         expr: hutch_anti_entropy_last_round_age_seconds > 21600
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has ended no round of repair for {{ $value | humanizeDuration }}"
-          description: A round takes repair-interval (one hour by default). Deletions are only forgotten after repair.
+          summary: "{{ $labels.instance }} has completed no round of anti-entropy for {{ $value | humanizeDuration }}"
+          description: A round should take repair-interval (one hour by default). Tombstones are garbage-collected only after a round.
           runbook_url: docs/operations.md#repair-behind
       - alert: HutchHandoverStuck
         expr: hutch_handover_partitions > hutch_handover_partitions_done and delta(hutch_handover_partitions_done[30m]) == 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} hands over no partition"
-          description: The change of the ring does not go on.
+          summary: "{{ $labels.instance }} is making no progress with its partition handover"
+          description: The layout change is stuck, usually because a node is down.
           runbook_url: docs/operations.md#handover-stuck
       - alert: HutchDiskNearlyFull
         expr: hutch_store_disk_free_bytes / hutch_store_disk_size_bytes < 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"
-          description: Below disk-reserve (5 % by default) writes get 507.
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk space left"
+          description: Below disk-reserve (5 % by default) of free space, writes get HTTP 507.
           runbook_url: docs/operations.md#disk-nearly-full
       - alert: HutchDiskFull
         expr: increase(hutch_http_problems_total{code="disk-full"}[5m]) > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its disk is full"
-          description: Reads go on. It takes writes again by itself once there is room.
+          description: Reads continue. Writes resume automatically once there is free disk space.
           runbook_url: docs/operations.md#disk-nearly-full
       - alert: HutchStorageFailed
         expr: hutch_store_failed == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not trust its disk any more"
-          description: The node ends. Its data are with the other owners.
+          summary: "{{ $labels.instance }} has a storage failure"
+          description: The node exits. The other replicas still have its data.
           runbook_url: docs/operations.md#sync-stuck
       - alert: HutchSyncStuck
         expr: hutch:wal_sync_seconds:p99 > 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Syncs of {{ $labels.instance }} take {{ $value | humanizeDuration }}"
-          description: Every write waits for one. At sync-stuck the node gives its disk up.
+          summary: "The p99 fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: Every write waits for an fsync. The node exits when one takes longer than sync-stuck.
           runbook_url: docs/operations.md#sync-stuck
       - alert: HutchDataDamaged
         expr: hutch_store_lost_ranges > 0
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has damaged data that is not healed"
-          description: It is fetched from the other owners; this takes longer than it should.
+          summary: "{{ $labels.instance }} has corrupt data that is not repaired yet"
+          description: Fetching the data from the other replicas is taking too long. Check that they are up.
           runbook_url: docs/operations.md#data-damaged
       - alert: HutchSlow
         expr: hutch:kv_seconds:p99 > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "p99 of {{ $labels.operation }} is {{ $value | humanizeDuration }}"
-          description: The nodes log slow requests with what they waited for (event slow_request).
+          summary: "The p99 latency of {{ $labels.operation }} is {{ $value | humanizeDuration }}"
+          description: The log event slow_request shows what each slow request waited for.
           runbook_url: docs/operations.md#slow-requests
       # A node stands aside for 15 s at a time, and only while writes reach it: half of the time is enough.
       - alert: HutchNodeSlow
@@ -130,7 +130,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is much slower than the other nodes"
-          description: Other nodes mint its writes and lead its strong keys. Its own clients still wait for it.
+          description: Other nodes coordinate its writes and lead its strong keys. Its own clients still wait for it.
           runbook_url: docs/operations.md#slow-node
       - alert: HutchFailing
         expr: hutch:kv_failed:ratio5m > 0.01
@@ -138,7 +138,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the operations of {{ $labels.job }} fail"
-          description: hutch_http_problems_total by code says how.
+          description: Break down hutch_http_problems_total by code to find the cause.
           runbook_url: docs/operations.md#failing-requests
       - alert: HutchOverloaded
         expr: rate(hutch_store_refused_writes_total[5m]) > 0 or rate(hutch_http_problems_total{code="overloaded"}[5m]) > 0
@@ -146,29 +146,29 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} refuses requests because it cannot keep up"
-          description: Admission control sheds load, or compaction or memory is behind.
+          description: Admission control is shedding load, compaction is behind, or memory is short.
           runbook_url: docs/operations.md#overloaded
       - alert: HutchEventLoopBlocked
         expr: hutch:event_loop_lag_seconds:p99 > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} late"
-          description: The process has too little processor time.
+          summary: "The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}"
+          description: The process gets too little CPU time.
           runbook_url: docs/operations.md#overloaded
       - alert: HutchClockSkew
         expr: increase(hutch_http_problems_total{code="clock-skew"}[5m]) > 0
         labels: { severity: critical }
         annotations:
           summary: "The clock of {{ $labels.instance }} jumped"
-          description: Writes through it are refused until the clock is believed again.
+          description: The node refuses writes until one minute after the jump. Check NTP.
           runbook_url: docs/operations.md#clock-skew
       - alert: HutchCertificateExpires
         expr: hutch_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 or hutch_peer_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "A certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          description: Put a new one in its place and send SIGHUP.
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Replace the certificate and send SIGHUP to the node.
           runbook_url: docs/operations.md#certificate-expires
       - alert: HutchLinkDown
         expr: hutch_link_up == 0
@@ -176,7 +176,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has not reached {{ $labels.link }} for an hour"
-          description: Bucket {{ $labels.bucket }} is not copied there, and its deletions are kept.
+          description: Bucket {{ $labels.bucket }} is not replicated to that cluster, and its tombstones are not garbage-collected.
           runbook_url: docs/operations.md#link-down
       - alert: HutchLinkIncomplete
         expr: hutch_link_refused_keys > 0
@@ -191,8 +191,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses links of other nodes"
-          description: Somebody with another key, certificate or cluster keeps calling at peer, or no key is shown at all.
+          summary: "{{ $labels.instance }} rejects connections on its peer port"
+          description: A caller keeps connecting with a missing or wrong cluster key, a wrong certificate, or from another cluster.
           runbook_url: docs/operations.md#peers-refused
       # Both backup alerts expect one backup a day, of either kind, and allow six hours more. They look back over those 30
       # hours, so they stay silent even if every node that knew of the last backup is down or was replaced.
