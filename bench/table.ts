@@ -125,6 +125,7 @@ try {
       outputIdCount: 10,
       tableBytesMax: 64 << 20,
       blockBytes: 4096,
+      tableVersion: 2,
       isBottommost: true,
       bytesPerSecond: 0,
       blobValueBytes: Infinity,

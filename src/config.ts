@@ -237,6 +237,9 @@ export const KNOBS = {
   blobValueBytes: knob("storage", size("32", "64MiB"), bytes("64KiB"),
     "Values from that length on lie in files of their own, and compaction does not copy them; in nodes with a bucket " +
     "for large values. Smaller: less write work, slower reads of such values."),
+  tableVersion: knob("storage", count(1, 2), 2,
+    "Version of the SSTable format that the node writes. Set 1 during an upgrade to keep the way back to the " +
+    "previous release open; repair and tombstone collection then read whole partitions."),
   tableBytes: knob("storage", size("4KiB", "4GiB"), bytes("32MiB"),
     "Size at which compaction starts the next table. Larger: fewer files, coarser compactions."),
   level0Trigger: knob("storage", count(1, 100), 4,

@@ -46,6 +46,19 @@ export function retainEntries(
   };
 }
 
+/** For the block summaries of storage: when a record died or expires. Other entries are never due. */
+export function dueOfEntry(
+  keyBytes: Uint8Array,
+  keyStart: number,
+  keyEnd: number,
+  valueBytes: Uint8Array,
+  valueStart: number,
+  valueEnd: number,
+): number {
+  const isRecord = keyEnd - keyStart > MARK_AT && keyBytes[keyStart + MARK_AT]! > HINT_KEY_MARK;
+  return isRecord ? deathOf(valueBytes.subarray(valueStart, valueEnd)) : Infinity;
+}
+
 /** The window in which a repetition is one has ended. */
 export function isIdempotencyOver(value: Uint8Array, nowMs: number): boolean {
   if (value.length < IDEMPOTENCY_EXPIRY_AT + 8) return false;

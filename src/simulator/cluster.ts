@@ -16,7 +16,7 @@
  */
 import { zstdCompression } from "../bun/compression.ts";
 import { messageOf } from "../base/errors.ts";
-import { retainEntries } from "../causality/retention.ts";
+import { dueOfEntry, retainEntries } from "../causality/retention.ts";
 import type { Config } from "../config.ts";
 import { formatAddress } from "../config/knob-kinds.ts";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
@@ -86,7 +86,8 @@ export class SimCluster {
     const { nodes = 5, prefix = "n", world } = options;
     this.seed = seed;
     this.world =
-      world ?? new SimWorld(seed, { jobs: createStorageJobs(zstdCompression, retainEntries) });
+      world ??
+      new SimWorld(seed, { jobs: createStorageJobs(zstdCompression, retainEntries, dueOfEntry) });
     this.options = options;
     for (let i = 0; i < nodes; i++) this.equip(`${prefix}${i + 1}`, options.seeds ?? this.founders);
   }

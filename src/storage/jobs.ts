@@ -2,7 +2,8 @@
  * The work that storage gives to workers, as a table of job kinds.
  *
  * What a value means is not storage's business: `retention`, which the program hands in, makes from the parameters of
- * one compaction the function that says which values are still needed.
+ * one compaction the function that says which values are still needed, and `dueOf` says when a value is to be found
+ * again.
  */
 import type { JobTable } from "../ports/workers.ts";
 import { type MergeJob, type Retain, mergeTables } from "./compaction/merge-tables.ts";
@@ -10,6 +11,7 @@ import { type SalvageJob, salvageTable } from "./compaction/salvage-table.ts";
 import { type VerifyJob, verifyTable } from "./compaction/verify-table.ts";
 import { type FlushJob, flushMemtable } from "./memory/flush-memtable.ts";
 import type { RetentionParameters } from "./options.ts";
+import { alwaysDue, type DueOf } from "./table/block-summary.ts";
 import type { Compression } from "./table/compression.ts";
 
 export interface CompactJob extends MergeJob {
@@ -21,20 +23,24 @@ export type Retention = (parameters: RetentionParameters) => Retain;
 export const keepEverything: Retention = () => () => true;
 
 /** Flushes have a lane of their own: they never wait for a compaction. */
-export function createStorageJobs(compression: Compression, retention: Retention): JobTable {
+export function createStorageJobs(
+  compression: Compression,
+  retention: Retention,
+  dueOf: DueOf = alwaysDue,
+): JobTable {
   return {
     flush: {
       lane: "flush",
-      run: (environment, job: FlushJob) => flushMemtable(environment, job, compression),
+      run: (environment, job: FlushJob) => flushMemtable(environment, job, compression, dueOf),
     },
     compact: {
       lane: "background",
       run: (environment, job: CompactJob) =>
-        mergeTables(environment, job, compression, retention(job.retention)),
+        mergeTables(environment, job, compression, retention(job.retention), dueOf),
     },
     salvage: {
       lane: "background",
-      run: (environment, job: SalvageJob) => salvageTable(environment, job, compression),
+      run: (environment, job: SalvageJob) => salvageTable(environment, job, compression, dueOf),
     },
     verify: {
       lane: "background",

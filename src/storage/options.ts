@@ -25,6 +25,11 @@ export interface StoreOptions {
    * From that length on a value lies in a blob, beside the tables, and compaction does not copy it. Default 64 KiB.
    */
   readonly blobValueBytes: number;
+  /**
+   * The table format that is written. Default 2. With 1, released programs can still open the store, but scans cannot
+   * skip blocks. Tables of either version are read.
+   */
+  readonly tableVersion: number;
   /** Size at which a compaction starts its next table. Default 32 MiB. */
   readonly tableBytes: number;
   /** Number of level-0 tables that starts a compaction. Default 4. */

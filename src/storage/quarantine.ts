@@ -87,6 +87,7 @@ export class Quarantine {
       input: table,
       outputId: manifest.reserveFileIds(1),
       blockBytes: options.blockBytes,
+      tableVersion: options.tableVersion,
     });
     const added = output === undefined ? [] : [{ level, table: output }];
     await this.tables.install({ removed: [table.id], added, lostRanges: lost }, (show) => {

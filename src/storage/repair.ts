@@ -88,7 +88,8 @@ export async function repairStore(
   const kept = found.filter((table) => !damagedFiles.includes(fileName("table", table.id)));
   const inputs = [...kept];
   for (const input of found.filter((table) => !kept.includes(table))) {
-    const job = { input, outputId: ids.reserveFileIds(1), blockBytes: options.blockBytes };
+    const { blockBytes, tableVersion } = options;
+    const job = { input, outputId: ids.reserveFileIds(1), blockBytes, tableVersion };
     const { output } = await ports.workers.run<SalvageJob, SalvageResult>("salvage", job);
     if (output !== undefined) inputs.push(output);
   }
@@ -218,6 +219,7 @@ async function mergeAll(
     outputIdCount: OUTPUTS_MAX,
     tableBytesMax: options.tableBytes,
     blockBytes: options.blockBytes,
+    tableVersion: options.tableVersion,
     isBottommost: true,
     bytesPerSecond: 0,
     blobValueBytes: blobValueBytesAt(options, format),

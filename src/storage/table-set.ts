@@ -79,7 +79,7 @@ export class TableSet {
       try {
         const table = this.open(metadata, mode);
         opened.push(table);
-        if (table.isBloomDamaged) damaged.push(file); // rewriting it loses nothing
+        if (table.needsRewrite) damaged.push(file); // rewriting it loses nothing
       } catch (error) {
         if (!(error instanceof CorruptionError)) throw this.whyNotOpened(error, opened.length);
         this.ports.logger.error("table_not_opened", { file, reason: error.message });

@@ -186,6 +186,7 @@ const logs: readonly Decoder[] = [
 const few = <T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(item, { maxLength: 3 });
 const range = fc.record({ start: bytes, end: bytes, sequenceMax: whole });
 const table = fc.record({
+  version: fc.constantFrom(1, 2),
   id: whole,
   fileBytes: whole,
   entryCount: whole,

@@ -9,7 +9,9 @@ import { crc32 } from "../../src/kernels/kernels.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { HEAD_BYTES, decodeReference } from "../../src/storage/blobs/blob.ts";
 import { fileName } from "../../src/storage/file-names.ts";
-import { BlockIndex } from "../../src/storage/table/block-index.ts";
+import { BlockIndex, BlockIndexWriter } from "../../src/storage/table/block-index.ts";
+import { BlockSummaryReader, BlockSummaryWriter } from "../../src/storage/table/block-summary.ts";
+import { encodeRunDirectory, RunDirectory } from "../../src/storage/table/run-directory.ts";
 import {
   LARGE_BLOCK_BYTES,
   stubOf,
@@ -94,13 +96,19 @@ const footer = fc
     fc.nat(1000),
     fc.nat(1000),
     fc.boolean(),
+    fc.constantFrom(1, 2),
   )
-  .map(([blockCount, tableId, indexBytes, bloom, properties, usesBlobs]) => {
+  .map(([blockCount, tableId, indexBytes, bloom, properties, usesBlobs, version]) => {
     const bloomBytes = 5 + bloom;
     const propertiesBytes = 5 + properties;
-    const indexOffset = FILE_BYTES - FOOTER_BYTES - indexBytes - bloomBytes - propertiesBytes;
+    const directoryBytes = version === 1 ? 0 : 20;
+    const tailBytes = FOOTER_BYTES + indexBytes + bloomBytes + propertiesBytes + 2 * directoryBytes;
+    const indexOffset = FILE_BYTES - tailBytes;
     const fields = { blockCount, tableId, indexOffset, indexBytes, bloomBytes, propertiesBytes };
-    return encodeFooter({ ...fields, usesBlobs, fileBytes: FILE_BYTES }, new Uint8Array(8)).bytes;
+    return encodeFooter(
+      { ...fields, version, directoryBytes, usesBlobs, fileBytes: FILE_BYTES },
+      new Uint8Array(8),
+    ).bytes;
   });
 
 const index = fc
@@ -116,12 +124,48 @@ const index = fc
     }),
   );
 
+const blockFacts = fc.array(fc.tuple(fc.nat(), whole, fc.oneof(whole, fc.constant(Infinity))), {
+  minLength: 1,
+  maxLength: 3,
+});
+
+function summariesOf(
+  blocks: readonly (readonly (readonly [number, number, number])[])[],
+): Uint8Array {
+  const writer = new BlockSummaryWriter();
+  for (const entries of blocks) {
+    for (const [hashWord, sequence, dueMs] of entries) writer.add(hashWord, sequence, dueMs);
+    writer.endBlock();
+  }
+  return writer.content();
+}
+
+/** Of a table with two runs. */
+const RUN_EXTENT = { blockCount: 70, dataBytes: 7000, indexBytes: 210, summaryBytes: 10_000 };
+const runDirectory = blockFacts.map((facts) => {
+  const writer = new BlockIndexWriter();
+  for (let block = 0; block < RUN_EXTENT.blockCount; block++) {
+    writer.beginAt(Uint8Array.of(block));
+    writer.end(100);
+  }
+  const blocks = BlockIndex.decode(writer.content(), RUN_EXTENT.blockCount, RUN_EXTENT.dataBytes);
+  return encodeRunDirectory(
+    blocks,
+    summariesOf(Array.from({ length: blocks.blockCount }, () => facts)),
+  );
+});
+
 const reference = fc
-  .record({ numbers: fc.tuple(whole, whole, whole, whole), head: fc.uint8Array(HEAD) })
-  .map(({ numbers, head }) =>
+  .record({
+    numbers: fc.tuple(whole, whole, whole, whole),
+    head: fc.uint8Array(HEAD),
+    due: fc.option(whole),
+  })
+  .map(({ numbers, head, due }) =>
     encoded((writer) => {
       for (const number of numbers) writer.varint(number);
       writer.raw(head);
+      if (due !== null) writer.varint(due);
     }),
   );
 
@@ -237,6 +281,28 @@ export const TABLE_DECODERS: readonly Decoder[] = [
       const end = found.blockEnd(found.blockCount - 1);
       if (end !== dataEnd) throw new Error(`the blocks end at ${end}, not ${dataEnd}`);
       return found.find(input);
+    },
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "run directory",
+    covers: ["storage/table/run-directory.ts RunDirectory"],
+    valid: runDirectory,
+    decode: (input) => new RunDirectory(input, RUN_EXTENT).runs.find(input),
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "block summaries",
+    covers: ["storage/table/block-summary.ts BlockSummaryReader"],
+    valid: fc.array(blockFacts, { minLength: 1, maxLength: 4 }).map(summariesOf),
+    decode: (input) => {
+      const reader = new BlockSummaryReader(input);
+      const selected: boolean[] = [];
+      while (reader.offset < input.length) {
+        reader.next();
+        selected.push(reader.isSelected({ wants: () => true, wantsTag: (tag) => tag % 2 === 0 }));
+      }
+      return selected;
     },
     refusals: ["decode"],
   }),

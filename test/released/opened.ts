@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { retainEntries } from "../../src/causality/retention.ts";
+import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import { parseKeyFile } from "../../src/cluster/peers/sealed/key-ring.ts";
 import type { Config } from "../../src/config.ts";
 import { formatAddress } from "../../src/config/knob-kinds.ts";
@@ -30,7 +30,7 @@ export const isWhole = ({ nodes, partitions }: ClusterSummary): boolean =>
 
 export class OpenedCluster {
   readonly world = new SimWorld("released", {
-    jobs: createStorageJobs(zstdCompression, retainEntries),
+    jobs: createStorageJobs(zstdCompression, retainEntries, dueOfEntry),
   });
   readonly #release: string;
   readonly #atMs: number;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createStorageJobs } from "../../src/storage/jobs.ts";
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { retainEntries } from "../../src/causality/retention.ts";
+import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { RespConnection } from "../../src/redis/resp-connection.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
@@ -386,7 +386,7 @@ describe("who answers", () => {
 
 describe("networks", () => {
   test("two clusters that share a seed address do not merge", () => {
-    const jobs = createStorageJobs(zstdCompression, retainEntries);
+    const jobs = createStorageJobs(zstdCompression, retainEntries, dueOfEntry);
     const world = new SimWorld("two clusters", { jobs });
     const left = new SimCluster("left", { world, nodes: 3, prefix: "l", basePort: 7101 }).form();
     const seeds = [7201, 7202, 7203].map((port) => `127.0.0.1:${port}`);

@@ -1,6 +1,6 @@
 /** Two or more clusters in one simulated world, with a bucket that they share. */
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { retainEntries } from "../../src/causality/retention.ts";
+import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import type { Flags } from "../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
@@ -16,7 +16,7 @@ export class LinkedClusters {
   readonly sides: readonly SimCluster[];
 
   constructor(seed: string, names: readonly string[] = ["eu", "us"], flags: Flags = {}, nodes = 3) {
-    const jobs = createStorageJobs(zstdCompression, retainEntries);
+    const jobs = createStorageJobs(zstdCompression, retainEntries, dueOfEntry);
     this.world = new SimWorld(seed, { jobs });
     const calls = new FarCalls();
     this.sides = names.map((name, at) => {

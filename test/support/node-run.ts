@@ -9,7 +9,7 @@
  *   is in the union of the siblings for ever (no lost update), and there are never more siblings than clients (S4).
  */
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { retainEntries } from "../../src/causality/retention.ts";
+import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import type { Config } from "../../src/config.ts";
@@ -75,7 +75,7 @@ class NodeRun {
     this.options = options;
     this.prng = new Prng(`node-run/${options.seed}`);
     this.world = new SimWorld(options.seed, {
-      jobs: createStorageJobs(zstdCompression, retainEntries),
+      jobs: createStorageJobs(zstdCompression, retainEntries, dueOfEntry),
     });
     this.machine = this.world.node("n1");
     this.registers = Array.from({ length: 12 }, (_, i) => ({

@@ -1,6 +1,6 @@
 /** A node in virtual time, for scenarios: start it, talk to it, break its machine. */
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { retainEntries } from "../../src/causality/retention.ts";
+import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import type { Config, KnobKey } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
@@ -31,7 +31,9 @@ export class NodeOnSim {
       environment: {},
       flags: { diskReserveBytes: "4KiB", ...flags } as never,
     }).config;
-    this.world = new SimWorld(seed, { jobs: createStorageJobs(compression, retainEntries) });
+    this.world = new SimWorld(seed, {
+      jobs: createStorageJobs(compression, retainEntries, dueOfEntry),
+    });
     this.machine = this.world.node("n1", { offsetMs: 0, driftPpm: 0 });
     this.node = this.start();
   }

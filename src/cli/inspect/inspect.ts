@@ -26,7 +26,14 @@ import { type LogScan, readWholeFile, scanLog } from "../../storage/log/log-scan
 import { readU32 } from "../../base/byte-reader.ts";
 import type { BlockIndex } from "../../storage/table/block-index.ts";
 import { UNCOMPRESSED } from "../../storage/table/compression.ts";
-import { bloomOffset, type Footer, propertiesOffset } from "../../storage/table/footer.ts";
+import {
+  bloomOffset,
+  directoryOffset,
+  summariesBytes,
+  summariesOffset,
+  type Footer,
+  propertiesOffset,
+} from "../../storage/table/footer.ts";
 import { TRAILER_BYTES } from "../../storage/table/section.ts";
 import { TableFile } from "../../storage/table/table-file.ts";
 import type { Options } from "../console/option-values.ts";
@@ -142,6 +149,8 @@ export function inspectTable(disk: Disk, path: string): string[] {
         `  bloom filter ok: ${tableFile.readBloomFilter().length} bytes`,
       ]),
       ...lines("properties", () => propertyLines(tableFile)),
+      ...lines("block summaries", () => summaryLines(tableFile)),
+      ...lines("run directory", () => directoryLines(tableFile)),
       ...lines("index", () => blockLines(tableFile, tableFile.readIndex())),
     ];
   } finally {
@@ -160,11 +169,18 @@ function lines(part: string, describe: () => string[]): string[] {
 
 function footerLines(footer: Footer): string[] {
   return [
+    `  format version ${footer.version}`,
     `  id ${footer.tableId}, ${footer.fileBytes} bytes, checksum ${footer.checksum.toString(16).padStart(8, "0")}`,
     `  data blocks ${footer.blockCount} in [0, ${footer.indexOffset})`,
     `  index at ${footer.indexOffset} (${footer.indexBytes})`,
     `  bloom filter at ${bloomOffset(footer)} (${footer.bloomBytes})`,
     `  properties at ${propertiesOffset(footer)} (${footer.propertiesBytes})`,
+    ...(footer.directoryBytes === 0
+      ? []
+      : [
+          `  block summaries at ${summariesOffset(footer)} (${summariesBytes(footer)})`,
+          `  run directory at ${directoryOffset(footer)} (${footer.directoryBytes})`,
+        ]),
   ];
 }
 
@@ -180,6 +196,21 @@ function propertyLines(tableFile: TableFile): string[] {
       ({ id, bytes }) => `  ${bytes} bytes of values in ${fileName("blob", id)}`,
     ),
   ];
+}
+
+function summaryLines(tableFile: TableFile): string[] {
+  const bytes = summariesBytes(tableFile.footer);
+  if (bytes === 0) return [];
+  tableFile.readSection(summariesOffset(tableFile.footer), bytes);
+  return ["  block summaries ok"];
+}
+
+function directoryLines(tableFile: TableFile): string[] {
+  const directory = tableFile.readDirectory();
+  if (directory === undefined) return [];
+  const { runCount, dueMs } = directory;
+  const due = dueMs === Infinity ? "nothing expires" : `first expiry ${dueMs} ms after 1970`;
+  return [`  run directory ok: runs ${runCount}, ${due}`];
 }
 
 function blockLines(tableFile: TableFile, index: BlockIndex): string[] {

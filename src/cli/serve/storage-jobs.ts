@@ -3,8 +3,8 @@
  */
 
 import { zstdCompression } from "../../bun/compression.ts";
-import { retainEntries } from "../../causality/retention.ts";
+import { dueOfEntry, retainEntries } from "../../causality/retention.ts";
 import { createStorageJobs } from "../../storage/jobs.ts";
 import "../../bun/native-kernels.ts";
 
-export const storageJobs = createStorageJobs(zstdCompression, retainEntries);
+export const storageJobs = createStorageJobs(zstdCompression, retainEntries, dueOfEntry);

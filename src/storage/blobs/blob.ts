@@ -3,6 +3,7 @@
  *
  *   blob        section | section | ...      each as in a table (`table/section.ts`), with the value as its content
  *   reference   blob id varint | offset varint | section bytes varint | value bytes varint | head 32
+ *               | due varint, only in tables of version 2 (`table/block-summary.ts`)
  *
  * A reference is what an entry of kind 2 has in the place of its value. A blob is written together with one table, has
  * its number, and never changes. It goes when no table refers to it any more (`blob-uses.ts`); where less than half of
@@ -13,6 +14,7 @@ import { ByteWriter } from "../../base/byte-writer.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { FileWriter } from "../file-writer.ts";
 import { fileName } from "../file-names.ts";
+import { DUE } from "../table/block-summary.ts";
 import { type Compression, compressContent, UNCOMPRESSED, ZSTD } from "../table/compression.ts";
 import { endSection, tableSalt } from "../table/section.ts";
 
@@ -29,6 +31,8 @@ export interface BlobReference {
   readonly valueBytes: number;
   /** The first bytes of the value, for a compaction that only has to know what it is. */
   readonly head: Uint8Array;
+  /** The value's due time, so that compaction need not read the value; `undefined` where it is not known. */
+  readonly dueMs: number | undefined;
 }
 
 /** Frozen. No shorter value lies in a blob. */
@@ -47,9 +51,21 @@ export function decodeReference(bytes: Uint8Array, start: number, end: number): 
     sectionBytes: reader.varint(),
     valueBytes: reader.varint(),
     head: reader.raw(HEAD_BYTES),
+    dueMs: reader.remaining > 0 ? DUE.read(reader) : undefined,
   };
   reader.expectEnd();
   return reference;
+}
+
+export function encodeReference(reference: BlobReference): Uint8Array {
+  const writer = new ByteWriter(64);
+  writer.varint(reference.blobId);
+  writer.varint(reference.offset);
+  writer.varint(reference.sectionBytes);
+  writer.varint(reference.valueBytes);
+  writer.raw(reference.head);
+  if (reference.dueMs !== undefined) DUE.write(writer, reference.dueMs);
+  return writer.view();
 }
 
 export class BlobWriter extends FileWriter {
@@ -57,7 +73,6 @@ export class BlobWriter extends FileWriter {
   private readonly salt: number;
   private readonly compression: Compression | undefined;
   private readonly section = new ByteWriter();
-  private readonly reference = new ByteWriter(64);
 
   constructor(disk: Disk, id: number, compression: Compression | undefined) {
     super(disk, fileName("blob", id));
@@ -66,9 +81,9 @@ export class BlobWriter extends FileWriter {
     this.compression = compression;
   }
 
-  /** Writes a value of at least `HEAD_BYTES`; returns its reference, which lasts until the next one. */
-  add(value: Uint8Array): Uint8Array {
-    const { section, reference, compression } = this;
+  /** Writes a value of at least `HEAD_BYTES`; returns its reference, whose head is a view of the value. */
+  add(value: Uint8Array): BlobReference {
+    const { section, compression } = this;
     const offset = this.bytes;
     section.reset();
     section.raw(value); // also out of shared memory, which a codec may not take
@@ -79,12 +94,13 @@ export class BlobWriter extends FileWriter {
     }
     endSection(section, 0, packed === undefined ? UNCOMPRESSED : ZSTD, this.salt, offset);
     this.append(section.view());
-    reference.reset();
-    reference.varint(this.id);
-    reference.varint(offset);
-    reference.varint(section.length);
-    reference.varint(value.length);
-    reference.raw(value.subarray(0, HEAD_BYTES));
-    return reference.view();
+    return {
+      blobId: this.id,
+      offset,
+      sectionBytes: section.length,
+      valueBytes: value.length,
+      head: value.subarray(0, HEAD_BYTES),
+      dueMs: undefined,
+    };
   }
 }

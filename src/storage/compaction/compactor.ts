@@ -139,6 +139,7 @@ export class Compactor {
       outputIdCount: OUTPUTS_MAX,
       tableBytesMax: options.tableBytes,
       blockBytes: options.blockBytes,
+      tableVersion: options.tableVersion,
       isBottommost: compaction.isBottommost,
       bytesPerSecond: isBehind ? 0 : options.compactionBytesPerSecond,
       blobValueBytes: blobValueBytesAt(options, manifest.state.format),

@@ -26,7 +26,9 @@ import { MergingIterator } from "../iterators/merging-iterator.ts";
 import { levelBytes } from "../levels/levels.ts";
 import { removeTable } from "../remove-unused.ts";
 import { BlockCache } from "../table/block-cache.ts";
+import { alwaysDue, type DueOf } from "../table/block-summary.ts";
 import type { Compression } from "../table/compression.ts";
+import { SUMMARY_VERSION } from "../table/footer.ts";
 import { Table } from "../table/table.ts";
 import { type TableMetadata, writtenBytesOf } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
@@ -42,6 +44,8 @@ export interface MergeJob {
   /** Where an output is ended; exceeded by one entry and the tail of the file. */
   readonly tableBytesMax: number;
   readonly blockBytes: number;
+  /** Of the outputs. */
+  readonly tableVersion: number;
   /** No table outside `inputs` holds older entries of these keys: delete entries are dropped. */
   readonly isBottommost: boolean;
   /** Of entries read; zero: no limit. */
@@ -81,10 +85,11 @@ export async function mergeTables(
   job: MergeJob,
   compression: Compression,
   retain: Retain = () => true,
+  dueOf: DueOf = alwaysDue,
 ): Promise<MergeResult> {
   const tables: Table[] = [];
   const blobs = new BlobReader(environment.disk, compression);
-  const outputs = new MergeOutputs(environment, job, compression, blobs);
+  const outputs = new MergeOutputs(environment, job, compression, blobs, dueOf);
   try {
     const options = { mode: "read", cache: new BlockCache(0), compression, blobs } as const;
     // One by one, so that those already open are closed when the next does not open.
@@ -124,6 +129,7 @@ class MergeOutputs {
   private readonly job: MergeJob;
   private readonly compression: Compression;
   private readonly blobs: BlobReader;
+  private readonly dueOf: DueOf;
   private readonly finished: TableMetadata[] = [];
   private writer: TableWriter | undefined;
 
@@ -132,11 +138,13 @@ class MergeOutputs {
     job: MergeJob,
     compression: Compression,
     blobs: BlobReader,
+    dueOf: DueOf,
   ) {
     this.environment = environment;
     this.job = job;
     this.compression = compression;
     this.blobs = blobs;
+    this.dueOf = dueOf;
   }
 
   /** Every entry that is still needed. */
@@ -163,9 +171,20 @@ class MergeOutputs {
       writer.add(keyBytes, keyStart, keyEnd, PUT_ENTRY, sequence, value, 0, value.length);
       return value.length;
     }
+    if (reference !== undefined && this.lacksDueTime(reference)) {
+      const value = this.blobs.read(reference);
+      const dueMs = this.dueOf(keyBytes, keyStart, keyEnd, value, 0, value.length);
+      writer.addReference(keyBytes, keyStart, keyEnd, sequence, { ...reference, dueMs });
+      return value.length;
+    }
     const { valueBytes, valueStart, valueEnd } = entry;
     writer.add(keyBytes, keyStart, keyEnd, kind, sequence, valueBytes, valueStart, valueEnd);
     return valueEnd - valueStart;
+  }
+
+  /** The reference comes from a table of version 1: its value is read once, for the upgrade. */
+  private lacksDueTime(reference: BlobReference): boolean {
+    return reference.dueMs === undefined && this.job.tableVersion >= SUMMARY_VERSION;
   }
 
   private delete(entry: EntryIterator): void {
@@ -195,6 +214,8 @@ class MergeOutputs {
       origin: "compaction",
       createdMs: this.environment.clock.wallMs(),
       blobValueBytes: this.job.blobValueBytes,
+      version: this.job.tableVersion,
+      dueOf: this.dueOf,
     });
     return this.writer;
   }

@@ -4,8 +4,8 @@
  * operator. So it is with a key whose value lies in a blob and cannot be read there.
  *
  * The new table alone must not be trusted about a lost range: a key in it may have had a newer entry in the lost block
- * than in any older table. Where footer or index is gone nothing says where blocks begin, and everything counts as
- * lost.
+ * than in any older table. A damaged piece of the index loses its run of blocks. Where the footer is gone, or both the
+ * run directory and some of the index, nothing says where blocks begin, and everything counts as lost.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
@@ -16,8 +16,10 @@ import { BlobReader } from "../blobs/blob-reader.ts";
 import { decodeReference } from "../blobs/blob.ts";
 import { BLOB_ENTRY, type EntryKind } from "../iterators/entry-iterator.ts";
 import { disjoint, keyBehind, type LostRange, rangeFrom } from "../levels/lost-ranges.ts";
-import type { BlockIndex } from "../table/block-index.ts";
+import { BlockCache } from "../table/block-cache.ts";
+import { alwaysDue, type DueOf } from "../table/block-summary.ts";
 import type { Compression } from "../table/compression.ts";
+import { SparseIndex } from "../table/sparse-index.ts";
 import { TableFile } from "../table/table-file.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
@@ -26,60 +28,64 @@ export interface SalvageJob {
   readonly input: TableMetadata;
   readonly outputId: number;
   readonly blockBytes: number;
+  readonly tableVersion: number;
 }
 
 export interface SalvageResult {
   /** `undefined` where no entry could be read. */
   readonly output: TableMetadata | undefined;
-  /** Ascending, neighbours joined; empty where only bloom filter or properties were damaged. */
+  /** Ascending, neighbours joined; empty where the damage touched no data block and no index. */
   readonly lost: readonly LostRange[];
 }
 
 /** Throws `DiskError` where the output cannot be written, or the input not be opened for reasons other than damage. */
 export async function salvageTable(
   { disk, clock }: JobEnvironment,
-  { input, outputId, blockBytes }: SalvageJob,
+  { input, outputId, blockBytes, tableVersion: version }: SalvageJob,
   compression: Compression,
+  dueOf: DueOf = alwaysDue,
 ): Promise<SalvageResult> {
   const opened = openDamaged(disk, input);
   if (opened === undefined)
     return { output: undefined, lost: [rangeFrom(input.smallestKey, undefined, input)] };
-  const { file, index } = opened;
   const createdMs = clock.wallMs();
-  const options = { blockBytes, compression, origin: "salvage", createdMs } as const;
+  const options = {
+    blockBytes,
+    compression,
+    origin: "salvage",
+    createdMs,
+    version,
+    dueOf,
+  } as const;
   const blobs = new BlobReader(disk, compression);
   let writer: TableWriter | undefined;
   try {
     writer = new TableWriter(disk, outputId, options);
     const copy = new BlockCopy(blobs, writer, input);
-    for (let at = 0; at < index.blockCount; at++) {
-      try {
-        copy.add(file.readBlock(index, at, compression));
-      } catch (thrown) {
-        if (!(thrown instanceof CorruptionError || thrown instanceof DecodeError)) throw thrown;
-        copy.lost.push(rangeOfBlock(index, at, input));
-      }
-    }
+    for (let run = 0; run < opened.index.directory.runCount; run++)
+      copy.addRun(opened, run, compression);
     const output = writer.entryCount > 0 ? writer.finish() : undefined;
     return { output, lost: disjoint(copy.lost) };
   } finally {
     writer?.abandon();
     blobs.close();
-    file.close();
+    opened.file.close();
   }
 }
 
 interface OpenedTable {
   readonly file: TableFile;
-  readonly index: BlockIndex;
+  readonly index: SparseIndex;
 }
 
 /** `undefined` where the table says nothing about its blocks. */
 function openDamaged(disk: Disk, input: TableMetadata): OpenedTable | undefined {
   let file: TableFile | undefined;
   try {
-    file = TableFile.open(disk, input);
-    return { file, index: file.readIndex() };
+    const opened = (file = TableFile.open(disk, input));
+    const stored = attempt(CorruptionError, () => opened.readDirectory());
+    const directory = stored ?? file.deriveDirectory();
+    return { file, index: new SparseIndex(file, directory, new BlockCache(0)) };
   } catch (thrown) {
     file?.close();
     if (thrown instanceof CorruptionError) return undefined;
@@ -100,10 +106,27 @@ class BlockCopy {
     this.input = input;
   }
 
+  /** Copies the readable blocks of one run. */
+  addRun({ file, index }: OpenedTable, run: number, compression: Compression): void {
+    const { runs } = index.directory;
+    const runEnd = run + 1 < runs.blockCount ? runs.separator(run + 1) : undefined;
+    const blocks = attempt(CorruptionError, () => blocksOf(index, run));
+    if (blocks === undefined) this.lost.push(rangeFrom(runs.separator(run), runEnd, this.input));
+    for (const [at, { separator, offset, end }] of (blocks ?? []).entries()) {
+      try {
+        this.add(file.readBlock(offset, end, compression));
+      } catch (thrown) {
+        if (!(thrown instanceof CorruptionError || thrown instanceof DecodeError)) throw thrown;
+        // Exactly the keys that the block can hold: up to the next separator.
+        this.lost.push(rangeFrom(separator, blocks?.[at + 1]?.separator ?? runEnd, this.input));
+      }
+    }
+  }
+
   /**
    * Entries before a place that does not decode are kept: they verified, and the block's range counts as lost anyway.
    */
-  add(block: Uint8Array): void {
+  private add(block: Uint8Array): void {
     const { cursor } = this;
     for (let more = cursor.seekToFirst(block, 0, block.length); more; more = cursor.next()) {
       const { keyBytes, keyLength, sequence, valueStart, valueEnd } = cursor;
@@ -124,8 +147,18 @@ class BlockCopy {
   }
 }
 
-/** Exactly the keys that the block can hold: up to the next separator. */
-function rangeOfBlock(index: BlockIndex, at: number, input: TableMetadata): LostRange {
-  const isLast = at + 1 === index.blockCount;
-  return rangeFrom(index.separator(at), isLast ? undefined : index.separator(at + 1), input);
+interface BlockPlace {
+  readonly separator: Uint8Array;
+  readonly offset: number;
+  readonly end: number;
+}
+
+/** Throws `CorruptionError` where the run's piece of the index is damaged. */
+function blocksOf(index: SparseIndex, run: number): BlockPlace[] {
+  const piece = index.pieceOf(run);
+  return Array.from({ length: piece.blockCount }, (_, at) => ({
+    separator: piece.separator(at),
+    offset: piece.blockOffset(at),
+    end: piece.blockEnd(at),
+  }));
 }

@@ -13,7 +13,14 @@ import { decodeReference } from "../blobs/blob.ts";
 import { BLOB_ENTRY } from "../iterators/entry-iterator.ts";
 import { BlockCache } from "../table/block-cache.ts";
 import type { Compression } from "../table/compression.ts";
-import { bloomOffset, propertiesOffset, wholeFileChecksum } from "../table/footer.ts";
+import {
+  bloomOffset,
+  directoryOffset,
+  propertiesOffset,
+  summariesBytes,
+  summariesOffset,
+  wholeFileChecksum,
+} from "../table/footer.ts";
 import { TableFile } from "../table/table-file.ts";
 import { TableIterator } from "../table/table-iterator.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
@@ -77,6 +84,7 @@ async function verifySections(tableFile: TableFile, limiter: RateLimiter): Promi
     checksums.u32(readU32(tableFile.readSection(offset, length), length - 4));
   }
   tableFile.readProperties();
+  tableFile.readDirectory();
   expectWhole(tableFile, checksums.view());
 }
 
@@ -88,12 +96,14 @@ function sectionsOf(tableFile: TableFile): (readonly [offset: number, length: nu
     const offset = index.blockOffset(at);
     return [offset, index.blockEnd(at) - offset] as const;
   });
-  return [
-    ...blocks,
+  const others = [
     [footer.indexOffset, footer.indexBytes],
     [bloomOffset(footer), footer.bloomBytes],
     [propertiesOffset(footer), footer.propertiesBytes],
-  ];
+    [summariesOffset(footer), summariesBytes(footer)],
+    [directoryOffset(footer), footer.directoryBytes],
+  ] as const;
+  return [...blocks, ...others.filter(([, length]) => length > 0)];
 }
 
 function expectWhole(tableFile: TableFile, checksums: Uint8Array): void {

@@ -9,6 +9,7 @@ import type { ByteWriter } from "../../base/byte-writer.ts";
 import { between, bytes, type Field, struct, u32, varint } from "../../base/message-table.ts";
 import type { BlobUse } from "../blobs/blob.ts";
 import { fileName } from "../file-names.ts";
+import { TABLE_FORMAT_VERSION } from "../table/footer.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import {
   EMPTY_LEVELS,
@@ -148,12 +149,14 @@ const TAGS = {
   verified: 10,
   format: 11,
   blob: 12,
+  tableVersion: 13,
 } as const;
 
 /** A copy: the bytes of the manifest are let go of. */
 const key: Field<Uint8Array> = { ...bytes, read: (reader) => reader.view().slice() };
 const LEVEL = between(varint, 0, LEVEL_COUNT - 1, "level");
-const TABLE = struct<Omit<TableMetadata, "blobs">>({
+const TABLE_VERSION = between(varint, 2, TABLE_FORMAT_VERSION, "table version");
+const TABLE = struct<Omit<TableMetadata, "version" | "blobs">>({
   id: varint,
   fileBytes: varint,
   entryCount: varint,
@@ -179,6 +182,8 @@ export function encodeEdit(writer: ByteWriter, edit: ManifestEdit): void {
     put(TAGS.added, LEVEL, [level]);
     TABLE.write(writer, table);
     put(TAGS.blob, BLOB, table.blobs);
+    // Programs that know only version 1 refuse this field, and with it the store.
+    if (table.version > 1) put(TAGS.tableVersion, TABLE_VERSION, [table.version]);
   }
   put(TAGS.removed, varint, edit.removed);
   if (edit.nextFileId !== undefined) put(TAGS.nextFileId, varint, [edit.nextFileId]);
@@ -195,6 +200,7 @@ export function encodeEdit(writer: ByteWriter, edit: ManifestEdit): void {
 }
 
 interface DecodedTable extends TableMetadata {
+  version: number;
   readonly blobs: BlobUse[];
 }
 
@@ -217,8 +223,12 @@ export function decodeEdit(content: Uint8Array, start: number, end: number): Man
   while (reader.remaining > 0) {
     const tag = reader.u8();
     if (tag === TAGS.added)
-      edit.added.push({ level: LEVEL.read(reader), table: { ...TABLE.read(reader), blobs: [] } });
-    else if (tag === TAGS.blob) usesOfLast(edit.added).push(BLOB.read(reader));
+      edit.added.push({
+        level: LEVEL.read(reader),
+        table: { ...TABLE.read(reader), version: 1, blobs: [] },
+      });
+    else if (tag === TAGS.blob) lastOf(edit.added).blobs.push(BLOB.read(reader));
+    else if (tag === TAGS.tableVersion) lastOf(edit.added).version = TABLE_VERSION.read(reader);
     else if (tag === TAGS.removed) edit.removed.push(reader.varint());
     else if (tag === TAGS.nextFileId) edit.nextFileId = reader.varint();
     else if (tag === TAGS.flushedSequence) edit.flushedSequence = reader.varint();
@@ -241,9 +251,9 @@ function checkedFormat(format: number): number {
   );
 }
 
-/** Of the table right before them. */
-function usesOfLast(added: readonly { readonly table: DecodedTable }[]): BlobUse[] {
+/** Blob uses and the version belong to the table right before them. */
+function lastOf(added: readonly { readonly table: DecodedTable }[]): DecodedTable {
   const last = added.at(-1);
-  if (last === undefined) throw new DecodeError("Cannot read manifest edit: a blob of no table");
-  return last.table.blobs;
+  if (last === undefined) throw new DecodeError("Cannot read manifest edit: a field of no table");
+  return last.table;
 }

@@ -6,6 +6,7 @@
  * Invariant: the arena is frozen; what the loop still reads from it never changes.
  */
 import type { JobEnvironment } from "../../ports/workers.ts";
+import type { DueOf } from "../table/block-summary.ts";
 import type { Compression } from "../table/compression.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
@@ -28,6 +29,7 @@ export interface FlushJob {
   readonly blockBytes: number;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
+  readonly tableVersion: number;
 }
 
 /** Has `memtable` written as a table for a store of that format; `undefined` as below. */
@@ -44,6 +46,7 @@ export function flushInWorker(
     tableId: ids.reserveFileIds(1),
     blockBytes: options.blockBytes,
     blobValueBytes: blobValueBytesAt(options, format),
+    tableVersion: options.tableVersion,
   });
 }
 
@@ -52,6 +55,7 @@ export async function flushMemtable(
   environment: JobEnvironment,
   job: FlushJob,
   compression: Compression,
+  dueOf: DueOf,
 ): Promise<TableMetadata | undefined> {
   const words = new Int32Array(job.memory);
   const bytes = new Uint8Array(job.memory);
@@ -60,6 +64,8 @@ export async function flushMemtable(
   const writer = new TableWriter(environment.disk, job.tableId, {
     blockBytes: job.blockBytes,
     blobValueBytes: job.blobValueBytes,
+    version: job.tableVersion,
+    dueOf,
     compression,
     origin: "flush",
     createdMs: environment.clock.wallMs(),

@@ -6,48 +6,49 @@
  * separator(0) is the smallest key; separator(i) is the shortest prefix of the first key of block i that sorts after
  * the last key of block i - 1. So block i holds exactly the keys of the table in [separator(i), separator(i + 1)).
  *
- * In memory: the content as it is, and where in it each separator lies, because 16,000 objects per table would be what
- * costs. It is decoded once a table, on the loop, by code that is hardly ever compiled; so it calls nothing. The search
- * halves [low, high) and skips what the key has in common with both ends (Manber and Myers, "Suffix arrays"): after a
- * few steps it compares one or two bytes per step, however long the common prefix of a table's keys is.
+ * In memory: the content as it is, and where in it each separator lies. An open table holds no whole index, but one of
+ * its runs and one piece (`sparse-index.ts`); a piece is decoded for every lookup, so that loop calls nothing. The
+ * search halves [low, high) and skips what the key has in common with both ends (Manber and Myers, "Suffix arrays"):
+ * after a few steps it compares one or two bytes per step, however long the common prefix of a table's keys is.
  */
 import { assert } from "../../base/assert.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { TRAILER_BYTES } from "./section.ts";
 
 export class BlockIndex {
-  readonly blockCount: number;
-  private readonly content: Uint8Array;
+  blockCount = 0;
+  private content: Uint8Array = EMPTY_BYTES;
   /** Separator i is `content[keyStarts[i], keyEnds[i])`. */
   private readonly keyStarts: Uint32Array;
   private readonly keyEnds: Uint32Array;
   /** Block i with its trailer is at `[blockOffsets[i], blockOffsets[i + 1])` of the file. */
   private readonly blockOffsets: Float64Array;
 
-  private constructor(
-    content: Uint8Array,
-    keyStarts: Uint32Array,
-    keyEnds: Uint32Array,
-    blockOffsets: Float64Array,
-  ) {
-    this.blockCount = keyStarts.length;
-    this.content = content;
-    this.keyStarts = keyStarts;
-    this.keyEnds = keyEnds;
-    this.blockOffsets = blockOffsets;
+  /** An empty index that can `load` up to `blockCountMax` blocks. */
+  constructor(blockCountMax: number) {
+    this.keyStarts = new Uint32Array(blockCountMax);
+    this.keyEnds = new Uint32Array(blockCountMax);
+    this.blockOffsets = new Float64Array(blockCountMax + 1);
   }
 
   /** Throws `DecodeError` unless `content`, kept from now on, describes `blockCount` blocks that end at `dataEnd`. */
   static decode(content: Uint8Array, blockCount: number, dataEnd: number): BlockIndex {
-    const contentEnd = content.length;
     // Each block takes two bytes at least, so a damaged count cannot make us allocate.
-    if (blockCount < 1 || blockCount > contentEnd / 2) throw damaged(`${blockCount} blocks`);
-    const keyStarts = new Uint32Array(blockCount);
-    const keyEnds = new Uint32Array(blockCount);
-    const blockOffsets = new Float64Array(blockCount + 1);
+    if (blockCount < 1 || blockCount > content.length / 2) throw damaged(`${blockCount} blocks`);
+    const index = new BlockIndex(blockCount);
+    index.load(content, blockCount, 0, dataEnd);
+    return index;
+  }
+
+  /** Becomes the index of `blockCount` blocks that fill `[dataStart, dataEnd)`, or throws `DecodeError`. */
+  load(content: Uint8Array, blockCount: number, dataStart: number, dataEnd: number): void {
+    const { keyStarts, keyEnds, blockOffsets } = this;
+    const contentEnd = content.length;
     let at = 0;
-    let blockEnd = 0;
+    let blockEnd = dataStart;
+    blockOffsets[0] = dataStart;
     for (let index = 0; index < blockCount; index++) {
       let byte = content[at++]!;
       let keyBytes = byte & 127;
@@ -72,7 +73,26 @@ export class BlockIndex {
     }
     if (at !== contentEnd) throw damaged(`${contentEnd - at} bytes left over`);
     if (blockEnd !== dataEnd) throw damaged("blocks do not fill the file");
-    return new BlockIndex(content, keyStarts, keyEnds, blockOffsets);
+    this.content = content;
+    this.blockCount = blockCount;
+  }
+
+  /** Lets go of the content. */
+  clear(): void {
+    this.content = EMPTY_BYTES;
+    this.blockCount = 0;
+  }
+
+  /** The part of the content that describes the blocks `[first, end)`. */
+  contentOf(first: number, end: number): Uint8Array {
+    return this.content.subarray(this.entryStart(first), this.entryStart(end));
+  }
+
+  private entryStart(index: number): number {
+    if (index === 0) return 0;
+    let at = this.keyEnds[index - 1]!;
+    while (this.content[at]! > 127) at++;
+    return at + 1;
   }
 
   blockOffset(index: number): number {
@@ -152,11 +172,16 @@ export class BlockIndexWriter {
     previous: Uint8Array,
     previousLength: number,
   ): void {
-    assert(!this.isBlockOpen, "the index knows the length of the block before");
     let shared = 0;
     while (shared < previousLength && key[start + shared] === previous[shared]) shared++;
     const separatorLength = this.blockCount === 0 ? length : shared + 1;
-    this.writer.bytes(key.subarray(start, start + separatorLength));
+    this.beginAt(key.subarray(start, start + separatorLength));
+  }
+
+  /** A block begins that has this separator. */
+  beginAt(separator: Uint8Array): void {
+    assert(!this.isBlockOpen, "the index knows the length of the block before");
+    this.writer.bytes(separator);
     this.isBlockOpen = true;
     this.blockCount++;
   }

@@ -5,12 +5,13 @@
  *    8 format version u16      2     40 index bytes u32         4
  *   10 flags u16 (incompatible) 2    44 bloom bytes u32         4
  *   12 data block count u32    4     48 properties bytes u32    4
- *   16 table id u64            8     52 zero                    4
+ *   16 table id u64            8     52 run directory bytes u32 4
  *   24 file bytes u64          8     56 whole-file checksum u32 4
  *                                    60 footer checksum u32     4
  *
- * Sections follow each other without a gap: data blocks from 0, then index, bloom filter, properties, footer; the byte
- * counts include the trailers. The whole-file checksum is the CRC-32 of all section checksums (four bytes each, in file
+ * Sections follow each other without a gap: data blocks from 0, then index, Bloom filter and properties, in version 2
+ * block summaries and run directory, then the footer. The byte counts include the trailers; the summaries have the
+ * bytes that the others leave. The whole-file checksum is the CRC-32 of all section checksums (four bytes each, in file
  * order) followed by the footer's bytes [0, 56); the footer checksum is the CRC-32 of its bytes [0, 60).
  */
 import { equalBytes, utf8 } from "../../base/bytes.ts";
@@ -24,20 +25,25 @@ export const FOOTER_BYTES = 64;
 const CHECKSUM_AT = 56;
 const FOOTER_CHECKSUM_AT = 60;
 const MAGIC = utf8("hutchSST");
-/** Frozen per release; readers accept this and, once there is one, the version before. */
-export const TABLE_FORMAT_VERSION = 1;
+/** The newest version of the table format; readers accept every version up to it. */
+export const TABLE_FORMAT_VERSION = 2;
+/** The first version with block summaries and a run directory. */
+export const SUMMARY_VERSION = 2;
 /** Flag: there are entries of kind 2, whose values lie in blobs. */
 const USES_BLOBS = 1;
 
 export interface Footer {
+  readonly version: number;
   readonly tableId: number;
   readonly fileBytes: number;
   readonly blockCount: number;
   readonly indexOffset: number;
-  /** Trailer included, like the next two. */
+  /** Trailer included, like the next three. */
   readonly indexBytes: number;
   readonly bloomBytes: number;
   readonly propertiesBytes: number;
+  /** 0 in version 1. */
+  readonly directoryBytes: number;
   /** Of the whole file; what the manifest keeps. */
   readonly checksum: number;
   readonly usesBlobs: boolean;
@@ -45,6 +51,13 @@ export interface Footer {
 
 export const bloomOffset = (footer: Footer): number => footer.indexOffset + footer.indexBytes;
 export const propertiesOffset = (footer: Footer): number => bloomOffset(footer) + footer.bloomBytes;
+export const summariesOffset = (footer: Footer): number =>
+  propertiesOffset(footer) + footer.propertiesBytes;
+export const directoryOffset = (footer: Footer): number =>
+  footer.fileBytes - FOOTER_BYTES - footer.directoryBytes;
+/** Trailer included; 0 in version 1. */
+export const summariesBytes = (footer: Footer): number =>
+  directoryOffset(footer) - summariesOffset(footer);
 
 /** Encodes `footer`; `sectionChecksums` are those of all sections in file order, as stored. */
 export function encodeFooter(
@@ -53,7 +66,7 @@ export function encodeFooter(
 ): { bytes: Uint8Array; checksum: number } {
   const writer = new ByteWriter(FOOTER_BYTES);
   writer.raw(MAGIC);
-  writer.u16(TABLE_FORMAT_VERSION);
+  writer.u16(footer.version);
   writer.u16(footer.usesBlobs ? USES_BLOBS : 0);
   writer.u32(footer.blockCount);
   writer.u64(footer.tableId);
@@ -62,7 +75,7 @@ export function encodeFooter(
   writer.u32(footer.indexBytes);
   writer.u32(footer.bloomBytes);
   writer.u32(footer.propertiesBytes);
-  writer.u32(0);
+  writer.u32(footer.directoryBytes);
   const checksum = wholeFileChecksum(sectionChecksums, writer.view());
   writer.u32(checksum);
   writer.u32(crc32(writer.view()));
@@ -94,6 +107,7 @@ export function decodeFooter(bytes: Uint8Array, file: string, fileBytes: number)
   const flags = reader.u16();
   refuseUnknownFormat(version, flags, file);
   const footer = {
+    version,
     usesBlobs: flags === USES_BLOBS,
     blockCount: reader.u32(),
     tableId: reader.u64(),
@@ -102,6 +116,7 @@ export function decodeFooter(bytes: Uint8Array, file: string, fileBytes: number)
     indexBytes: reader.u32(),
     bloomBytes: reader.u32(),
     propertiesBytes: reader.u32(),
+    directoryBytes: reader.u32(),
     checksum: readU32(bytes, CHECKSUM_AT),
   };
   if (footer.fileBytes !== fileBytes)
@@ -111,20 +126,22 @@ export function decodeFooter(bytes: Uint8Array, file: string, fileBytes: number)
 }
 
 function refuseUnknownFormat(version: number, flags: number, file: string): void {
-  if (version === TABLE_FORMAT_VERSION && (flags | USES_BLOBS) === USES_BLOBS) return;
+  if (version >= 1 && version <= TABLE_FORMAT_VERSION && (flags | USES_BLOBS) === USES_BLOBS)
+    return;
   throw new HutchError(
     "data-refused",
     `Cannot open table "${file}": format version ${version} flags ${flags}, this program ` +
-      `knows version ${TABLE_FORMAT_VERSION}`,
+      `knows versions 1 to ${TABLE_FORMAT_VERSION}`,
     { data: { file, version, flags } },
   );
 }
 
 function areSectionsContiguous(footer: Footer): boolean {
+  const later = [summariesBytes(footer), footer.directoryBytes];
   return (
     footer.indexBytes >= TRAILER_BYTES &&
     footer.bloomBytes >= TRAILER_BYTES &&
     footer.propertiesBytes >= TRAILER_BYTES &&
-    propertiesOffset(footer) + footer.propertiesBytes + FOOTER_BYTES === footer.fileBytes
+    later.every((bytes) => (footer.version < SUMMARY_VERSION ? bytes === 0 : bytes > TRAILER_BYTES))
   );
 }

@@ -4,6 +4,7 @@
  * and offset; errors that say nothing about the data (no descriptors left, no permission) stay `DiskError`.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Disk, DiskError, type DiskFile } from "../../ports/disk.ts";
 import { fileName } from "../file-names.ts";
@@ -11,11 +12,14 @@ import { BlockIndex } from "./block-index.ts";
 import {
   bloomOffset,
   decodeFooter,
+  directoryOffset,
   type Footer,
   FOOTER_BYTES,
   propertiesOffset,
+  summariesBytes,
 } from "./footer.ts";
 import { type Compression, decompressContent, UNCOMPRESSED, ZSTD } from "./compression.ts";
+import { encodeRunDirectory, RunDirectory, type TableExtent } from "./run-directory.ts";
 import { isSectionIntact, tableSalt, TRAILER_BYTES } from "./section.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 import { decodeProperties, type TableProperties } from "./table-properties.ts";
@@ -90,10 +94,9 @@ export class TableFile {
     return bytes;
   }
 
-  /** The uncompressed content of block `blockIndex`, verified. */
-  readBlock(index: BlockIndex, blockIndex: number, compression: Compression): Uint8Array {
-    const offset = index.blockOffset(blockIndex);
-    const section = this.readSection(offset, index.blockEnd(blockIndex) - offset);
+  /** The uncompressed content of the block at `[offset, end)`, verified. */
+  readBlock(offset: number, end: number, compression: Compression): Uint8Array {
+    const section = this.readSection(offset, end - offset);
     return unpackBlock(section, compression, this.path, offset);
   }
 
@@ -101,6 +104,31 @@ export class TableFile {
     const { indexOffset, indexBytes, blockCount } = this.footer;
     const content = this.readContent(indexOffset, indexBytes);
     return this.decoding(indexOffset, () => BlockIndex.decode(content, blockCount, indexOffset));
+  }
+
+  /** The run directory that the table stores; `undefined` in version 1. */
+  readDirectory(): RunDirectory | undefined {
+    const { footer } = this;
+    if (footer.directoryBytes === 0) return undefined;
+    const offset = directoryOffset(footer);
+    const content = this.readContent(offset, footer.directoryBytes);
+    const extent = this.extent(summariesBytes(footer) - TRAILER_BYTES);
+    return this.decoding(offset, () => new RunDirectory(content, extent));
+  }
+
+  /** A run directory without summaries, computed from the whole index. */
+  deriveDirectory(): RunDirectory {
+    return new RunDirectory(encodeRunDirectory(this.readIndex(), EMPTY_BYTES), this.extent(0));
+  }
+
+  private extent(summaryBytes: number): TableExtent {
+    const { blockCount, indexOffset, indexBytes } = this.footer;
+    return {
+      blockCount,
+      dataBytes: indexOffset,
+      indexBytes: indexBytes - TRAILER_BYTES,
+      summaryBytes,
+    };
   }
 
   readBloomFilter(): Uint8Array {
@@ -123,7 +151,8 @@ export class TableFile {
         path,
         propertiesOffset(footer),
       );
-    return { ...properties, fileBytes: footer.fileBytes, checksum: footer.checksum };
+    const { version, fileBytes, checksum } = footer;
+    return { ...properties, version, fileBytes, checksum };
   }
 
   private readContent(offset: number, length: number): Uint8Array {

@@ -4,6 +4,8 @@ import type { BlobUse } from "../blobs/blob.ts";
 export interface TableMetadata {
   /** Also the file's name, `fileName("table", id)`; never used twice in one data directory. */
   readonly id: number;
+  /** Of the table format (`footer.ts`). Programs that know only version 1 refuse a store with a later one. */
+  readonly version: number;
   readonly fileBytes: number;
   readonly entryCount: number;
   /** Entries of kind delete. */

@@ -23,7 +23,7 @@ export const TABLE_ORIGINS = ["flush", "compaction", "salvage"] as const;
 export type TableOrigin = (typeof TABLE_ORIGINS)[number];
 
 /** All that the manifest says of the table but for what describes the file, and who made it. */
-export interface TableProperties extends Omit<TableMetadata, "fileBytes" | "checksum"> {
+export interface TableProperties extends Omit<TableMetadata, "version" | "fileBytes" | "checksum"> {
   readonly origin: TableOrigin;
   /** Of the data blocks before compression. */
   readonly contentBytes: number;

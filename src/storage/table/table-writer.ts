@@ -1,5 +1,5 @@
 /**
- * Writes one table, key by key: data blocks as they fill up, then index, bloom filter, properties, footer. Large values
+ * Writes one table, key by key: data blocks as they fill up, then the other sections and the footer. Large values
  * go into a blob beside it. Table and blob are durable under their names before `finish` returns what the manifest may
  * refer to (`file-writer.ts`). Any error leaves the writer of no use: call `abandon`.
  *
@@ -12,7 +12,7 @@ import { compareRanges } from "../../base/bytes.ts";
 import { BlockBuilder } from "../../kernels/block-kernels.ts";
 import { bloomAdd, bloomBytesFor, hashKey } from "../../kernels/kernels.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { BlobWriter, decodeReference } from "../blobs/blob.ts";
+import { type BlobReference, BlobWriter, decodeReference, encodeReference } from "../blobs/blob.ts";
 import { fileName } from "../file-names.ts";
 import { FileWriter } from "../file-writer.ts";
 import {
@@ -21,7 +21,8 @@ import {
   type EntryKind,
   PUT_ENTRY,
 } from "../iterators/entry-iterator.ts";
-import { BlockIndexWriter } from "./block-index.ts";
+import { BlockIndex, BlockIndexWriter } from "./block-index.ts";
+import { alwaysDue, BlockSummaryWriter, type DueOf } from "./block-summary.ts";
 import {
   BLOCK_BYTES_MAX,
   type Compression,
@@ -29,7 +30,8 @@ import {
   UNCOMPRESSED,
   ZSTD,
 } from "./compression.ts";
-import { encodeFooter, FOOTER_BYTES } from "./footer.ts";
+import { encodeFooter, FOOTER_BYTES, SUMMARY_VERSION, TABLE_FORMAT_VERSION } from "./footer.ts";
+import { encodeRunDirectory } from "./run-directory.ts";
 import { endSection, tableSalt, TRAILER_BYTES } from "./section.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 import { encodeProperties, type TableOrigin } from "./table-properties.ts";
@@ -44,6 +46,10 @@ export interface TableWriterOptions {
   readonly createdMs: number;
   /** From that length on a value lies in a blob. */
   readonly blobValueBytes: number;
+  /** Of the table format. */
+  readonly version: number;
+  /** For the block summaries. */
+  readonly dueOf: DueOf;
 }
 
 export const TABLE_WRITER_DEFAULTS: TableWriterOptions = {
@@ -52,6 +58,8 @@ export const TABLE_WRITER_DEFAULTS: TableWriterOptions = {
   origin: "flush",
   createdMs: 0,
   blobValueBytes: Infinity,
+  version: TABLE_FORMAT_VERSION,
+  dueOf: alwaysDue,
 };
 
 /** Appends are collected to about this much: a system call per block would cost more than the block. */
@@ -69,6 +77,8 @@ export class TableWriter {
   private readonly salt: number;
   private readonly block = new BlockBuilder();
   private readonly index = new BlockIndexWriter();
+  /** `undefined` for version 1. */
+  private readonly summaries: BlockSummaryWriter | undefined;
   private readonly output = new ByteWriter(2 * APPEND_BYTES);
   /** The stored checksums of all sections so far, for the whole-file checksum. */
   private readonly checksums = new ByteWriter(4096);
@@ -91,16 +101,18 @@ export class TableWriter {
     this.disk = disk;
     this.id = id;
     this.options = { ...TABLE_WRITER_DEFAULTS, ...options };
+    this.summaries = this.options.version < SUMMARY_VERSION ? undefined : new BlockSummaryWriter();
     this.salt = tableSalt(id);
     this.file = new FileWriter(disk, fileName("table", id));
   }
 
-  /** What the table's file would have if it were finished now; exact to within a block and compression. */
+  /** About the size that the table's file would have if it were finished now. */
   get fileBytes(): number {
     return (
       this.writtenBytes +
       this.block.sizeBytes +
       this.index.bytes +
+      (this.summaries?.bytes ?? 0) +
       bloomBytesFor(this.entryCount) +
       4 * TRAILER_BYTES +
       PROPERTIES_BYTES_ESTIMATE +
@@ -132,11 +144,50 @@ export class TableWriter {
     valueStart: number,
     valueEnd: number,
   ): void {
-    if (kind === PUT_ENTRY && valueEnd - valueStart >= this.options.blobValueBytes) {
-      const reference = this.writeBlob(valueBytes.subarray(valueStart, valueEnd));
-      this.add(keyBytes, keyStart, keyEnd, BLOB_ENTRY, sequence, reference, 0, reference.length);
-      return;
+    if (kind === BLOB_ENTRY) {
+      const reference = decodeReference(valueBytes, valueStart, valueEnd);
+      return this.addReference(keyBytes, keyStart, keyEnd, sequence, reference);
     }
+    const dueMs =
+      kind === PUT_ENTRY && this.summaries !== undefined
+        ? this.options.dueOf(keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd)
+        : Infinity;
+    if (kind === PUT_ENTRY && valueEnd - valueStart >= this.options.blobValueBytes) {
+      this.blob ??= new BlobWriter(this.disk, this.id, this.options.compression);
+      const reference = this.blob.add(valueBytes.subarray(valueStart, valueEnd));
+      return this.addReference(keyBytes, keyStart, keyEnd, sequence, { ...reference, dueMs });
+    }
+    this.addEntry(keyBytes, keyStart, keyEnd, kind, sequence, valueBytes, valueStart, valueEnd);
+    this.summaries?.add(this.keyHash[2]!, sequence, dueMs);
+  }
+
+  /** Adds an entry whose value already lies in a blob. A reference without a due time counts as always due. */
+  addReference(
+    keyBytes: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    sequence: number,
+    reference: BlobReference,
+  ): void {
+    const { blobId, sectionBytes, dueMs = 0 } = reference;
+    const isPlain = this.summaries === undefined;
+    const bytes = encodeReference(isPlain ? { ...reference, dueMs: undefined } : reference);
+    this.addEntry(keyBytes, keyStart, keyEnd, BLOB_ENTRY, sequence, bytes, 0, bytes.length);
+    this.summaries?.add(this.keyHash[2]!, sequence, dueMs);
+    this.blobBytes.set(blobId, (this.blobBytes.get(blobId) ?? 0) + sectionBytes);
+  }
+
+  /** Leaves the key's hash in `keyHash`. */
+  private addEntry(
+    keyBytes: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    kind: EntryKind,
+    sequence: number,
+    valueBytes: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+  ): void {
     this.expectAscending(keyBytes, keyStart, keyEnd);
     const entryBytes = keyEnd - keyStart + (valueEnd - valueStart);
     assert(entryBytes <= ENTRY_BYTES_MAX, "an entry fits into a block");
@@ -150,18 +201,7 @@ export class TableWriter {
     if (sequence < this.smallestSequence) this.smallestSequence = sequence;
     if (sequence > this.largestSequence) this.largestSequence = sequence;
     if (kind === DELETE_ENTRY) this.deletionCount++;
-    else if (kind === BLOB_ENTRY) this.rememberUse(valueBytes, valueStart, valueEnd);
     this.entryCount++;
-  }
-
-  private writeBlob(value: Uint8Array): Uint8Array {
-    this.blob ??= new BlobWriter(this.disk, this.id, this.options.compression);
-    return this.blob.add(value);
-  }
-
-  private rememberUse(bytes: Uint8Array, start: number, end: number): void {
-    const { blobId, sectionBytes } = decodeReference(bytes, start, end);
-    this.blobBytes.set(blobId, (this.blobBytes.get(blobId) ?? 0) + sectionBytes);
   }
 
   /**
@@ -230,6 +270,7 @@ export class TableWriter {
         ? this.writeSection(content, UNCOMPRESSED)
         : this.writeSection(packed, ZSTD);
     this.index.end(bytes);
+    this.summaries?.endBlock();
     this.contentBytes += content.length;
     this.block.reset();
     if (this.output.length >= APPEND_BYTES) this.append();
@@ -251,17 +292,27 @@ export class TableWriter {
     const indexBytes = this.writeSection(this.index.content(), UNCOMPRESSED);
     const bloomBytes = this.writeSection(this.bloomFilter(), UNCOMPRESSED);
     const propertiesBytes = this.writeSection(this.properties(), UNCOMPRESSED);
+    const directoryBytes = this.writeSummaries(indexOffset);
     const fileBytes = this.writtenBytes + FOOTER_BYTES;
     const { id: tableId, checksums } = this;
     const { blockCount } = this.index;
     const usesBlobs = this.blobBytes.size > 0;
     const sections = { blockCount, indexOffset, indexBytes, bloomBytes, propertiesBytes };
     const { bytes, checksum } = encodeFooter(
-      { tableId, fileBytes, usesBlobs, ...sections },
+      { version: this.options.version, tableId, fileBytes, usesBlobs, directoryBytes, ...sections },
       checksums.view(),
     );
     this.output.raw(bytes);
     return { checksum, fileBytes };
+  }
+
+  /** Writes the block summaries and the run directory; returns the bytes of the directory. */
+  private writeSummaries(dataBytes: number): number {
+    if (this.summaries === undefined) return 0;
+    const summaries = this.summaries.content();
+    const index = BlockIndex.decode(this.index.content(), this.index.blockCount, dataBytes);
+    this.writeSection(summaries, UNCOMPRESSED);
+    return this.writeSection(encodeRunDirectory(index, summaries), UNCOMPRESSED);
   }
 
   private bloomFilter(): Uint8Array {
@@ -282,6 +333,7 @@ export class TableWriter {
   private metadata(fileBytes: number, checksum: number): TableMetadata {
     return {
       id: this.id,
+      version: this.options.version,
       fileBytes,
       entryCount: this.entryCount,
       deletionCount: this.deletionCount,

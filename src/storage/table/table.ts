@@ -1,15 +1,15 @@
 /**
  * The reading side of one table: point lookups and iterators over an immutable file, mapped or read.
  *
- *   get:  bloom filter (heap) -> index (heap) -> one block, checksum verified -> search inside the block
+ *   get:  Bloom filter (heap) -> index (`sparse-index.ts`) -> one block, checksum verified -> search inside the block
  *
  * Invariants:
  * - A block is verified on *every* read from the map or the file: the page cache drops and re-reads pages, so a bit
  *   may flip at any time. Only blocks in the heap cache skip it: they were verified on their way in.
- * - Damage is never "absent" and never wrong bytes: it is a `CorruptionError`. A damaged bloom filter alone is not
- *   fatal: it says "maybe" to every key from then on, and `isBloomDamaged` tells the owner to rewrite the table.
- * - Index and bloom filter are copies in the heap for the same reason: nothing that decides "absent" stays on a map
- *   unverified.
+ * - Damage is never "absent" and never wrong bytes: it is a `CorruptionError`. A damaged Bloom filter or run directory
+ *   alone is not fatal: the table does without it, and `needsRewrite` tells the store.
+ * - Run directory and Bloom filter are copies in the heap for the same reason: nothing that decides "absent" stays on
+ *   a map unverified.
  */
 import { assert } from "../../base/assert.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
@@ -17,7 +17,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { BlockCursor, searchBlock } from "../../kernels/block-kernels.ts";
 import { bloomMayContain } from "../../kernels/kernels.ts";
-import { type Disk, DiskError } from "../../ports/disk.ts";
+import { type Disk, DiskError, type DiskFile } from "../../ports/disk.ts";
 import type { BlobReader } from "../blobs/blob-reader.ts";
 import { decodeReference } from "../blobs/blob.ts";
 import {
@@ -27,10 +27,10 @@ import {
   PUT_ENTRY,
 } from "../iterators/entry-iterator.ts";
 import type { BlockCache } from "./block-cache.ts";
-import type { BlockIndex } from "./block-index.ts";
 import { isLargeBlock, LARGE_BLOCK_BYTES, stubOf } from "./block-stub.ts";
 import { type Compression, UNCOMPRESSED } from "./compression.ts";
 import { isSectionIntact, TRAILER_BYTES } from "./section.ts";
+import { type FileRange, runOf, SparseIndex } from "./sparse-index.ts";
 import { damagedSection, TableFile, unpackBlock } from "./table-file.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 
@@ -44,11 +44,14 @@ export interface TableOptions {
   readonly blobs: BlobReader;
 }
 
+/** Tells whether a range of a file can be read without waiting for the disk. */
+export type IsCached = (file: DiskFile, offset: number, length: number) => boolean;
+
 export class Table {
   readonly metadata: TableMetadata;
-  /** The filter did not verify and is not used; the table answers rightly, but slowly, until it is rewritten. */
-  readonly isBloomDamaged: boolean;
-  readonly index: BlockIndex;
+  /** Bloom filter or run directory did not verify. The table answers rightly, but slowly, until it is rewritten. */
+  readonly needsRewrite: boolean;
+  readonly index: SparseIndex;
   /** Unix ms. */
   readonly createdMs: number;
   /** Where the block that `loadBlock` loaded last begins and ends, trailer excluded. */
@@ -82,10 +85,12 @@ export class Table {
     this.cacheKey = options.cache.tableKey();
     this.compression = options.compression;
     this.blobs = options.blobs;
-    this.index = tableFile.readIndex();
+    const stored = attempt(CorruptionError, () => tableFile.readDirectory());
+    this.index = new SparseIndex(tableFile, stored ?? tableFile.deriveDirectory(), options.cache);
     this.createdMs = tableFile.readProperties().createdMs;
     const bloom = attempt(CorruptionError, () => tableFile.readBloomFilter());
-    this.isBloomDamaged = bloom === undefined;
+    const hasLostDirectory = stored === undefined && tableFile.footer.directoryBytes > 0;
+    this.needsRewrite = bloom === undefined || hasLostDirectory;
     this.bloom = bloom ?? EMPTY_BYTES;
   }
 
@@ -123,6 +128,38 @@ export class Table {
         -1,
       );
     this.map = attempt(DiskError, () => this.disk.map(this.tableFile.path)) ?? EMPTY_BYTES;
+    this.index.map = this.map;
+  }
+
+  /** False only where the table has no entry of the key with these hash words. Reads nothing. */
+  mayContain(h0: number, h1: number, h2: number, h3: number): boolean {
+    return bloomMayContain(this.bloom, h0, h1, h2, h3);
+  }
+
+  /**
+   * Can the block of `key` be loaded without waiting for the disk? Asks `isCached` about the piece of the index, and
+   * only where that is there about the block, so a cold key takes two rounds. Throws `CorruptionError`.
+   */
+  isKeyCached(key: Uint8Array, isCached: IsCached): boolean {
+    const run = this.index.directory.runs.find(key);
+    if (run < 0) return true;
+    if (!this.isRangeCached(this.index.indexPieceOf(run), isCached)) return false;
+    return this.isDataCached(this.index.find(key), isCached);
+  }
+
+  /** As `isKeyCached`, for the block with this number. */
+  isBlockCached(block: number, isCached: IsCached): boolean {
+    if (!this.isRangeCached(this.index.indexPieceOf(runOf(block)), isCached)) return false;
+    return this.isDataCached(block, isCached);
+  }
+
+  isRangeCached({ offset, length }: FileRange, isCached: IsCached): boolean {
+    return length === 0 || isCached(this.tableFile.file, offset, length);
+  }
+
+  private isDataCached(block: number, isCached: IsCached): boolean {
+    const offset = this.index.blockOffset(block);
+    return isCached(this.tableFile.file, offset, this.index.blockEnd(block) - offset);
   }
 
   /**
@@ -189,6 +226,7 @@ export class Table {
     this.map = EMPTY_BYTES;
     this.loadedBytes = EMPTY_BYTES;
     this.cursor.bytes = EMPTY_BYTES;
+    this.index.close();
     this.tableFile.close();
   }
 

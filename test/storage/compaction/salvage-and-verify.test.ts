@@ -8,6 +8,7 @@ import { salvageTable, type SalvageResult } from "../../../src/storage/compactio
 import { verifyTable } from "../../../src/storage/compaction/verify-table.ts";
 import { fileName } from "../../../src/storage/file-names.ts";
 import { bloomOffset, propertiesOffset } from "../../../src/storage/table/footer.ts";
+import { TRAILER_BYTES } from "../../../src/storage/table/section.ts";
 import { TableFile } from "../../../src/storage/table/table-file.ts";
 import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
 import {
@@ -25,7 +26,7 @@ import { damageOf } from "../../support/disk-damage.ts";
 const PATH = fileName("table", 1);
 
 function salvage(disk: SimDisk, input: TableMetadata): Promise<SalvageResult> {
-  const job = { input, outputId: 2, blockBytes: 4096 };
+  const job = { input, outputId: 2, blockBytes: 4096, tableVersion: 2 };
   return salvageTable({ disk, clock: new StepClock() }, job, zstdCompression);
 }
 
@@ -74,7 +75,8 @@ describe("salvageTable", () => {
       const result = await salvage(disk, metadata);
       const missing = expectAccounted(disk, entries, result);
       const isData = offset < footer.indexOffset;
-      const isTail = offset >= bloomOffset(footer) && offset < metadata.fileBytes - 64;
+      const isTail =
+        offset >= bloomOffset(footer) - TRAILER_BYTES && offset < metadata.fileBytes - 64;
       if (isData) expect(missing).toBeLessThan(entries.length / 2);
       if (isData) expect(result.lost.length).toBe(1);
       if (isTail)
@@ -83,6 +85,17 @@ describe("salvageTable", () => {
       if (result.output) disk.unlink(fileName("table", 2));
       damageOf(disk).flipBit(PATH, offset * 8);
     }
+  });
+
+  test("a damaged piece of the index loses its run of blocks, and no other", async () => {
+    const disk = new SimDisk();
+    const entries = Array.from({ length: 200 }, (_, i) => put(`key-${1000 + i}`, i + 1, "value"));
+    const metadata = writeTable(disk, 1, entries, { blockBytes: 1 });
+    const { index } = openTable(disk, metadata, "read");
+    damageOf(disk).flipBit(PATH, 8 * index.indexPieceOf(1).offset);
+    const result = await salvage(disk, metadata);
+    expect(expectAccounted(disk, entries, result)).toBe(64);
+    expect(result.lost.length).toBe(1);
   });
 
   test("ranges of neighbouring blocks are joined, others are not", async () => {

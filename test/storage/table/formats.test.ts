@@ -17,7 +17,10 @@ import { put, remove, writeTable } from "./support.ts";
 test("the worked example of FORMATS.md is what the writer writes", () => {
   const disk = new SimDisk();
   const entries = [put("apple", 7, "red"), put("apricot", 8, "orange"), remove("fig", 9)];
-  const { fileBytes } = writeTable(disk, 1, entries, { createdMs: Date.UTC(2026, 0, 1) });
+  const { fileBytes } = writeTable(disk, 1, entries, {
+    createdMs: Date.UTC(2026, 0, 1),
+    version: 1,
+  });
   const actual = hex(readBytes(disk.open(fileName("table", 1), "read"), 0, fileBytes));
   expect(exampleOf("### Worked example\n\nTable 1 ")).toBe(actual);
 });

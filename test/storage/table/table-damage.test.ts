@@ -8,7 +8,13 @@ import { zstdCompression } from "../../../src/bun/compression.ts";
 import { crc32 } from "../../../src/kernels/kernels.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { fileName } from "../../../src/storage/file-names.ts";
-import { bloomOffset, decodeFooter, FOOTER_BYTES } from "../../../src/storage/table/footer.ts";
+import {
+  bloomOffset,
+  decodeFooter,
+  FOOTER_BYTES,
+  summariesBytes,
+} from "../../../src/storage/table/footer.ts";
+import { TRAILER_BYTES } from "../../../src/storage/table/section.ts";
 import { readTableMetadata, TableFile } from "../../../src/storage/table/table-file.ts";
 import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
 import {
@@ -28,6 +34,7 @@ import { TableIterator } from "../../../src/storage/table/table-iterator.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 
 const PATH = fileName("table", 1);
+const ALL = { wants: () => true, wantsTag: undefined };
 const MODES = ["map", "read"] as const;
 
 /** Captures the arrays that maps hand out, so that a bit can flip under a table that is already open. */
@@ -41,6 +48,7 @@ class CapturingDisk extends SimDisk {
 function smallTable(
   disk: SimDisk,
   isCompressed: boolean,
+  version = 2,
 ): { entries: Entry[]; metadata: TableMetadata } {
   const entries = randomEntries(new Prng("small"), {
     count: 24,
@@ -49,7 +57,7 @@ function smallTable(
   });
   const compression = isCompressed ? zstdCompression : undefined;
   const blockBytes = isCompressed ? 256 : 100;
-  return { entries, metadata: writeTable(disk, 1, entries, { blockBytes, compression }) };
+  return { entries, metadata: writeTable(disk, 1, entries, { blockBytes, compression, version }) };
 }
 
 /** Every key and a few absent ones: the right answer, or "corrupt". Returns how many were corrupt. */
@@ -87,12 +95,16 @@ function expectScanNeverWrong(
 
 describe("every byte of a table flipped", () => {
   for (const mode of MODES) {
-    for (const isCompressed of [false, true]) {
-      test(`before it is opened, ${mode}, ${isCompressed ? "zstd" : "plain"}`, () => {
+    for (const [isCompressed, version] of [
+      [false, 1],
+      [false, 2],
+      [true, 2],
+    ] as const) {
+      test(`before it is opened, ${mode}, ${isCompressed ? "zstd" : "plain"}, version ${version}`, () => {
         const disk = new SimDisk();
-        const { entries, metadata } = smallTable(disk, isCompressed);
+        const { entries, metadata } = smallTable(disk, isCompressed, version);
         const bits = new Prng("bits");
-        const counts = { atOpen: 0, atRead: 0, bloomOnly: 0 };
+        const counts = { atOpen: 0, atRead: 0, atSelection: 0, rewritten: 0, atScrub: 0 };
         for (let offset = 0; offset < metadata.fileBytes; offset++) {
           const bit = offset * 8 + bits.below(8);
           damageOf(disk).flipBit(PATH, bit);
@@ -102,19 +114,23 @@ describe("every byte of a table flipped", () => {
             const corrupt = expectNeverWrong(table, entries);
             expect(expectScanNeverWrong(table, entries)).toBe(corrupt > 0);
             if (corrupt > 0) counts.atRead++;
-            else {
-              expect(table.isBloomDamaged).toBe(true);
-              counts.bloomOnly++;
-            }
+            else if (table.needsRewrite) counts.rewritten++;
+            else if (orCorrupt(() => table.index.selectedBlocks(0, ALL)) === "corrupt")
+              counts.atSelection++;
+            else counts.atScrub++;
             table.close();
           }
           damageOf(disk).flipBit(PATH, bit);
         }
         const footer = TableFile.open(disk, metadata).footer;
+        // Version 2 reads index and summaries in pieces; only the scrub reads the trailers of these two sections.
+        const inPieces = (bytes: number): number => (version === 1 ? 0 : bytes - TRAILER_BYTES);
         expect(counts).toEqual({
-          atRead: footer.indexOffset,
-          bloomOnly: footer.bloomBytes,
-          atOpen: metadata.fileBytes - footer.indexOffset - footer.bloomBytes,
+          atRead: footer.indexOffset + inPieces(footer.indexBytes),
+          atSelection: inPieces(summariesBytes(footer)),
+          atScrub: version === 1 ? 0 : 2 * TRAILER_BYTES,
+          rewritten: footer.bloomBytes + footer.directoryBytes,
+          atOpen: footer.propertiesBytes + FOOTER_BYTES + (version === 1 ? footer.indexBytes : 0),
         });
       });
     }
@@ -125,11 +141,11 @@ describe("every byte of a table flipped", () => {
     const { entries, metadata } = smallTable(disk, false);
     const table = openTable(disk, metadata, "map");
     const map = disk.lastMap!;
-    const dataBytes = TableFile.open(disk, metadata).footer.indexOffset;
+    const indexEnd = bloomOffset(TableFile.open(disk, metadata).footer) - TRAILER_BYTES;
     for (let offset = 0; offset < map.length; offset++) {
       map[offset]! ^= 0x10;
       const corrupt = expectNeverWrong(table, entries);
-      expect(corrupt > 0).toBe(offset < dataBytes);
+      expect(corrupt > 0).toBe(offset < indexEnd);
       map[offset]! ^= 0x10;
     }
     expect(expectNeverWrong(table, entries)).toBe(0);
@@ -151,7 +167,7 @@ describe("every byte of a table flipped", () => {
     const { footer } = TableFile.open(disk, metadata);
     damageOf(disk).overwrite(PATH, new Uint8Array(footer.bloomBytes), bloomOffset(footer));
     const table = openTable(disk, metadata, "map");
-    expect(table.isBloomDamaged).toBe(true);
+    expect(table.needsRewrite).toBe(true);
     expect(expectNeverWrong(table, entries)).toBe(0);
   });
 });
@@ -236,16 +252,16 @@ describe("EIO on read", () => {
     expect(corrupt).toBeLessThan(entries.length);
   });
 
-  test("at open is corruption for each of its reads but the bloom filter's", () => {
+  test("at open is corruption for each of its reads but those of run directory and Bloom filter", () => {
     const outcomes: string[] = [];
     for (let nth = 1; nth <= 4; nth++) {
       const disk = new SimDisk();
       const { metadata } = smallTable(disk, false);
       disk.faults.failNth("read", nth, "io");
       const table = orCorrupt(() => openTable(disk, metadata, "map"));
-      outcomes.push(table === "corrupt" ? table : `bloom damaged ${table.isBloomDamaged}`);
+      outcomes.push(table === "corrupt" ? table : `rewrite ${table.needsRewrite}`);
     }
-    expect(outcomes).toEqual(["corrupt", "corrupt", "corrupt", "bloom damaged true"]);
+    expect(outcomes).toEqual(["corrupt", "rewrite true", "corrupt", "rewrite true"]);
   });
 });
 
@@ -262,8 +278,8 @@ describe("a read that the device sends elsewhere", () => {
         else corrupt += expectNeverWrong(table, entries);
       }
     }
-    // Of the eight reads only the bloom filter's does no harm.
-    expect(corrupt).toBe(40 * 7);
+    // Of the eight reads only those of run directory and Bloom filter do no harm.
+    expect(corrupt).toBe(40 * 6);
   });
 });
 

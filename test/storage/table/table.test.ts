@@ -102,7 +102,8 @@ describe("a table gives back what was written", () => {
     const checksums = [1, 1, 2].map((id) => writeTable(new SimDisk(), id, entries).checksum);
     expect(checksums[0]).toBe(checksums[1]!);
     expect(checksums[0]).not.toBe(checksums[2]!);
-    expect(checksums[0]).toBe(GOLDEN_CHECKSUM);
+    expect(checksums[0]).toBe(GOLDEN_CHECKSUM_2);
+    expect(writeTable(new SimDisk(), 1, entries, { version: 1 }).checksum).toBe(GOLDEN_CHECKSUM);
   });
 
   test("a block is compressed only where that saves an eighth", () => {
@@ -133,6 +134,8 @@ describe("a table gives back what was written", () => {
 
 /** Taken from the first release of format version 1; a change of it is a change of the format. */
 const GOLDEN_CHECKSUM = 2_824_810_146;
+/** The same for version 2. */
+const GOLDEN_CHECKSUM_2 = 3_577_846_450;
 
 describe("TableWriter", () => {
   test("the name appears after the sync of the file, and the directory is synced last", () => {
@@ -247,7 +250,8 @@ describe("Table", () => {
     const callsBefore = disk.callCount;
     find(table, utf8("b"));
     expect(disk.callCount).toBe(callsBefore);
-    expect(cache.blocks.count).toBe(1);
+    // The block, and its piece of the index.
+    expect(cache.blocks.count).toBe(2);
   });
 
   test("open and close leave no file open", () => {
@@ -256,7 +260,7 @@ describe("Table", () => {
     disk.faults.openFilesMax = 1;
     for (const mode of MODES) for (let i = 0; i < 3; i++) openTable(disk, metadata, mode).close();
     damageOf(disk).flipBit(fileName("table", 1), 0);
-    damageOf(disk).flipBit(fileName("table", 1), 8 * (metadata.fileBytes - 70));
+    damageOf(disk).flipBit(fileName("table", 1), 8 * (metadata.fileBytes - 10));
     for (let i = 0; i < 3; i++)
       expect(() => openTable(disk, metadata, "map")).toThrow("Cannot read");
   });
