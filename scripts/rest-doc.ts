@@ -1,7 +1,4 @@
-/**
- * Writes docs/rest.md from the OpenAPI document, which is made from the routes: `bun scripts/rest-doc.ts`. `test/docs/rest.test.ts` holds it fresh, and runs its examples.
- */
-import { join } from "node:path";
+/** docs/rest.md, from the OpenAPI document of the routes. `test/docs/rest.test.ts` runs its examples. */
 import { openApiDocument } from "../src/http/openapi.ts";
 import {
   PROBLEM_KINDS,
@@ -11,9 +8,10 @@ import {
   retryOf,
 } from "../src/base/errors.ts";
 import { ROUTES } from "../src/http/routes.ts";
+import { LEVELS } from "../src/quorum/parse-consistency.ts";
+import { headerName } from "./reference/headers.ts";
+import { code, codes, page, table } from "./reference/markdown.ts";
 import { EXAMPLES } from "./rest-examples.ts";
-
-export const REST_PAGE = join(import.meta.dir, "..", "docs", "rest.md");
 
 interface Parameter {
   readonly name: string;
@@ -38,9 +36,9 @@ interface Operation {
   >;
 }
 
-const HEAD = `# REST
+const HEAD = `# REST API
 
-Every call of a node. \`GET /v1/openapi.json\` says the same to programs, and \`bun scripts/rest-doc.ts\` makes this page from it. The examples run in their order on
+This page lists every route of a node. \`GET /v1/openapi.json\` returns the same as an OpenAPI document. The examples run in order against a local cluster:
 
 \`\`\`console stays
 $ hutch cluster
@@ -48,13 +46,23 @@ hutch: a cluster of 3 nodes is running
 ...
 \`\`\`
 
-- **Values** are raw bytes in and out. Any *bucket* works at once; its name is \`[a-z0-9][a-z0-9._-]{0,62}\`.
-- **The key** is everything behind the bucket, percent-decoded once: 1 to 256 bytes of UTF-8. Write a backslash as \`%5C\`, or it arrives as a slash. Keys that no URL can carry (the segments \`.\` and \`..\`, bytes that are not UTF-8) go in base64url through \`/v1/kv64/{bucket}/{key}\`, with GET, PUT and DELETE.
-- **Parameters.** Each header \`X-Name\` can be sent as \`?name=\` instead (\`X-Causal-Context\` as \`?context=\`); the header wins. A misspelt parameter (\`?tll=60\`) is 400, an unknown one is ignored. \`Content-Range\` is 400.
-- **Answers** have \`X-Request-Id\` and \`X-Node\`, and no cache keeps them. \`HEAD\` is \`GET\` without the body.
-- **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes).
-- **Roles** (\`read\`, \`write\`, \`admin\`, \`metrics\`) count where the cluster has [tokens](security.md#tokens).
-`;
+- **Values** are raw bytes. A bucket needs no creation, and its name matches \`[a-z0-9][a-z0-9._-]{0,62}\`.
+- **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. Write a backslash as \`%5C\`, or it arrives as a slash. Keys that a URL cannot carry (the segments \`.\` and \`..\`, or bytes that are not UTF-8) go in base64url to \`/v1/kv64/{bucket}/{key}\`, which has the same methods.
+- **Parameters.** Most [headers](headers.md) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored. A request with \`Content-Range\` is HTTP 400.
+- **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`. \`HEAD\` is \`GET\` without the body.
+- **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes). Each route lists only the codes that are specific to it.
+- **Roles** (\`read\`, \`write\`, \`admin\`, \`metrics\`, \`link\`) apply if the cluster has [tokens](security.md#tokens).
+- **Sizes and counts** are under [limits](limits.md), and the members of a bucket's JSON under [bucket properties](bucket-properties.md).`;
+
+const HEADERS = `## Headers
+
+[HTTP headers](headers.md) describes all request and response headers. These are the ones that most applications need:
+
+- \`X-Consistency\` selects the [consistency level](consistency-levels.md): ${codes([...LEVELS.keys()])}, or explicit counts.
+- \`X-Causal-Context\` comes with each read. Send it with the next write, so that a concurrent write is not lost.
+- \`Idempotency-Key\` lets a node recognise a retry.
+- \`If-Match\` and \`If-None-Match\` make a write conditional. In a [strong bucket](strong.md) this is a linearizable compare-and-swap.
+- \`X-Fencing-Token\` comes with the responses of a strong bucket, and grows with each write of the key.`;
 
 interface Group {
   readonly title: string;
@@ -74,31 +82,31 @@ const GROUPS: readonly Group[] = [
   { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
   { title: "Buckets", pattern: /^\/v1\/(buckets|caches)/ },
   {
-    title: "Other stores' clients",
+    title: "Upstash and unstorage",
     pattern: /^\/(redis|unstorage)/,
     isList: true,
     intro:
-      "For [clients of Upstash and unstorage](from-redis.md). A command that writes wants the role `write`.",
+      "These routes serve the [clients of Upstash and unstorage](from-redis.md). A Redis command that writes needs the role `write`.",
   },
   {
     title: "Cluster",
     pattern: /^\/v1\/(cluster|links)/,
     isList: true,
-    intro: "Long work answers 202, with its job in `Location`.",
+    intro: "A long-running change responds with HTTP 202, and `Location` names its job.",
   },
   {
     title: "Administration",
     pattern: /^\/v1\/admin/,
     isList: true,
     intro:
-      "Of the node that answers, or of the one that `?node=n2` names. Role `admin` where no other is named.",
+      "These routes act on the node that receives the request, or on the node that `?node=n2` names. They need the role `admin` unless another is shown.",
     role: "admin",
   },
   {
-    title: "Health, metrics, contract",
+    title: "Health, metrics and OpenAPI",
     pattern: /^\/(healthz|readyz|metrics|v1\/openapi|$)/,
     isList: true,
-    intro: "Open to all where no role is named.",
+    intro: "These routes need no token unless a role is shown.",
     role: "none",
   },
 ];
@@ -127,12 +135,8 @@ export function restPage(): string {
     const own = calls.filter(({ path }) => groupOf(path) === group);
     return sectionText(group, own, told);
   });
-  const page = `${HEAD}${sections.join("")}\n${headersText(calls.map(({ operation }) => operation))}\n${codesText()}`;
-  const missing = Object.keys(PROBLEM_KINDS).filter(
-    (code) => !page.includes(asCode(code)) && code !== SAID_TO_NODES,
-  );
-  if (missing.length > 0) throw new Error(`no word of ${missing.join(", ")}`);
-  return page;
+  const source = "the routes in src/http and scripts/rest-doc.ts";
+  return page(source, HEAD, sections.join("").trim(), HEADERS, codesText());
 }
 
 /** @param told which call has said a text already: what is the same is not repeated */
@@ -149,15 +153,16 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
   const lines = [`\n### ${name}\n`, `${summary}. Role \`${operation["x-role"]}\`.\n`];
   if (requestBody !== undefined) lines.push(`- **body** ${bodyText(requestBody)}`);
   const query = parameters.filter((parameter) => parameter.in === "query");
-  if (query.length > 0) lines.push(`- **query** ${query.map(parameterText).join(" · ")}`);
+  if (query.length > 0)
+    lines.push("- **query**", ...query.map((one) => `  - ${parameterText(one)}`));
   const headers = parameters.filter((parameter) => parameter.in === "header");
-  const headerNames = headers.map((header) => `\`${header.name}\``).join(", ");
+  const headerNames = codes(headers.map((header) => headerName(header.name)));
   const answers = Object.entries(responses).filter(([, { content }]) => content === undefined);
   const answerTexts = answers.map(([status, { description }]) => `${status} ${description}`);
   for (const [title, text] of [
-    ["[headers](#headers)", headerNames],
-    ["answers", answerTexts.join(" · ")],
-    ["problems", problemsText(responses)],
+    ["[headers](headers.md)", headerNames],
+    ["responses", answerTexts.join(" · ")],
+    ["errors", problemsText(responses)],
   ] as const) {
     if (text === "") continue;
     const before = text.length > 60 ? told.get(text) : undefined;
@@ -202,8 +207,8 @@ function bodyText({ description, content }: NonNullable<Operation["requestBody"]
   return fields.length === 0 ? `${description} (\`${mediaType}\`)` : fields.join(", ");
 }
 
-function parameterText(parameter: Parameter): string {
-  return `\`${parameter.name}\`${aboutText(parameter)}`;
+function parameterText({ name, description }: Parameter): string {
+  return description === undefined ? code(name) : `${code(name)}: ${description}`;
 }
 
 function aboutText({ description }: Parameter): string {
@@ -212,7 +217,7 @@ function aboutText({ description }: Parameter): string {
 
 /** Codes that are told once, by what brings them. */
 const COMMON: Readonly<Record<string, readonly RestCode[]>> = {
-  "any call": [
+  "any request": [
     "bad-request",
     "unauthenticated",
     "forbidden",
@@ -220,7 +225,7 @@ const COMMON: Readonly<Record<string, readonly RestCode[]>> = {
     "rate-limited",
     "internal",
   ],
-  "a name": [
+  "a path": [
     "bad-bucket",
     "bad-key",
     "bad-key-encoding",
@@ -246,105 +251,43 @@ const COMMON: Readonly<Record<string, readonly RestCode[]>> = {
     "unsupported-encoding",
     "unsupported-media-type",
   ],
-  "nodes that are away, or a clock that is off": ["unavailable", "clock-skew"],
+  "nodes that are down, or clock skew": ["unavailable", "clock-skew"],
 };
-/** The one code that no client gets: a node that joins does. */
-const SAID_TO_NODES = "duplicate-node-id";
 const TOLD_ONCE = new Set<string>(Object.values(COMMON).flat());
 
 /** Those that are special to a call. */
 function problemsText(responses: Operation["responses"]): string {
   const problems = Object.entries(responses).filter(([, { content }]) => content !== undefined);
   const own = problems.flatMap(([status, { description }]) => {
-    const codes = description.split(", ").filter((code) => !TOLD_ONCE.has(code));
-    return codes.length === 0 ? [] : [`${status} ${codes.map(asCode).join(", ")}`];
+    const names = description.split(", ").filter((name) => !TOLD_ONCE.has(name));
+    return names.length === 0 ? [] : [`${status} ${codes(names)}`];
   });
   return own.join(" · ");
 }
 
-const asCode = (text: string): string => `\`${text}\``;
-
-function headersText(operations: readonly Operation[]): string {
-  const all = operations.flatMap(({ parameters }) =>
-    parameters.filter((one) => one.in === "header"),
-  );
-  const byName = new Map(all.map(({ name, description = "" }) => [name, description]));
-  const rows = [...byName].map(
-    ([name, description]) => `- \`${name}\`: ${HEADERS[name] ?? description}`,
-  );
-  return `## Headers
-
-Of requests; names in any case.
-
-${rows.join("\n")}
-- \`x-meta-NAME\`: metadata of the value, 4 KiB in all; given back
-- \`authorization\`: \`Bearer TOKEN\`
-
-${ANSWER_HEADERS}`;
-}
-
-function codesText(): string {
-  const common = Object.entries(COMMON).map(
-    ([cause, codes]) => `- ${cause}: ${codesByStatus(codes)}`,
-  );
-  const retried = (retry: Retry): string => {
-    return codesByStatus(REST_CODES.filter((code) => retryOf(code) === retry));
-  };
-  return `## Codes
-
-Each call above names the codes that are special to it. The others come with
-
-${common.join("\n")}
-
-A problem has a \`detail\` for people, and \`retry\` says whether to send the same again ([what was done](consistency.md#when-an-answer-is-an-error)):
-
-- \`safe\`: yes. ${retried("safe")}
-- \`safe-with-idempotency-key\`: yes, with the same key, as it may have been done. ${retried("safe-with-idempotency-key")}
-- \`no\`: change something first. All others
-`;
-}
-
-function codesByStatus(codes: readonly RestCode[]): string {
-  const byStatus = new Map<number, string[]>();
-  for (const code of codes) {
-    const { status } = PROBLEM_KINDS[code];
-    byStatus.set(status, [...(byStatus.get(status) ?? []), asCode(code)]);
-  }
-  return [...byStatus].map(([status, names]) => `${status} ${names.join(", ")}`).join(" · ");
-}
-
-/** Where a few words are not enough. */
-const HEADERS: Readonly<Record<string, string>> = {
-  "x-consistency":
-    "`ONE`, `QUORUM`, `ALL`, or `r=2, w=2, pr=1, pw=1, dw=1, sloppy=?0` ([consistency.md](consistency.md))",
-  "x-causal-context":
-    "what this write follows, from a read or a write; it replaces exactly that. A DELETE without one deletes what a quorum shows",
-  "x-ttl": "`60`, `60s`, `5m`, `2h`, `7d`, or `keep`; 1 s to 10 years",
-  "x-expires-at": "the same as an instant of RFC 3339",
-  "idempotency-key":
-    "a repetition within 10 minutes is the same write, on whichever node it arrives. That of a PATCH is answered with the value as it is by then, in strong buckets with [the first answer](strong.md#what-is-promised)",
-  "if-match":
-    "ETags or `*`; else 412, with the `etag`, `context` and `expiresAt` of the stored value. In an ordinary bucket two concurrent writers may both pass (`X-Condition: advisory`); in a strong bucket or a cache only one does (`exact`)",
-  "if-none-match": "the same the other way round",
-  "if-unmodified-since":
-    "a date as in `last-modified`, whole seconds; else 412. Without `if-match`, and where the key is there",
-  "if-modified-since": "the same the other way round, without `if-none-match`; else 304",
-  range:
-    "`bytes=0-999`, `bytes=500-` or `bytes=-500`: that part of one value, as it is stored; several parts get the whole",
-  "if-range": "an ETag: the part only of this version, of any other the whole",
-  "x-timeout": "`250ms`, `2s`; at most 60 s",
+const RETRY_ADVICE: Readonly<Record<Retry, string>> = {
+  safe: "The request had no effect. Retry it, after `Retry-After` if that is present.",
+  "safe-with-idempotency-key":
+    "The write may have been applied. Retry it with the same `Idempotency-Key`.",
+  no: "The same request would fail again.",
 };
 
-const ANSWER_HEADERS = `Of answers:
-
-- \`x-causal-context\`: send it with the write that follows this read
-- \`x-acks\`: of writes: \`n\` copies, \`ok\` answered by now, \`primary\` of them owners, \`hinted\` kept for others, \`durable\` on disk
-- \`x-replies\`: the same of reads
-- \`x-siblings\`: how many values there are, where more than one
-- \`x-conflict-mode\`, \`x-conflict-dropped\`: \`siblings\` or \`lww\`; how many values \`lww\` dropped just now, or a PUT without a context replaced besides one
-- \`x-read-repair\`: replies differed and were merged, \`done\` or \`incomplete\`
-- \`x-tombstone\`: of a 404: the key was deleted, and the context covers the deletion
-- \`x-session\`, \`x-expires-at\`, \`x-effective-n\`, \`etag\`, \`last-modified\`, \`x-meta-NAME\`: as their names say
-`;
-
-if (import.meta.main) await Bun.write(REST_PAGE, restPage());
+function codesText(): string {
+  const common = Object.entries(COMMON).map(([cause, names]) => `- ${cause}: ${codes(names)}`);
+  const advice = Object.entries(RETRY_ADVICE).map(([retry, text]) => `- ${code(retry)}: ${text}`);
+  const rows = REST_CODES.map((name) => {
+    const { status, title } = PROBLEM_KINDS[name];
+    return [String(status), code(name), title, code(retryOf(name))];
+  });
+  return [
+    "## Codes",
+    "A problem document has a `code` for programs and a `detail` for people. Its member `retry` has one of three values:",
+    advice.join("\n"),
+    table(
+      ["status", "code", "title", "retry"],
+      rows.toSorted(([a], [b]) => Number(a) - Number(b)),
+    ),
+    "The routes above do not repeat the codes with these common causes:",
+    common.join("\n"),
+  ].join("\n\n");
+}

@@ -19,6 +19,8 @@ import {
 export interface Kind<Value> {
   /** What the value looks like, for help texts: `DURATION`, `always|group|os`. Empty for a switch. */
   readonly placeholder: string;
+  /** The smallest and the largest value, for the manual: `1s to 30d`. */
+  readonly range?: string;
   readonly read: Reader<Value>;
   show(value: Value): string;
 }
@@ -65,7 +67,7 @@ export function duration(min: string, max: string): Kind<number> {
       );
     return inRange(ms, range, formatDurationMs);
   };
-  return { placeholder: "DURATION", read, show: formatDurationMs };
+  return { placeholder: "DURATION", range: `${min} to ${max}`, read, show: formatDurationMs };
 }
 
 /** A number of bytes. */
@@ -78,7 +80,7 @@ export function size(min: string, max: string): Kind<number> {
       return new Complaint(`${quoted(raw)} is not a size; write one such as 4096, 4KiB or 64MiB`);
     return inRange(bytes, range, formatSizeBytes);
   };
-  return { placeholder: "SIZE", read, show: formatSizeBytes };
+  return { placeholder: "SIZE", range: `${min} to ${max}`, read, show: formatSizeBytes };
 }
 
 /** A whole number. */
@@ -89,7 +91,7 @@ export function count(min: number, max: number): Kind<number> {
       return new Complaint(`${quoted(raw)} is not a whole number`);
     return inRange(value, { min, max }, String);
   };
-  return { placeholder: "NUMBER", read, show: String };
+  return { placeholder: "NUMBER", range: `${min} to ${max}`, read, show: String };
 }
 
 /** A power of two. */
@@ -100,7 +102,7 @@ export function powerOfTwo(min: number, max: number): Kind<number> {
     if (value instanceof Complaint || (value & (value - 1)) === 0) return value;
     return new Complaint(`${value} is not a power of two`);
   };
-  return { ...whole, read };
+  return { ...whole, range: `a power of two, ${whole.range}`, read };
 }
 
 /** One word of a closed list. */

@@ -8,6 +8,7 @@ import type { Handler, Route } from "./exchange/route.ts";
 import { utf8 } from "../base/bytes.ts";
 import { admissionOffsetOf } from "./exchange/admitted-request.ts";
 import { bytesAnswer, typedHeaders } from "./exchange/answers.ts";
+import { RESPONSE_HEADERS } from "./exchange/response-headers.ts";
 
 type Json = Record<string, unknown>;
 
@@ -69,9 +70,19 @@ export function openApiDocument(routes: readonly Route[]): Json {
     paths,
     components: {
       schemas: { Problem: PROBLEM_SCHEMA },
+      headers: responseHeaderComponents(),
       securitySchemes: { bearer: { type: "http", scheme: "bearer" } },
     },
   };
+}
+
+function responseHeaderComponents(): Json {
+  return Object.fromEntries(
+    Object.entries(RESPONSE_HEADERS).map(([name, description]) => [
+      name,
+      { description, schema: { type: "string" } },
+    ]),
+  );
 }
 
 function operationOf(route: Route): Json {
@@ -126,8 +137,16 @@ function bodyOf({
 }
 
 function answersOf(route: Route): Json {
+  const references = route.responseHeaders?.map((name) => [
+    name,
+    { $ref: `#/components/headers/${name}` },
+  ]);
+  const headers = references === undefined ? {} : { headers: Object.fromEntries(references) };
   return Object.fromEntries(
-    Object.entries(route.answers).map(([status, description]) => [status, { description }]),
+    Object.entries(route.answers).map(([status, description]) => [
+      status,
+      { description, ...headers },
+    ]),
   );
 }
 

@@ -30,6 +30,7 @@ import { CHANGE_BODY } from "./keys/change-body.ts";
 import { LIST_QUERY, listKeys } from "./keys/list-routes.ts";
 import { linkRoutes } from "./admin/link-routes.ts";
 import { openApiRoute } from "./openapi.ts";
+import { READ_RESPONSE_HEADERS, WRITE_RESPONSE_HEADERS } from "./exchange/response-headers.ts";
 import type { Route } from "./exchange/route.ts";
 import {
   JSON_PROBLEMS,
@@ -68,7 +69,12 @@ const READ_QUERY_PARAMETERS = z.object({
   tombstones: z.string().optional().describe("drop: do not show deletions beside values"),
 });
 
-const WRITE = { role: "write", headers: WRITE_HEADERS, problems: WRITE_PROBLEMS } as const;
+const WRITE = {
+  role: "write",
+  headers: WRITE_HEADERS,
+  responseHeaders: WRITE_RESPONSE_HEADERS,
+  problems: WRITE_PROBLEMS,
+} as const;
 
 /** Under both paths that a key has; `summary64` is for the one with the key in base64url. */
 const ONE_KEY = [
@@ -80,6 +86,7 @@ const ONE_KEY = [
     headers: READ_HEADERS,
     parameters: READ_QUERY_PARAMETERS,
     answers: READ_ANSWERS,
+    responseHeaders: READ_RESPONSE_HEADERS,
     problems: READ_PROBLEMS,
     handle: getKey,
   },
@@ -98,6 +105,7 @@ const ONE_KEY = [
     summary: "Change a value that merges by itself: a count, a set, fields",
     summary64: "Change a merged value, with its key in base64url",
     headers: PATCH_HEADERS,
+    responseHeaders: WRITE_RESPONSE_HEADERS,
     body: jsonBody("the change", CHANGE_BODY),
     answers: { 200: "the value after it", 204: "the same without the value, or nothing is left" },
     problems: [...WRITE_PROBLEMS, ...JSON_PROBLEMS, "wrong-type", "not-implemented"],

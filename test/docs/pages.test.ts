@@ -111,9 +111,9 @@ describe("every page", () => {
     },
   );
 
-  test("the README names every page", () => {
-    const index = pageText("README.md");
-    for (const page of pages.filter((each) => each.startsWith("docs/")))
-      expect(index).toContain(`(${page})`);
+  test("the index links to every page", () => {
+    const index = pageText("docs/README.md");
+    const others = pages.filter((page) => !page.endsWith("README.md"));
+    expect(others.filter((page) => !index.includes(`(${page.replace("docs/", "")})`))).toEqual([]);
   });
 });

@@ -10,7 +10,7 @@ import { CAN_WALK, Walk } from "../support/walk.ts";
 setDefaultTimeout(120_000);
 
 describe("docs/rest.md", () => {
-  test("is what `bun scripts/rest-doc.ts` makes", () => {
+  test("is what `bun run docs` makes", () => {
     const page = restPage();
     expect(pageText("docs/rest.md")).toBe(page);
     for (const call of Object.keys(EXAMPLES)) expect(page).toContain(call);

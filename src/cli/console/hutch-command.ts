@@ -61,6 +61,9 @@ const OTHER_OPTIONS: OtherWords = {
 const LONG_DASH = /^[\u2010-\u2015\u2212]+-*/;
 
 export class HutchCommand extends Command {
+  /** The examples below its help, which the manual repeats. */
+  exampleLines: readonly string[] = [];
+
   override createCommand(name?: string): HutchCommand {
     return new HutchCommand(name);
   }
@@ -88,6 +91,7 @@ export class HutchCommand extends Command {
 
   /** What to type, below its help. */
   examples(...lines: readonly string[]): this {
+    this.exampleLines = lines;
     return this.addHelpText(
       "after",
       ["", "Examples:", ...lines.map((line) => `  ${line}`)].join("\n"),

@@ -31,7 +31,7 @@ import {
 const PREFIX = "/v1/buckets/";
 const RESTORE_PREFIX = "/v1/restore/";
 /** Replicas beyond this cost more than they protect. */
-const N_MAX = 15;
+export const N_MAX = 15;
 const SIBLINGS_MAX = 1000;
 /** Of a cache that does not say. */
 export const CACHE_BYTES = 64 * 1024 * 1024;

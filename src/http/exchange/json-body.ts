@@ -8,7 +8,7 @@ import { type JsonBounds, parseJsonSteps, textOfJson } from "../text/json-text.t
 import { schemaError } from "../text/schema-error.ts";
 
 /** More than any of these routes has a use for: a layout has no more nodes, and a change of one no more members. */
-const BODY_BOUNDS: JsonBounds = { listLengthMax: 1024, valuesMax: 16 * 1024 };
+export const BODY_BOUNDS: JsonBounds = { listLengthMax: 1024, valuesMax: 16 * 1024 };
 
 /**
  * @param code what a wrong shape is called; an unknown field is always `unknown-field`

@@ -4,6 +4,7 @@ import type { z } from "zod";
 import type { RestCode } from "../../base/errors.ts";
 import type { Role } from "../tokens/grant.ts";
 import type { Exchange } from "./exchange.ts";
+import type { ResponseHeader } from "./response-headers.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 
@@ -42,6 +43,8 @@ export interface Route {
   readonly body?: BodyKind;
   /** Status and what it means, for answers that are no problem. */
   readonly answers: Readonly<Record<number, string>>;
+  /** Headers that these responses can carry, for the OpenAPI document. */
+  readonly responseHeaders?: readonly ResponseHeader[];
   /** Problems of this route besides those that every route can have. */
   readonly problems: readonly RestCode[];
   readonly handle: Handler;

@@ -34,6 +34,8 @@ import { WHOLE_VALUE_BYTES_MAX } from "../../quorum/whole-value.ts";
 
 /** Pages with values; with more the last would wait longer than clients do. */
 const PAGES_WAITING_MAX = 256;
+/** The largest `limit`; the pattern in `LIST_QUERY` accepts the numbers up to it. */
+export const LIST_LIMIT_MAX = 10_000;
 
 /** What can be said of the parameters without their bytes; `prefix`, `start`, `end`, `delimiter` may be any bytes. */
 export const LIST_QUERY = z.object({
@@ -42,7 +44,7 @@ export const LIST_QUERY = z.object({
   end: z.string().optional().describe("last key, exclusive"),
   limit: z
     .string()
-    .regex(/^(?:[1-9][0-9]{0,3}|10000)$/, "want 1 to 10000")
+    .regex(/^(?:[1-9][0-9]{0,3}|10000)$/, `want 1 to ${LIST_LIMIT_MAX}`)
     .optional()
     .describe("keys and prefixes of one page, 1000 where it is not given"),
   cursor: z.string().max(4096).optional().describe("of the page before"),

@@ -40,7 +40,9 @@ export const WATCH_HEADERS = z.object({
   "last-event-id": z
     .string()
     .optional()
-    .describe("the last id, which browsers send by themselves; wins over since"),
+    .describe(
+      "The id after which a watch resumes. Browsers send it on reconnecting. It overrides `since`.",
+    ),
 });
 
 /** Clients wait some seconds for the beginning of an answer, and then for each piece of it. */

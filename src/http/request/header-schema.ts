@@ -5,6 +5,7 @@
  * A schema sees one header block: names in lower case, each at most once.
  */
 import { z } from "zod";
+import { LEVELS } from "../../quorum/parse-consistency.ts";
 import { CURL_DEFAULT_TYPE, IDEMPOTENCY_KEY_LENGTH_MAX } from "./header-values.ts";
 
 const printable = (lengthMax: number): z.ZodString =>
@@ -16,51 +17,88 @@ const printable = (lengthMax: number): z.ZodString =>
 const ETAGS = z
   .string()
   .regex(/^\s*(?:\*|(?:W\/)?"[!#-~]*"(?:\s*,\s*(?:W\/)?"[!#-~]*")*)\s*$/)
-  .optional()
-  .describe("* or quoted ETags");
+  .optional();
+
+const optionalText = (description: string) => z.string().optional().describe(description);
 
 const READ_FIELDS = {
   "x-consistency": z
     .string()
     .max(256)
     .optional()
-    .describe("ONE, QUORUM, ALL, or r=2, w=2, pr=1, pw=1, dw=1, sloppy=?0"),
-  "x-session": z.string().optional().describe("new, or the token of the last answer"),
-  "x-timeout": z.string().optional().describe("250ms or 2s"),
-  "if-match": ETAGS,
-  "if-none-match": ETAGS,
-  "if-unmodified-since": z.string().optional().describe("a date as in Last-Modified"),
+    .describe(
+      `The consistency level: ${[...LEVELS.keys()].map((name) => `\`${name}\``).join(", ")}, ` +
+        "or counts such as `r=2, w=2, pr=1, pw=1, dw=1, sloppy=?0`.",
+    ),
+  "x-session": optionalText(
+    "`new`, or the token of the last response. A session has read-your-writes and monotonic reads.",
+  ),
+  "x-timeout": optionalText("The time limit of the request, such as `250ms` or `2s`."),
+  "if-match": ETAGS.describe(
+    "Quoted ETags, or `*` for any value. The response is HTTP 412 unless the key has one of them. This is an atomic " +
+      "compare-and-swap in strong buckets and caches. In other buckets two concurrent writes can both pass.",
+  ),
+  "if-none-match": ETAGS.describe(
+    "Quoted ETags, or `*` to create a key only if it is absent. On a match, a write is HTTP 412 and a read HTTP 304.",
+  ),
+  "if-unmodified-since": optionalText(
+    "A date as in `Last-Modified`. The response is HTTP 412 if the value is newer. `If-Match` overrides it.",
+  ),
 };
 
 export const READ_HEADERS = z.object({
   ...READ_FIELDS,
-  "if-modified-since": z.string().optional().describe("a date as in Last-Modified"),
-  range: z
-    .string()
-    .optional()
-    .describe("bytes=0-999, bytes=500-, or bytes=-500: a part of the value"),
-  "if-range": z.string().optional().describe("the ETag of the version that the part is wanted of"),
+  "if-modified-since": optionalText(
+    "A date as in `Last-Modified`. The response is HTTP 304 unless the value is newer. `If-None-Match` overrides it.",
+  ),
+  range: optionalText(
+    "One byte range of the stored value: `bytes=0-999`, `bytes=500-` or `bytes=-500`. A request for several ranges " +
+      "gets the whole value.",
+  ),
+  "if-range": optionalText(
+    "An ETag. If the key has another version, the response is the whole value.",
+  ),
 });
 
 export const WRITE_HEADERS = z.object({
   ...READ_FIELDS,
-  "x-causal-context": z.string().max(8192).optional().describe("opaque token of a read or a write"),
-  "x-ttl": z.string().optional().describe("60, 60s, 5m, 2h, 7d, or keep"),
-  "x-expires-at": z.iso.datetime({ offset: true }).optional(),
+  "x-causal-context": z
+    .string()
+    .max(8192)
+    .optional()
+    .describe(
+      "The opaque context from an earlier read or write. The write replaces the versions that it covers, and " +
+        "concurrent ones stay as siblings. A DELETE without a context deletes the versions that a quorum holds.",
+    ),
+  "x-ttl": optionalText(
+    "The time to live: `60` (seconds), `60s`, `5m`, `2h` or `7d`. `keep` keeps the current expiry.",
+  ),
+  "x-expires-at": z.iso
+    .datetime({ offset: true })
+    .optional()
+    .describe("The expiry as an RFC 3339 time, instead of `X-TTL`."),
   "content-type": printable(256)
     .optional()
-    .describe(`stored and given back; ${CURL_DEFAULT_TYPE} counts as not given`),
-  "content-encoding": printable(64).optional().describe("stored and given back, never undone"),
-  "idempotency-key": printable(IDEMPOTENCY_KEY_LENGTH_MAX).min(1).optional(),
-  prefer: z.string().optional().describe("return=representation"),
+    .describe(
+      `Stored with the value. \`${CURL_DEFAULT_TYPE}\`, the default of curl, counts as no type.`,
+    ),
+  "content-encoding": printable(64)
+    .optional()
+    .describe("Stored with the value, which the node does not decode."),
+  "idempotency-key": printable(IDEMPOTENCY_KEY_LENGTH_MAX)
+    .min(1)
+    .optional()
+    .describe(
+      "A unique string that lets any node recognise a retry of this write. A retried PATCH returns the current " +
+        "value, or in a strong bucket its first response. Caches ignore the header.",
+    ),
+  prefer: optionalText(
+    "`return=representation` makes a PUT return the value. `return=minimal` makes a PATCH omit it.",
+  ),
 });
 
-/** Of a change of a merged value. */
-export const PATCH_HEADERS = WRITE_HEADERS.omit({
-  "content-type": true,
-  "content-encoding": true,
-  prefer: true,
-}).extend({ prefer: z.string().optional().describe("return=minimal") });
+/** The request headers of a PATCH. */
+export const PATCH_HEADERS = WRITE_HEADERS.omit({ "content-type": true, "content-encoding": true });
 
 /** Of an import, for all of its writes. */
 export const IMPORT_HEADERS = WRITE_HEADERS.pick({ "x-consistency": true, "x-timeout": true });
@@ -75,7 +113,9 @@ export const BATCH_HEADERS = WRITE_HEADERS.pick({
 
 /** Of what is about one node. */
 export const NODE_HEADERS = z.object({
-  "x-node": z.string().optional().describe("the node that is to answer, by way of any other"),
+  "x-node": optionalText(
+    "On routes about one node, the node that should respond. Any other node forwards the request to it.",
+  ),
 });
 
 /** These say nothing in a query. */

@@ -86,7 +86,7 @@ test("every difference decides a cell", () => {
   expect(DIFFERENCES.filter((difference) => !used.has(difference))).toEqual([]);
 });
 
-test("kinds-of-bucket.md has the tables of the matrix (bun test/contract/kinds/page.ts writes them)", () => {
+test("kinds-of-bucket.md has the tables of the matrix (bun run docs writes them)", () => {
   const page = pageText(PAGE);
   expect(page).toBe(withTables(page));
   for (const kind of BUCKET_NAMES) expect(page).toContain(`\n| ${kind} | `);

@@ -1,4 +1,4 @@
-/** The tables of docs/kinds-of-bucket.md, made of those of the matrix. `bun test/contract/kinds/page.ts` writes them. */
+/** The tables of docs/kinds-of-bucket.md, made of those of the matrix. `bun run docs` writes them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, pageText } from "../../support/pages.ts";

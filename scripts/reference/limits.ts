@@ -1,0 +1,187 @@
+/** docs/limits.md. Each figure is the constant that the code enforces; a new limit needs a row here. */
+import * as workers from "../../src/adapters/workers/kv-namespace.ts";
+import { BUCKET_NAME } from "../../src/base/bucket-name.ts";
+import { SERIES_MAX } from "../../src/base/metrics.ts";
+import { CLIENTS_MAX } from "../../src/bun/redis-listener.ts";
+import { PARTS_MAX } from "../../src/causality/change-parts.ts";
+import { CHANGES_MAX } from "../../src/causality/change.ts";
+import { SESSION_KEYS_MAX } from "../../src/causality/session-token.ts";
+import { LOCAL_NODES_MAX } from "../../src/cli/cluster/cluster-plan.ts";
+import { FILE_BYTES_MAX } from "../../src/cli/keys/import.ts";
+import { CORES_MAX } from "../../src/cli/serve/core-folders.ts";
+import { UPDATE_ATTEMPTS_MAX } from "../../src/client/bucket.ts";
+import { DECODED_BYTES_MAX } from "../../src/client/content-encoding.ts";
+import { CONTEXTS_MAX } from "../../src/client/context-memory.ts";
+import * as lease from "../../src/client/lease.ts";
+import { JOBS_MAX } from "../../src/cluster/admin/admin-jobs.ts";
+import * as buckets from "../../src/cluster/buckets/bucket-limits.ts";
+import * as properties from "../../src/cluster/buckets/property-rules.ts";
+import { CACHES_MAX } from "../../src/cluster/cache/cache-counts.ts";
+import { QUEUE_BYTES_MAX } from "../../src/cluster/coordinator/shared-channels.ts";
+import { HINTS_BYTES_MAX } from "../../src/cluster/hints/hint-store.ts";
+import * as listing from "../../src/cluster/listing/listing.ts";
+import * as keyRing from "../../src/cluster/peers/sealed/key-ring.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../../src/cluster/replica/idempotency.ts";
+import { KNOBS } from "../../src/config.ts";
+import { N_MAX } from "../../src/http/admin/bucket-routes.ts";
+import { BODY_BOUNDS } from "../../src/http/exchange/json-body.ts";
+import { KEY_BYTES_MAX } from "../../src/http/exchange/key-path.ts";
+import { TRANSFERS_MAX, WATCHERS_MAX } from "../../src/http/exchange/services.ts";
+import * as admission from "../../src/http/gate/admission.ts";
+import { LIST_LIMIT_MAX } from "../../src/http/keys/list-routes.ts";
+import * as unstorage from "../../src/http/keys/unstorage-routes.ts";
+import { LISTENERS_MAX } from "../../src/http/observe/live-feed.ts";
+import { STREAMS_MAX } from "../../src/http/request/answer-places.ts";
+import * as headers from "../../src/http/request/header-values.ts";
+import { DEFAULT_HTTP_LIMITS as http } from "../../src/http/request/limits.ts";
+import { JSON_DEPTH_MAX } from "../../src/http/text/json-text.ts";
+import { SCOPES_MAX, TOKENS_MAX } from "../../src/http/tokens/token-file.ts";
+import { DEFAULT_BUCKET_PROPERTIES as bucket, FIRST_PAGE } from "../../src/quorum/operation.ts";
+import { WHOLE_VALUE_BYTES_MAX } from "../../src/quorum/whole-value.ts";
+import { HEADING_LENGTH_MAX } from "../../src/records/heading.ts";
+import { CARRIED_BYTES_MAX } from "../../src/redis/bucket-commands.ts";
+import { CHANNEL_BYTES_MAX, MESSAGE_BYTES_MAX } from "../../src/redis/channel-commands.ts";
+import * as channels from "../../src/redis/channels.ts";
+import * as lua from "../../src/redis/lua/operators.ts";
+import { SCRIPT_LENGTH_MAX } from "../../src/redis/lua/script.ts";
+import * as manyKeys from "../../src/redis/many-keys.ts";
+import { WORK_MAX } from "../../src/redis/meter.ts";
+import * as transaction from "../../src/redis/open-transaction.ts";
+import { REPLY_BYTES_MAX } from "../../src/redis/reply.ts";
+import { WORDS_MAX } from "../../src/redis/resp-connection.ts";
+import { CURSORS_MAX } from "../../src/redis/scan-cursors.ts";
+import { SCRIPTS_MAX } from "../../src/redis/scripts.ts";
+import * as subscriber from "../../src/redis/subscriber.ts";
+import { ACTIVE_LAYOUTS_MAX } from "../../src/ring/layout-history.ts";
+import { LAYOUT_MEMBERS_MAX } from "../../src/ring/layout.ts";
+import { PARTITION_COUNT_MAX, PARTITION_COUNT_MIN } from "../../src/ring/partition.ts";
+import * as storage from "../../src/storage/options.ts";
+import { SNAPSHOTS_MAX } from "../../src/storage/snapshot-files.ts";
+import { code, count, duration, page, problem, size, table } from "./markdown.ts";
+
+type Limit = readonly [subject: string, limit: string, beyond: string];
+
+const TOO_LARGE = problem("value-too-large");
+const BAD_REQUEST = problem("bad-request");
+const OVERLOADED = problem("overloaded");
+const REDIS_ERROR = "an error reply";
+
+// prettier-ignore
+const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
+  "Keys and values": [
+    ["key", `${size(KNOBS.keyBytesMax.default)}; up to ${size(KEY_BYTES_MAX)} with the setting \`key-bytes-max\``, problem("key-too-long")],
+    ["value", `${size(bucket.valueBytesMax)}; up to ${size(properties.VALUE_BYTES_MAX_MAX)} with the property \`valueBytesMax\``, TOO_LARGE],
+    ["value in a batch, an import, a `PATCH` or a Redis command", `the bucket's limit, and at most ${size(WHOLE_VALUE_BYTES_MAX)}`, TOO_LARGE],
+    ["metadata of a value, names included", size(http.metadataBytesMax), problem("metadata-too-large")],
+    ["siblings of a key", `${bucket.siblingsMax}; up to ${count(properties.SIBLINGS_MAX_MAX)} with the property \`siblingsMax\``, problem("too-many-siblings")],
+    ["all siblings of a key together, without large values", size(storage.VALUE_BYTES_MAX), problem("too-many-siblings")],
+    ["TTL", `${duration(headers.TTL_MS_MIN)} to ${duration(headers.TTL_MS_MAX)}`, problem("bad-ttl")],
+    ["changes in one `PATCH`", count(CHANGES_MAX), TOO_LARGE],
+    ["counters, members and fields of one CRDT", count(PARTS_MAX), TOO_LARGE],
+  ],
+  Buckets: [
+    ["bucket name", code(BUCKET_NAME.source), problem("bad-bucket")],
+    ["replication factor", String(N_MAX), problem("bad-property")],
+    ["buckets with properties other than the defaults", count(buckets.CONFIGURED_BUCKETS_MAX), problem("too-many-buckets")],
+    ["buckets in `GET /v1/buckets`", count(buckets.LISTED_BUCKETS_MAX), "a further bucket works, but only `?complete=1` and backups list it"],
+    ["bucket deletions within `gc-delay`", count(buckets.DELETED_BUCKETS_MAX), problem("too-many-buckets")],
+    ["clusters linked to one bucket", String(properties.LINKS_MAX), problem("bad-property")],
+    ["memory of one cache on a node", `${size(properties.CACHE_BYTES_MIN)} to ${size(properties.CACHE_BYTES_MAX)}`, problem("bad-property")],
+    ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(KNOBS.cacheBytes.default)} (\`cache-bytes\`)`, `a write to a further cache is ${problem("cache-full")}`],
+  ],
+  "HTTP requests": [
+    ["query parameters", String(http.queryParametersMax), BAD_REQUEST],
+    ["`X-Causal-Context`", size(http.contextBytesMax), problem("bad-context")],
+    ["`Content-Type`", size(headers.CONTENT_TYPE_LENGTH_MAX), BAD_REQUEST],
+    ["`Content-Encoding`", size(headers.CONTENT_ENCODING_LENGTH_MAX), BAD_REQUEST],
+    ["`Idempotency-Key`", size(headers.IDEMPOTENCY_KEY_LENGTH_MAX), BAD_REQUEST],
+    ["time in which a retry is recognised by its `Idempotency-Key`", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
+    ["ETags in one condition", String(headers.ETAGS_MAX), BAD_REQUEST],
+    ["keys that a session token tracks one by one", String(SESSION_KEYS_MAX), "one timestamp stands for the older keys"],
+    ["duration of a request without `X-Timeout`", `${duration(KNOBS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
+    ["`X-Timeout`", `${duration(KNOBS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
+    ["JSON body, except that of a batch, an import or a `PATCH` of a key", size(http.jsonBytesMax), TOO_LARGE],
+    ["values in such a body", count(BODY_BOUNDS.valuesMax!), TOO_LARGE],
+    ["nesting of a JSON body", `${JSON_DEPTH_MAX} levels`, problem("bad-json")],
+    ["upload rate", `at least ${size(http.bodyBytesPerSecondMin)} a second on average, after ${duration(http.bodyGraceMs)}`, problem("body-timeout")],
+    ["slow uploads at once", `${count(http.slowBodiesPerAddressMax)} from one address, ${count(http.slowBodiesMax)} in all`, problem("body-timeout")],
+    ["idle connection", `${duration(KNOBS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
+  ],
+  "Batches, listings and imports": [
+    ["batch", `${count(http.batchOperationsMax)} operations and ${size(http.batchBytesMax)}`, TOO_LARGE],
+    ["values that one batch reads", size(http.batchAnswerBytesMax), `each further read is ${TOO_LARGE}`],
+    ["`limit` of a listing", `${count(FIRST_PAGE.limit)} by default, at most ${count(LIST_LIMIT_MAX)}`, BAD_REQUEST],
+    ["one page of a listing", `${size(listing.PAGE_VALUE_BYTES_MAX)} of values, or ${count(listing.SCANNED_KEYS_MAX)} scanned keys and tombstones`, "the page ends early, with a cursor"],
+    ["keys in a listing for unstorage", count(unstorage.KEYS_MAX), TOO_LARGE],
+    ["record of an import", size(http.importLineBytesMax), "the record fails, and the import continues"],
+    ["header row of a CSV import", size(HEADING_LENGTH_MAX), "the import is refused"],
+    ["file in an imported folder", size(FILE_BYTES_MAX), "the file fails; use `hutch put --file`"],
+    ["failed records that an import lists", count(http.importErrorsMax), "further failures are only counted"],
+  ],
+  "Load on one node": [
+    ["requests that wait for [admission](operations.md#overloaded)", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, OVERLOADED],
+    ["exports and streamed listings at once", `${STREAMS_MAX}; half for one token`, OVERLOADED],
+    ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
+    ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
+    ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
+    ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
+  ],
+  Redis: [
+    ["key", `${size(KNOBS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],
+    ["string, hash, list, set or sorted set", `the bucket's limit for a value, ${size(bucket.valueBytesMax)} by default`, REDIS_ERROR],
+    ["arguments of a command", count(WORDS_MAX), "a protocol error"],
+    ["reply", size(REPLY_BYTES_MAX), REDIS_ERROR],
+    ["values of other keys that a writing command reads", size(CARRIED_BYTES_MAX), REDIS_ERROR],
+    ["CPU time of a command or script", `${count(WORK_MAX)} [units of work](decisions/script-limits.md), about 50 ms; more if the bucket allows larger values`, `${REDIS_ERROR}, and nothing is stored`],
+    ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
+    ["scripts that a node caches", count(SCRIPTS_MAX), "the oldest is evicted"],
+    ["transaction on the Redis port", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
+    ["pipeline or transaction over HTTP", `${count(http.batchOperationsMax)} commands`, BAD_REQUEST],
+    ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
+    ["keys in the reply to `KEYS`", count(manyKeys.KEYS_MAX), `${REDIS_ERROR}; use \`SCAN\``],
+    ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again"],
+    ["connections to the Redis port of a node", count(CLIENTS_MAX), "a further connection is closed"],
+    ["pub/sub message", size(MESSAGE_BYTES_MAX), REDIS_ERROR],
+    ["channel name", size(CHANNEL_BYTES_MAX), REDIS_ERROR],
+    ["subscriptions on a node", `${count(channels.SUBSCRIPTIONS_MAX)}, with ${size(channels.WILDCARD_BYTES_MAX)} of patterns after their fixed prefixes`, REDIS_ERROR],
+    ["names in the reply to `PUBSUB CHANNELS`", count(channels.NAMES_MAX), REDIS_ERROR],
+    ["unread messages", `${size(subscriber.PENDING_BYTES_MAX)} for one subscriber, ${size(subscriber.NODE_PENDING_BYTES_MAX)} for a node`, "the subscriber is disconnected"],
+    ["messages that wait for another node", size(QUEUE_BYTES_MAX), "further messages to that node are dropped and counted"],
+  ],
+  "Cluster and operations": [
+    ["nodes in a cluster", `${count(LAYOUT_MEMBERS_MAX)} by the format of the layout; far fewer have been run`, "the layout change is refused"],
+    ["nodes on one machine", `${CORES_MAX} with \`--cores\`, ${LOCAL_NODES_MAX} with \`hutch cluster\``, "the command is refused"],
+    ["partitions", `${count(KNOBS.partitions.default)} by default; ${PARTITION_COUNT_MIN} to ${count(PARTITION_COUNT_MAX)}, fixed when the cluster is created`, "exit code 78"],
+    ["layout versions in use at once", String(ACTIVE_LAYOUTS_MAX), problem("layout-conflict")],
+    ["hints on a node", `${size(KNOBS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
+    ["downtime for which hints are kept", `${duration(KNOBS.hintWindowMs.default)} (\`hint-window\`)`, "the same"],
+    ["downtime after which a node rejoins with its data", `${duration(KNOBS.gcDelayMs.default)} (\`max-absence\`, \`gc-delay\`)`, "the node needs `--rejoin rebuild`"],
+    ["history that a watch can replay", `${duration(KNOBS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
+    ["clock skew between nodes", `${duration(KNOBS.driftMaxMs.default)} (\`drift-max\`)`, problem("clock-skew")],
+    ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],
+    ["access tokens", `${count(TOKENS_MAX)}, each with ${SCOPES_MAX} scopes`, "the token file is refused"],
+    ["cluster keys", String(keyRing.KEYS_MAX), "`hutch keys install` is refused"],
+    ["series of one metric", String(SERIES_MAX), "further series are counted as `other`"],
+  ],
+  "Client libraries": [
+    ["causal contexts that a bucket handle remembers", count(CONTEXTS_MAX), "a write to the least recently used key has no context"],
+    ["attempts of `update()`", String(UPDATE_ATTEMPTS_MAX), "the last error is thrown"],
+    ["value after decompression", size(DECODED_BYTES_MAX), "`ValueError`"],
+    ["TTL of a lease", `at least ${duration(lease.TTL_MS_MIN)}`, "`RequestError`"],
+    ["key and value in `hutch/workers`", `${size(workers.KEY_BYTES_MAX)} and ${size(workers.VALUE_BYTES_MAX)} as in Workers KV, if the node and the bucket allow as much`, "an error is thrown"],
+  ],
+};
+
+const INTRO = `These are the sizes, counts and times that hutch enforces. A name in parentheses is the [setting](settings.md) that changes the default shown. [Not supported](not-supported.md) lists missing features, and [limitations](limitations.md) the known weaknesses.`;
+
+export function limitsPage(): string {
+  return page(
+    "scripts/reference/limits.ts",
+    "# Limits",
+    INTRO,
+    ...Object.entries(SECTIONS).flatMap(([title, limits]) => [
+      `## ${title}`,
+      table(["subject", "limit", "beyond the limit"], limits),
+    ]),
+  );
+}

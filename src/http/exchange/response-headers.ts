@@ -1,0 +1,59 @@
+/** The response headers of the REST API, as the OpenAPI document and the manual describe them. */
+
+export const RESPONSE_HEADERS = {
+  "X-Request-Id": "The id of the request, which also appears in problem documents and in the log.",
+  "X-Node": "The node that responded.",
+  ETag: "The version of the key, for `If-Match`, `If-None-Match` and `If-Range`.",
+  "X-Causal-Context": "The versions that this response covers. Send it with the next write.",
+  "X-Fencing-Token":
+    "In a strong bucket, a number that grows with each write of the key. Writes, `STRONG` reads and HTTP 412 " +
+    "carry it. A resource that a lease protects should refuse a token below the highest one that it has seen.",
+  "X-Session": "The new session token, if the request had one. Send it with the next request.",
+  "X-Siblings": "The number of concurrent values, if there are several.",
+  "X-Conflict-Mode": "The bucket's `conflicts` property: `siblings` or `lww`.",
+  "X-Conflict-Dropped":
+    "The number of concurrent values that `lww` dropped, or that a PUT without a context replaced besides the first.",
+  "X-Effective-N": "The number of replicas in use, if it is below the bucket's replication factor.",
+  "X-Expires-At": "The time at which the value expires (RFC 3339).",
+  "X-Acks":
+    "The acknowledgements of a write when the response was sent: `ok` of `n`, of which `primary` came from " +
+    "replicas and `durable` are on disk. `hinted` counts the hints kept for replicas that are down.",
+  "X-Condition":
+    "`exact` if the condition was an atomic compare-and-swap, as in strong buckets and caches. `advisory` if a " +
+    "concurrent write could also have passed it.",
+  "X-Replies": "The replies to a read: `ok` of `n`, of which `primary` came from replicas.",
+  "X-Read-Repair": "The replicas differed, and read repair is `done` or `incomplete`.",
+  "Last-Modified": "The time of the write that stored the value.",
+  "X-Meta-NAME": "The user metadata of the value.",
+  "X-Tombstone": "With HTTP 404: the key was deleted, and the causal context covers the tombstone.",
+  "Content-Range": "With HTTP 206, the returned byte range. With HTTP 416, the size of the value.",
+  Location: "With HTTP 201, the new key. With HTTP 202, the job.",
+  "Retry-After": "With HTTP 429 and 503, the seconds to wait before a retry.",
+} as const;
+
+export type ResponseHeader = keyof typeof RESPONSE_HEADERS;
+
+const OF_KEY: readonly ResponseHeader[] = [
+  "ETag",
+  "X-Causal-Context",
+  "X-Fencing-Token",
+  "X-Session",
+  "X-Siblings",
+  "X-Conflict-Mode",
+  "X-Conflict-Dropped",
+  "X-Effective-N",
+  "X-Expires-At",
+];
+
+export const READ_RESPONSE_HEADERS: readonly ResponseHeader[] = [
+  ...OF_KEY,
+  "X-Replies",
+  "X-Read-Repair",
+  "Last-Modified",
+];
+
+export const WRITE_RESPONSE_HEADERS: readonly ResponseHeader[] = [
+  ...OF_KEY,
+  "X-Acks",
+  "X-Condition",
+];
