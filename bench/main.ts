@@ -9,6 +9,7 @@ const FILES = {
   latency: "latency",
   pauses: "pauses",
   scale: "scale",
+  depth: "depth",
   cluster: "cluster",
   overload: "overload",
   "catch-up": "catch-up",

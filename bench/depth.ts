@@ -1,0 +1,206 @@
+/**
+ * A node with far more data than memory: values of 1 KB, 512 MiB of memory, and a disk that gives 3,000 reads and
+ * 125 MiB a second.
+ *
+ *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 3] [--patience 20]
+ *     [--beside ../other-checkout] [--checkout ../other-checkout]
+ *
+ *   --rows       cold, heap, crash, collect, repair, expiry, fill, warm; all by default
+ *   --patience   seconds after which background work is not awaited any longer
+ *   --beside     the version with which the warm rates are compared
+ *   --checkout   the version that is measured, if not this one
+ *
+ * It needs Linux, the right to create control groups, and free disk space of three times the largest size.
+ */
+import { resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { messageOf } from "../src/base/errors.ts";
+import * as background from "./depth/background-work.ts";
+import { BuiltStore } from "./depth/built-store.ts";
+import { type ColdRound, measureColdReads } from "./depth/cold-reads.ts";
+import { CONNECTIONS, type Setting } from "./depth/depth-node.ts";
+import { measureHeapPerKey } from "./depth/heap.ts";
+import { KVROCKS, KVROCKS_ADVICE, Kvrocks } from "./depth/kvrocks.ts";
+import { ControlGroups, type Limit, MIB, READ_BYTES_PER_SECOND } from "./depth/limits.ts";
+import { SESSION_COUNT, VALUE_BYTES } from "./depth/records.ts";
+import { THIS_CHECKOUT } from "./depth/storage-code.ts";
+import { temporaryDirectory } from "./support/cleanup.ts";
+import { inMs, perSecond, printTable, rangeText } from "./support/figures.ts";
+import { compareVersions } from "./support/two-versions.ts";
+
+const ROWS = ["cold", "heap", "crash", "collect", "repair", "expiry", "fill", "warm"] as const;
+type RowName = (typeof ROWS)[number];
+type Line = readonly [what: string, figure: string, goal?: string];
+
+const { values: options } = parseArgs({
+  options: {
+    gb: { type: "string", default: "1,10" },
+    rows: { type: "string", default: ROWS.join(",") },
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "3" },
+    patience: { type: "string", default: "20" },
+    beside: { type: "string" },
+    checkout: { type: "string", default: THIS_CHECKOUT },
+  },
+});
+const wanted = options.rows.split(",");
+const sizes = options.gb.split(",").map(Number);
+const [rounds, seconds] = [Number(options.rounds), Number(options.seconds)];
+const patienceMs = Number(options.patience) * 1000;
+if (wanted.some((name) => !ROWS.includes(name as RowName)))
+  refuse(`Cannot measure the rows "${options.rows}": there are ${ROWS.join(", ")}`);
+if (!sizes.every((gb) => gb >= 0.01 && gb < 100))
+  refuse(`Cannot build stores of "${options.gb}" GB: want sizes from 0.01 to below 100`);
+if (![rounds, seconds, patienceMs].every((number) => number > 0))
+  refuse("Cannot measure: want --rounds, --seconds and --patience above 0");
+
+const checkout = resolve(options.checkout);
+const setting: Setting = { limits: availableLimits(), rounds, seconds, patienceMs };
+/** By the text of the row, then by column. */
+const table = new Map<string, Record<string, string>>();
+
+function refuse(message: string): never {
+  console.log(message);
+  process.exit(64);
+}
+
+function availableLimits(): Limit[] {
+  const all = ["memory", "disk"] as const;
+  const groups = new ControlGroups(all, temporaryDirectory("limits"));
+  groups.remove();
+  for (const [limit, reason] of groups.refused)
+    console.log(`The servers run WITHOUT the ${limit} limit: ${reason}`);
+  return all.filter((limit) => !groups.refused.has(limit));
+}
+
+/** A row that fails is reported, and the others are still measured. */
+async function measure(name: RowName, column: string, run: () => Promise<Line[]>): Promise<void> {
+  if (!wanted.includes(name)) return;
+  const startMs = performance.now();
+  const lines = await run().catch((thrown: unknown): Line[] => {
+    console.log(`${column}, ${name}: ${messageOf(thrown)}`);
+    process.exitCode = 1;
+    return [[name, "FAILED"]];
+  });
+  console.log(`${column}, ${name}, in ${secondsSince(startMs)} s`);
+  for (const [what, figure, goal = ""] of lines) {
+    console.log(`  ${what}: ${figure}`);
+    table.set(what, { what, goal, ...table.get(what), [column]: figure });
+  }
+}
+
+const secondsSince = (startMs: number): string => ((performance.now() - startMs) / 1000).toFixed(0);
+
+async function build(keyCount: number, isExpired: boolean): Promise<BuiltStore> {
+  const startMs = performance.now();
+  const store = await BuiltStore.build(checkout, { keyCount, isExpired });
+  const size = `${perSecond(keyCount)} keys, ${(store.bytes / 1e9).toFixed(2)} GB`;
+  console.log(`Built a store of ${size}, in ${secondsSince(startMs)} s`);
+  return store;
+}
+
+async function coldLines(store: BuiltStore, kvrocks: Kvrocks | undefined): Promise<Line[]> {
+  const { own, peer } = await measureColdReads(store, setting, kvrocks);
+  if ([...own, ...peer].some(({ failedCount }) => failedCount > 0)) process.exitCode = 1;
+  const both = (what: string, of: keyof ColdRound, text: (figure: number) => string, goal = "") => {
+    const range = (side: ColdRound[]): string =>
+      side.length === 0
+        ? "no Kvrocks"
+        : rangeText(
+            side.map((round) => round[of]),
+            text,
+          );
+    return [
+      [what, range(own), goal],
+      [`${what}, Kvrocks`, range(peer)],
+    ] satisfies Line[];
+  };
+  const ratios = peer.map(({ rate }, round) => own[round]!.rate / rate);
+  const ratio = peer.length === 0 ? "no Kvrocks" : rangeText(ratios, (each) => each.toFixed(2));
+  return [
+    ["cold GETs a second, in times Kvrocks", ratio, "1.0"],
+    ...both("cold GETs a second", "rate", perSecond),
+    ...both("KiB read for a cold GET", "bytesPerGet", (bytes) => (bytes / 1024).toFixed(1), "16"),
+    ...both("a cold GET, p50 in ms", "coldMs", inMs),
+    ...both("a hot key beside them, p50 in ms", "hotMs", inMs, "no wait for the disk"),
+  ];
+}
+
+async function shareLine(what: string, outcome: Promise<background.Outcome>): Promise<Line[]> {
+  const { figure, isFinished } = await outcome;
+  return [[what, `${(figure * 100).toFixed(1)} %${isFinished ? "" : ", UNFINISHED"}`, "10 %"]];
+}
+
+async function fillLines(store: BuiltStore): Promise<Line[]> {
+  const { figure, isFinished } = await background.measureFilling(store, setting);
+  const text = `${(figure / MIB).toFixed(1)}${isFinished ? "" : ` in the first ${options.patience} s`}`;
+  const goal = setting.limits.includes("disk") ? `${READ_BYTES_PER_SECOND / 2 / MIB}` : "";
+  return [["filling a node, MiB/s", text, goal]];
+}
+
+async function warmLines(): Promise<Line[]> {
+  const what = (load: string): string => `warm ${load}, in times the other version`;
+  if (options.beside === undefined || checkout !== THIS_CHECKOUT)
+    return [[what("GET and PUT"), "needs --beside, without --checkout", "0.97"]];
+  const loads = [
+    ["GET", "read", 0],
+    ["PUT", "write", 0],
+  ] as const;
+  const comparison = { other: options.beside, nodeCount: 1, connections: CONNECTIONS, loads };
+  const rows = await compareVersions({ ...comparison, seconds, rounds });
+  return rows.map((row) => [what(row.what), row.rate, "0.97"]);
+}
+
+async function measureLiveStore(column: string, keyCount: number): Promise<void> {
+  const hasPeer = wanted.includes("cold") && KVROCKS !== null;
+  await using kvrocks = hasPeer ? new Kvrocks(KVROCKS!) : undefined;
+  const [built] = await Promise.all([build(keyCount, false), kvrocks?.fill(keyCount)]);
+  using store = built;
+  await measure("cold", column, () => coldLines(store, kvrocks));
+  await kvrocks?.[Symbol.asyncDispose]();
+  await measure("heap", column, async () => [
+    ["heap for each key, bytes", (await measureHeapPerKey(store, setting)).toFixed(1), "3"],
+  ]);
+  await measure("crash", column, () =>
+    shareLine("store read after kill -9", background.measureCrash(store, setting)),
+  );
+  await measure("collect", column, () =>
+    shareLine(
+      `store read to collect ${SESSION_COUNT} keys`,
+      background.measureCollection(store, setting),
+    ),
+  );
+  await measure("repair", column, () =>
+    shareLine(
+      `store read to repair ${background.DIFFERING_KEYS} keys`,
+      background.measureRepair(store, setting),
+    ),
+  );
+  await measure("fill", column, () => fillLines(store));
+}
+
+async function expiryLines(keyCount: number): Promise<Line[]> {
+  using store = await build(keyCount, true);
+  return await shareLine(
+    "disk in use after all has expired",
+    background.measureExpiry(store, setting),
+  );
+}
+
+const LIVE_ROWS: readonly RowName[] = ["cold", "heap", "crash", "collect", "repair", "fill"];
+
+if (wanted.includes("cold") && KVROCKS === null) console.log(KVROCKS_ADVICE);
+for (const gb of sizes) {
+  const keyCount = Math.round((gb * 1e9) / VALUE_BYTES);
+  if (LIVE_ROWS.some((name) => wanted.includes(name))) await measureLiveStore(`${gb} GB`, keyCount);
+  await measure("expiry", `${gb} GB`, () => expiryLines(keyCount));
+}
+await measure("warm", "any size", warmLines);
+
+const columns = [...new Set([...table.values()].flatMap(Object.keys))];
+const blank = Object.fromEntries(columns.map((column) => [column, ""]));
+printTable(
+  `Values of 1 KB; limits: ${setting.limits.join(" and ") || "NONE"}. A figure with a range is the median of ${rounds} ` +
+    "rounds. The others count bytes or are the mean of one long transfer, and were measured once.",
+  [...table.values()].map((row) => ({ ...blank, ...row })),
+);

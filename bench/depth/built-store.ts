@@ -1,0 +1,238 @@
+/**
+ * A store that is built by writing its tables directly, as compaction writes them, and copied by hard links.
+ *
+ * It is the store of a node that has taken its keys in random order and was stopped cleanly: every level spans all
+ * partitions, deeper levels are larger and older, no compaction is due, and the Merkle trees are saved. No key has more
+ * than one version.
+ */
+import { linkSync } from "node:fs";
+import { join } from "node:path";
+import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { BunClock } from "../../src/bun/clock.ts";
+import { BunRandom } from "../../src/bun/random.ts";
+import { makeActor } from "../../src/causality/actor.ts";
+import { hlcOfWallMs } from "../../src/causality/hlc.ts";
+import { plainValue } from "../../src/causality/payload.ts";
+import { encodeSingle } from "../../src/causality/record.ts";
+import { KNOBS } from "../../src/config.ts";
+import { EntryHasher } from "../../src/merkle/entry-hash.ts";
+import { MerkleForest } from "../../src/merkle/merkle-forest.ts";
+import { leafCountFor } from "../../src/merkle/merkle-tree.ts";
+import type { Disk } from "../../src/ports/disk.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../src/quorum/operation.ts";
+import { addressOf, bucketPrefix, internalKeyOf } from "../../src/ring/partition.ts";
+import { partitionBitsOf } from "../../src/ring/partition.ts";
+import { fileName } from "../../src/storage/file-names.ts";
+import { PUT_ENTRY } from "../../src/storage/iterators/entry-iterator.ts";
+import type { TableMetadata } from "../../src/storage/table/table-metadata.ts";
+import type { TableWriter } from "../../src/storage/table/table-writer.ts";
+import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
+import { BUCKET, SESSION_BUCKET, SESSION_COUNT, VALUE_BYTES, keyOf, valueOf } from "./records.ts";
+import { type StorageCode, loadStorageCode } from "./storage-code.ts";
+
+const PARTITION_COUNT = KNOBS.partitions.default;
+/** A little more than the factor between the targets of two levels, so that each level is just below its target. */
+const LEVEL_GROWTH = 12;
+/** About one memtable under the memory limit. */
+const LEVEL_0_KEYS_MAX = 25_000;
+const SESSION_VALUE_BYTES = 32;
+const WRITTEN_AGO_MS = 3_600_000;
+/** Less than the default `gc-delay`: only a node with a shorter one collects these keys. */
+const EXPIRED_AGO_MS = 60_000;
+const GOLDEN_RATIO = 0.6180339887498949;
+
+export interface StoreContents {
+  readonly keyCount: number;
+  /** Every key has expired, and not only the sessions. */
+  readonly isExpired: boolean;
+}
+
+export class BuiltStore {
+  readonly checkout: string;
+  readonly keyCount: number;
+  readonly #directory = temporaryDirectory("depth");
+  readonly #code: StorageCode;
+  readonly #random = new BunRandom();
+  readonly #cluster = {
+    clusterId: this.#random.bytes(16),
+    clusterSecret: this.#random.bytes(16),
+    q: PARTITION_COUNT,
+  };
+  readonly #tables: Tables;
+  #copyCount = 0;
+
+  private constructor(checkout: string, code: StorageCode, keyCount: number) {
+    this.checkout = checkout;
+    this.keyCount = keyCount;
+    this.#code = code;
+    this.#tables = new Tables(code, new code.BunDisk(join(this.#directory, "tables")));
+  }
+
+  static async build(checkout: string, contents: StoreContents): Promise<BuiltStore> {
+    const store = new BuiltStore(checkout, await loadStorageCode(checkout), contents.keyCount);
+    await writeRecords(store.#tables, store.#cluster.clusterSecret, contents);
+    return store;
+  }
+
+  get bytes(): number {
+    return this.#tables.finished.reduce((sum, { table }) => sum + table.fileBytes, 0);
+  }
+
+  /** Returns a data directory without files, which is removed with the store. */
+  emptyDirectory(): string {
+    return new this.#code.BunDisk(join(this.#directory, `node-${++this.#copyCount}`)).root;
+  }
+
+  /** Returns the data directory of a new node with these tables. All copies belong to one cluster. */
+  copy(): string {
+    const { BunDisk, DataDirectory, EMPTY_STATE, Manifest, applyEdit } = this.#code;
+    const path = this.emptyDirectory();
+    const disk = new BunDisk(path);
+    const random = this.#random;
+    const directory = DataDirectory.open(disk, new BunClock(), random, "bench", PARTITION_COUNT);
+    directory.form(this.#cluster);
+    const { finished: added, nextId: nextFileId } = this.#tables;
+    for (const name of added.map(({ table }) => fileName("table", table.id)))
+      linkSync(join(this.#directory, "tables", name), join(path, name));
+    const flushedSequence = Math.max(...added.map(({ table }) => table.largestSequence));
+    const edit = { added, nextFileId, flushedSequence, durableSequence: flushedSequence };
+    const state = applyEdit(EMPTY_STATE, edit);
+    void new Manifest(disk, directory.logOwner, state, () => random.u32()).close();
+    directory.closeClean();
+    return path;
+  }
+
+  /** Frees the disk space of the tables as soon as the copies have removed theirs. */
+  [Symbol.dispose](): void {
+    removeDirectory(this.#directory);
+  }
+}
+
+/** The tables of a store while they are written: one is open in each level. */
+class Tables {
+  readonly code: StorageCode;
+  readonly finished: { level: number; table: TableMetadata }[] = [];
+  nextId = 1;
+  readonly #disk: Disk;
+  readonly #writers = new Map<number, TableWriter>();
+
+  constructor(code: StorageCode, disk: Disk) {
+    this.code = code;
+    this.#disk = disk;
+  }
+
+  add(level: number, key: Uint8Array, sequence: number, value: Uint8Array): void {
+    const writer = this.#writers.get(level) ?? this.#open(level);
+    writer.add(key, 0, key.length, PUT_ENTRY, sequence, value, 0, value.length);
+    if (level > 0 && writer.fileBytes >= KNOBS.tableBytes.default) this.#finish(level);
+  }
+
+  finishAll(): void {
+    for (const level of [...this.#writers.keys()]) this.#finish(level);
+  }
+
+  #open(level: number): TableWriter {
+    const writer = new this.code.TableWriter(this.#disk, this.nextId++, {
+      blockBytes: KNOBS.blockBytes.default,
+      // Compaction would try zstd on each block, and store these random values as they are. The files are the same.
+      compression: undefined,
+      origin: level === 0 ? "flush" : "compaction",
+      createdMs: Date.now(),
+    });
+    this.#writers.set(level, writer);
+    return writer;
+  }
+
+  #finish(level: number): void {
+    this.finished.push({ level, table: this.#writers.get(level)!.finish() });
+    this.#writers.delete(level);
+  }
+}
+
+async function writeRecords(
+  tables: Tables,
+  secret: Uint8Array,
+  { keyCount, isExpired }: StoreContents,
+): Promise<void> {
+  const nowMs = Date.now();
+  const actor = makeActor(new BunRandom().bytes(8), 1);
+  const firstCounter = hlcOfWallMs(nowMs - WRITTEN_AGO_MS);
+  const leafCount = leafCountFor(PARTITION_COUNT);
+  const hasher = new EntryHasher(secret, leafCount);
+  const shape = shapeOf(keyCount);
+  const buckets = [
+    { name: BUCKET, count: keyCount, valueBytes: VALUE_BYTES, isExpired },
+    {
+      name: SESSION_BUCKET,
+      count: SESSION_COUNT,
+      valueBytes: SESSION_VALUE_BYTES,
+      isExpired: true,
+    },
+  ].map((bucket) => ({ ...bucket, keys: keysByPartition(bucket.name, bucket.count) }));
+  const record = new ByteWriter(2 * VALUE_BYTES);
+  const forests = Array.from({ length: PARTITION_COUNT }, () => new MerkleForest(leafCount));
+  const levelSequences = keyCount + SESSION_COUNT;
+  let written = 0;
+  for (const [partition, forest] of forests.entries()) {
+    for (const bucket of buckets) {
+      const prefix = bucketPrefix(bucket.name);
+      const expiresAtMs = bucket.isExpired ? nowMs - EXPIRED_AGO_MS : 0;
+      for (const key of bucket.keys[partition]!) {
+        const place = (key * GOLDEN_RATIO) % 1;
+        const age = shape.findIndex(({ placeEnd }) => place < placeEnd);
+        const sequence = age * levelSequences + ++written;
+        const counter = firstCounter + sequence;
+        const payload = plainValue(counter, valueOf(key).subarray(0, bucket.valueBytes));
+        record.reset();
+        encodeSingle(record, actor, counter, { ...payload, expiresAtMs });
+        const internalKey = internalKeyOf(partition, prefix, keyOf(key));
+        const bytes = record.view();
+        tables.add(shape[age]!.level, internalKey, sequence, bytes);
+        hasher.hash(internalKey, bytes);
+        const leaf = hasher.leafOf(internalKey);
+        forest.toggle(DEFAULT_BUCKET_PROPERTIES.n, leaf, hasher.low, hasher.high);
+      }
+    }
+    // A signal is handled only between two turns of the event loop.
+    await Bun.sleep(0);
+  }
+  tables.finishAll();
+  writeTrees(tables, forests, hasher.fingerprint >>> 0, shape.length * levelSequences + 1);
+}
+
+/** The saved trees are the newest table of level 0. */
+function writeTrees(
+  tables: Tables,
+  forests: readonly MerkleForest[],
+  basis: number,
+  firstSequence: number,
+): void {
+  const { encodeForest, treeKey } = tables.code;
+  for (const [partition, forest] of forests.entries()) {
+    const saved = encodeForest(basis, { forest, builtAtMs: Date.now() });
+    tables.add(0, treeKey(partition), firstSequence + partition, saved);
+  }
+  tables.finishAll();
+}
+
+/** The levels from the deepest to level 0. Each key has a place in [0, 1), and each level takes a range of places. */
+function shapeOf(keyCount: number): { level: number; placeEnd: number }[] {
+  const baseKeys = KNOBS.levelBaseBytes.default / (1.1 * VALUE_BYTES);
+  const deepest = 1 + Math.max(0, Math.ceil(Math.log10(keyCount / baseKeys)));
+  const belowLevel0 = 1 - Math.min(LEVEL_0_KEYS_MAX / keyCount, 1 / LEVEL_GROWTH);
+  const shape = Array.from({ length: deepest }, (_, age) => {
+    const level = deepest - age;
+    return { level, placeEnd: belowLevel0 * (level === 1 ? 1 : 1 - LEVEL_GROWTH ** -(age + 1)) };
+  });
+  return [...shape, { level: 0, placeEnd: 1 }];
+}
+
+/** The numbers of each partition's keys, ascending, which is the order of the keys too. */
+function keysByPartition(name: string, keyCount: number): number[][] {
+  const bucket = { prefix: bucketPrefix(name) };
+  const bits = partitionBitsOf(PARTITION_COUNT);
+  const keys = Array.from({ length: PARTITION_COUNT }, (): number[] => []);
+  for (let key = 0; key < keyCount; key++)
+    keys[addressOf(bucket, keyOf(key), bits).partition]!.push(key);
+  return keys;
+}

@@ -1,0 +1,25 @@
+/** The keys and values of the bench's stores. They are those of `src/load`, which can therefore check every response. */
+import { KEY_BYTES, KEY_TEXT, WINDOWS, noiseWindows, patchKey } from "../../src/load/protocol.ts";
+
+export const BUCKET = "bench";
+export const VALUE_BYTES = 1000;
+/** A second bucket holds a few small keys that have just expired. */
+export const SESSION_BUCKET = "sessions";
+export const SESSION_COUNT = 1024;
+
+const windows = noiseWindows(VALUE_BYTES - KEY_BYTES);
+const keyBytes = Buffer.from(KEY_TEXT);
+const valueBytes = Buffer.alloc(VALUE_BYTES, KEY_TEXT);
+
+/** The result is valid until the next call. */
+export function keyOf(key: number): Buffer {
+  patchKey(keyBytes, 0, key);
+  return keyBytes;
+}
+
+/** The result is valid until the next call. */
+export function valueOf(key: number): Buffer {
+  patchKey(valueBytes, 0, key);
+  valueBytes.set(windows[key % WINDOWS]!, KEY_BYTES);
+  return valueBytes;
+}
