@@ -14,14 +14,19 @@ import { makeActor } from "../../src/causality/actor.ts";
 import { hlcOfWallMs } from "../../src/causality/hlc.ts";
 import { plainValue } from "../../src/causality/payload.ts";
 import { encodeSingle } from "../../src/causality/record.ts";
+import { dueOfEntry } from "../../src/causality/retention.ts";
 import { KNOBS } from "../../src/config.ts";
 import { EntryHasher } from "../../src/merkle/entry-hash.ts";
 import { MerkleForest } from "../../src/merkle/merkle-forest.ts";
 import { leafCountFor } from "../../src/merkle/merkle-tree.ts";
 import type { Disk } from "../../src/ports/disk.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../src/quorum/operation.ts";
-import { addressOf, bucketPrefix, internalKeyOf } from "../../src/ring/partition.ts";
-import { partitionBitsOf } from "../../src/ring/partition.ts";
+import {
+  addressOf,
+  bucketPrefix,
+  internalKeyOf,
+  partitionBitsOf,
+} from "../../src/ring/partition.ts";
 import { fileName } from "../../src/storage/file-names.ts";
 import { PUT_ENTRY } from "../../src/storage/iterators/entry-iterator.ts";
 import type { TableMetadata } from "../../src/storage/table/table-metadata.ts";
@@ -138,6 +143,7 @@ class Tables {
       compression: undefined,
       origin: level === 0 ? "flush" : "compaction",
       createdMs: Date.now(),
+      dueOf: dueOfEntry,
     });
     this.#writers.set(level, writer);
     return writer;
