@@ -8,16 +8,11 @@ import { dlopen, FFIType } from "bun:ffi";
 import * as fs from "node:fs";
 import { DiskError, type DiskLock, LockedError } from "../ports/disk.ts";
 import { messageOf } from "../base/errors.ts";
+import { C_LIBRARIES } from "./c-library.ts";
 
 const LOCK_EX = 2;
 const LOCK_NB = 4;
 const NOTE_BYTES_MAX = 1024;
-const C_LIBRARIES = [
-  "libc.so.6",
-  "libSystem.B.dylib",
-  "libc.musl-x86_64.so.1",
-  "libc.musl-aarch64.so.1",
-];
 
 /** Locks the open file `descriptor`, which belongs to the lock from now on. */
 export function lockDescriptor(descriptor: number, path: string, note: string): DiskLock {

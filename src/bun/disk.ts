@@ -13,13 +13,17 @@ import { type Disk, DiskError, type DiskFile, type DiskLock, DiskTrust } from ".
 import { calling, changing, diskErrorOf, syncing } from "./disk-errors.ts";
 import { lockDescriptor } from "./disk-lock.ts";
 import { FileMaps } from "./file-maps.ts";
+import { machineMemory } from "./memory-guard.ts";
+import { PageCache } from "./page-cache.ts";
 
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 const { O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants;
+const pageCache = PageCache.load();
 
 export class BunDisk implements Disk {
   readonly trust = new DiskTrust();
+  readonly cacheBytes = pageCache && machineMemory();
   /** Absolute path of the data directory. */
   readonly root: string;
   /** Opened with the first sync of the directory, for the life of the process; -1 before. */
@@ -215,6 +219,7 @@ class BunDiskFile implements DiskFile {
   private readonly trust: DiskTrust;
   private endOffset: number;
   private isClosed = false;
+  private readsAhead = true;
   /** A descriptor closed under a running sync could be another file's by the time the thread uses it. */
   private syncsRunning = 0;
 
@@ -240,6 +245,18 @@ class BunDiskFile implements DiskFile {
       }
       return done;
     });
+  }
+
+  isCached(offset: number, length: number): boolean {
+    if (pageCache === undefined) return true;
+    // The question starts a read of what is missing, which must not be longer than what was asked for.
+    if (this.readsAhead) pageCache.expectRandomReads(this.open());
+    this.readsAhead = false;
+    return pageCache.has(this.open(), offset, length);
+  }
+
+  prefetch(offset: number, length: number): void {
+    pageCache?.prefetch(this.open(), offset, length);
   }
 
   append(bytes: Uint8Array): void {

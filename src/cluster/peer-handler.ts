@@ -24,6 +24,7 @@ import type {
 } from "./peers/peer-messages.ts";
 import type { Question, Topics } from "./peers/topics.ts";
 import { answerScan } from "./listing/scan-answer.ts";
+import type { KeyPlace } from "./buckets/bucket-properties.ts";
 
 const MARK_AT = 2;
 
@@ -83,6 +84,13 @@ export class NodePeerHandler {
     node.foreground.operations++;
     if (internalKey[MARK_AT] === IDEMPOTENCY_KEY_MARK) return this.readSide(internalKey);
     const place = node.locate(internalKey);
+    const fetching = node.whenCached(internalKey, !node.isOwner(place));
+    if (fetching === undefined) return this.readPlace(place, knownDigest);
+    return fetching.then(() => this.readPlace(node.locate(internalKey), knownDigest));
+  }
+
+  private readPlace(place: KeyPlace, knownDigest: Uint8Array): PeerReply | Promise<PeerReply> {
+    const { node } = this;
     if (place.bucket.kind.name === "cache")
       return recordReply(this.coordinator.cachedRecord(place), knownDigest, true);
     const isOwner = node.isOwner(place);
@@ -95,6 +103,7 @@ export class NodePeerHandler {
   /** The memory of an `Idempotency-Key`: bytes as they are. */
   private async readSide(key: Uint8Array): Promise<PeerReply> {
     const { store } = this.node;
+    await store.whenCached(key);
     const stored = store.get(key);
     if (stored === undefined) return recordReply(undefined, EMPTY_BYTES, true);
     const value = stored.value.slice();

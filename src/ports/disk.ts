@@ -11,6 +11,8 @@
 export interface Disk {
   /** Lost with the first sync that fails; every call that would change something fails from then on. */
   readonly trust: DiskTrust;
+  /** The memory that this process may use, page cache included; `undefined` where `DiskFile.isCached` cannot tell. */
+  readonly cacheBytes: number | undefined;
   /** Creates `path` for reading and writing; `exists` when it is there already. */
   create(path: string): DiskFile;
   /** Opens an existing file; `not-found` when there is none. */
@@ -62,6 +64,13 @@ export interface DiskFile {
   size(): number;
   /** Fills `target` from `offset`; returns how many bytes were there (less than asked only at the end of the file). */
   read(target: Uint8Array, offset: number): number;
+  /**
+   * Whether these bytes can be read, from the file or a map of it, without waiting for the device. True where the
+   * system cannot tell, and behind the end of the file. Once it is asked, this handle no longer reads ahead.
+   */
+  isCached(offset: number, length: number): boolean;
+  /** Starts reading these bytes into the page cache, and returns. Only a hint: it never fails. */
+  prefetch(offset: number, length: number): void;
   /**
    * Writes all of `bytes` at the end of the file. On `no-space` or `io` a prefix of them may have been written:
    * the caller truncates back or gives the file up.

@@ -6,6 +6,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { DiskErrorKind } from "../ports/disk.ts";
+import type { ColdDisk } from "./page-cache.ts";
 
 /** Every call of the port, by its name there (`closeFile` is `DiskFile.close`, `release` is `DiskLock.release`). */
 export type DiskCallKind =
@@ -58,6 +59,8 @@ export class DiskFaults {
   isReadOnly = false;
   /** How long a sync takes, drawn uniformly; "never" = a stuck device, the promise does not settle. */
   syncDelayMs: { readonly min: number; readonly max: number } | "never" = { min: 0, max: 0 };
+  /** Set where the files do not fit into memory (`page-cache.ts`). */
+  cold: ColdDisk | undefined = undefined;
   private planned: PlannedFault[] = [];
 
   /** The `nth` call of `kind` from now (1 = the next) meets `fault`, once. */

@@ -38,6 +38,7 @@ import {
 } from "./disk-faults.ts";
 import { DiskImage, Inode, parentOf } from "./disk-image.ts";
 import { losePower, type PowerLossProfile } from "./disk-power-loss.ts";
+import { SimPageCache } from "./page-cache.ts";
 
 /** Later calls are counted, not kept. */
 const CALLS_KEPT_MAX = 1_000_000;
@@ -74,12 +75,26 @@ export class SimDisk implements Disk {
   private openFiles = 0;
   private deathReason = "";
   private crashAt = Infinity;
+  private cache: SimPageCache | undefined;
 
   constructor(options: SimDiskOptions = {}) {
     this.clock = options.clock;
     this.prng = options.prng ?? new Prng(`disk/${options.seed ?? 0}`);
     this.image = options.image ?? new DiskImage();
     this.faults = options.faults ?? new DiskFaults();
+  }
+
+  /** Nothing fits, so that a store on a cold disk always asks. */
+  get cacheBytes(): number | undefined {
+    return this.faults.cold && 0;
+  }
+
+  /** `undefined` unless the disk is cold (`DiskFaults.cold`). */
+  get pageCache(): SimPageCache | undefined {
+    const { cold } = this.faults;
+    if (cold === undefined) return undefined;
+    assert(this.clock !== undefined, "a cold disk has a clock");
+    return (this.cache ??= new SimPageCache(cold, this.clock, this.prng.fork("page-cache")));
   }
 
   create(path: string): DiskFile {
@@ -392,8 +407,20 @@ class SimDiskFile implements DiskFile {
     if (this.inode.badRanges.some((bad) => bad.start < from + bytes.length && from < bad.end)) {
       throw failure("io", "read", this.path);
     }
+    this.disk.pageCache?.read(this.inode, this.path, offset, target.length);
     target.set(bytes);
     return bytes.length;
+  }
+
+  /** No call that is counted or can fail, and neither is `prefetch`. */
+  isCached(offset: number, length: number): boolean {
+    this.requireOpen();
+    return this.disk.pageCache?.ask(this.inode, offset, length) ?? true;
+  }
+
+  prefetch(offset: number, length: number): void {
+    this.requireOpen();
+    this.disk.pageCache?.prefetch(this.inode, offset, length);
   }
 
   /** Writes what the fault and the quota let through, then fails if that was not all. */
@@ -408,6 +435,7 @@ class SimDiskFile implements DiskFile {
     const allowed = fault === undefined ? bytes.length : this.disk.prng.between(0, bytes.length);
     const written = Math.min(allowed, this.disk.freeBytes());
     if (written > 0) this.inode.write(bytes.subarray(0, written), offset);
+    this.disk.pageCache?.fill(this.inode, offset, written);
     failOn(fault, "append to", this.path);
     if (written < bytes.length) throw failure("no-space", "append to", this.path);
   }
@@ -454,8 +482,12 @@ class SimDiskFile implements DiskFile {
   }
 
   private enter(kind: Parameters<SimDisk["enter"]>[0]): DiskFault | undefined {
-    assert(!this.isClosed, `the file "${this.path}" is open`);
+    this.requireOpen();
     return this.disk.enter(kind, this.path);
+  }
+
+  private requireOpen(): void {
+    assert(!this.isClosed, `the file "${this.path}" is open`);
   }
 
   private requireWritable(action: string): void {

@@ -15,6 +15,7 @@ import { EntryLookup, PUT_ENTRY } from "./iterators/entry-iterator.ts";
 import { lostRangeOf } from "./levels/lost-ranges.ts";
 import { type StoreView, tableFor } from "./store-view.ts";
 import type { Table } from "./table/table.ts";
+import type { CacheProbe } from "./cold/cache-probe.ts";
 
 /** A power of two. */
 export const SAMPLED = 16;
@@ -44,6 +45,22 @@ export class ReadPath {
     return found;
   }
 
+  /**
+   * Goes the way of `get` as far as the page cache has the bytes; `probe` notes what is missing. Damage ends it in
+   * silence: `get` meets that again, and reports it.
+   */
+  probe(view: StoreView, key: Uint8Array, probe: CacheProbe): void {
+    hashKey(key, 0, key.length, this.hash);
+    const hash = this.hash[0]!;
+    if (view.active.find(key, hash, this.found)) return;
+    for (const memtable of view.frozen) if (memtable.find(key, hash, this.found)) return;
+    try {
+      this.findInTables(view, key, probe);
+    } catch (thrown) {
+      if (!(thrown instanceof CorruptionError)) throw thrown;
+    }
+  }
+
   private find(view: StoreView, key: Uint8Array): StoreRead | undefined {
     hashKey(key, 0, key.length, this.hash);
     const hash = this.hash[0]!;
@@ -56,20 +73,23 @@ export class ReadPath {
     return undefined;
   }
 
-  private findInTables(view: StoreView, key: Uint8Array): boolean {
+  private findInTables(view: StoreView, key: Uint8Array, probe?: CacheProbe): boolean {
     const levels = view.levels;
-    for (const table of levels[0]!) if (inRange(table, key) && this.findIn(table, key)) return true;
+    for (const table of levels[0]!)
+      if (inRange(table, key) && this.findIn(table, key, probe)) return true;
     for (let level = 1; level < levels.length; level++) {
       const tables = levels[level]!;
       if (tables.length === 0) continue;
       const table = tableFor(tables, key);
-      if (table !== undefined && this.findIn(table, key)) return true;
+      if (table !== undefined && this.findIn(table, key, probe)) return true;
     }
     return false;
   }
 
-  private findIn(table: Table, key: Uint8Array): boolean {
+  private findIn(table: Table, key: Uint8Array, probe: CacheProbe | undefined): boolean {
     const hash = this.hash;
+    if (probe !== undefined)
+      return table.mayContain(hash[0]!, hash[1]!, hash[2]!, hash[3]!) && table.probe(key, probe);
     return table.get(key, hash[0]!, hash[1]!, hash[2]!, hash[3]!, this.found);
   }
 

@@ -1,8 +1,12 @@
 /** The store as of one moment: reads and scans see what was applied before it and nothing later. Close it. */
 import { assert } from "../base/assert.ts";
+import { CacheProbe } from "./cold/cache-probe.ts";
+import type { ColdReads } from "./cold/cold-reads.ts";
+import { ScanWaits } from "./cold/scan-waits.ts";
 import type { EntryIterator } from "./iterators/entry-iterator.ts";
 import { LevelIterator } from "./iterators/level-iterator.ts";
 import { MergingIterator } from "./iterators/merging-iterator.ts";
+import { ScanIterator } from "./iterators/scan-iterator.ts";
 import { VisibleIterator } from "./iterators/visible-iterator.ts";
 import type { LostRange } from "./levels/lost-ranges.ts";
 import type { WriteAheadLog } from "./log/write-ahead-log.ts";
@@ -12,16 +16,15 @@ import { TableIterator } from "./table/table-iterator.ts";
 import type { Table } from "./table/table.ts";
 
 export class Snapshot {
-  private readonly views: ViewOwner;
+  private readonly waits: ScanWaits;
   private readonly view: StoreView;
   private readonly sequenceMax: number;
   private readonly durableSequence: number;
   private readonly durable: Promise<void> | undefined;
-  private isOpen = true;
 
-  constructor(views: ViewOwner, log: WriteAheadLog, sequenceMax: number) {
-    this.views = views;
+  constructor(views: ViewOwner, cold: ColdReads, log: WriteAheadLog, sequenceMax: number) {
     this.view = views.pin();
+    this.waits = new ScanWaits(cold, views, this.view);
     this.sequenceMax = sequenceMax;
     this.durableSequence = log.durableSequence;
     this.durable = log.whenDurable(sequenceMax);
@@ -41,7 +44,7 @@ export class Snapshot {
   }
 
   /** Newest entry of each key, deleted ones hidden; on none until a seek. Throws `CorruptionError` at damage. */
-  iterator(): EntryIterator {
+  iterator(): VisibleIterator {
     return this.visible(this.view.lostRanges);
   }
 
@@ -49,7 +52,7 @@ export class Snapshot {
    * The same with what was left in lost ranges. An entry there whose sequence is not above that of its range may have
    * been overwritten or deleted by what was lost: what is known of its key has to be asked of others (`lostRangeOf`).
    */
-  iteratorWithLost(): EntryIterator {
+  iteratorWithLost(): VisibleIterator {
     return this.visible([]);
   }
 
@@ -61,25 +64,41 @@ export class Snapshot {
     return this.visible([], sequence);
   }
 
-  private visible(lostRanges: readonly LostRange[], since = -1): EntryIterator {
-    assert(this.isOpen, "a snapshot is open while it is read");
+  /** As `iterator`, or with the options as the two above, but its moves pause where they would take long. */
+  scan({ withLost = false, since = -1 } = {}): ScanIterator {
+    const probe = new CacheProbe();
+    probe.isOn = this.asksPageCache;
+    const lostRanges = withLost || since >= 0 ? [] : this.view.lostRanges;
+    return new ScanIterator(this.merged(since, probe), lostRanges, probe, this.waits);
+  }
+
+  /** False where its scans take the tables to be warm. */
+  get asksPageCache(): boolean {
+    return this.waits.shouldAsk;
+  }
+
+  private visible(lostRanges: readonly LostRange[], since = -1): VisibleIterator {
+    return new VisibleIterator(this.merged(since), lostRanges);
+  }
+
+  private merged(since: number, probe?: CacheProbe): EntryIterator {
+    assert(this.waits.mayRead, "a snapshot is open while it is read");
     const { active, frozen, levels } = this.view;
     const runs: EntryIterator[] = [active, ...frozen].map(
       (table) => new MemtableIterator(table, this.sequenceMax),
     );
     const isNewer = ({ metadata }: Table): boolean => metadata.largestSequence > since;
-    for (const table of levels[0]!) if (isNewer(table)) runs.push(new TableIterator(table));
+    for (const table of levels[0]!)
+      if (isNewer(table)) runs.push(new TableIterator(table, false, probe));
     for (const level of levels.slice(1)) {
       const tables = since < 0 ? level : level.filter(isNewer);
-      if (tables.length > 0) runs.push(new LevelIterator(tables));
+      if (tables.length > 0) runs.push(new LevelIterator(tables, probe));
     }
-    return new VisibleIterator(new MergingIterator(runs), lostRanges);
+    return new MergingIterator(runs);
   }
 
   close(): void {
-    if (!this.isOpen) return;
-    this.isOpen = false;
-    this.views.release(this.view);
+    this.waits.close();
   }
 
   [Symbol.dispose](): void {

@@ -18,6 +18,8 @@ import { Histogram } from "../base/metrics.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
 import { Admission } from "./admission.ts";
+import { ColdReads } from "./cold/cold-reads.ts";
+import { type PageExtent, prefetchPage } from "./cold/prefetch-page.ts";
 import { Compactor } from "./compaction/compactor.ts";
 import { DiskSnapshots } from "./disk-snapshots.ts";
 import { type FailStop, isPassing } from "./failure.ts";
@@ -44,6 +46,8 @@ export { VALUE_BYTES_MAX } from "./options.ts";
 export { Snapshot } from "./snapshot.ts";
 export type { FsyncMode, RetentionParameters, StoreOptions } from "./options.ts";
 export type { EntryIterator } from "./iterators/entry-iterator.ts";
+export type { ScanIterator } from "./iterators/scan-iterator.ts";
+export type { VisibleIterator } from "./iterators/visible-iterator.ts";
 export { type LostRange, clipRange, lostRangeOf, removeHealed } from "./levels/lost-ranges.ts";
 export { type ClusterIds, originIdOf } from "./fork.ts";
 export type { Damage } from "./quarantine.ts";
@@ -68,6 +72,7 @@ export class Store {
   private readonly failStop: FailStop;
   private readonly writePath: WritePath;
   private readonly reader = new ReadPath();
+  private readonly cold: ColdReads;
   private readonly readTimes = new Histogram();
   private readonly admission: Admission;
   private readonly space: SpaceGuard;
@@ -86,6 +91,7 @@ export class Store {
     this.tables = tables;
     this.views = tables.views;
     this.failStop = tables.failStop;
+    this.cold = new ColdReads(tables.ports, this.views, this.failStop);
     this.space = new SpaceGuard(tables.ports, tables.options);
     this.flusher = new Flusher(tables, () => this.afterFlush());
     this.writePath = new WritePath(tables, owner, this.flusher, this.space, lastSequence);
@@ -132,6 +138,27 @@ export class Store {
   admit(purpose: "put" | "delete" = "put"): Promise<void> | undefined {
     this.failStop.refuseStopped();
     return this.admission.admit(purpose);
+  }
+
+  /**
+   * `undefined` where `get(key)` will not wait for the disk, else a promise for that, which never rejects. Only a hint
+   * (`cold/cold-reads.ts`): ask before reading, and after waiting check again whatever may have changed.
+   */
+  whenCached(key: Uint8Array): Promise<void> | undefined {
+    return this.cold.shouldAsk() ? this.cold.whenCached([key]) : undefined;
+  }
+
+  /** As `whenCached`; the keys are fetched side by side. */
+  whenAllCached(keys: readonly Uint8Array[]): Promise<void> | undefined {
+    return keys.length > 0 && this.cold.shouldAsk() ? this.cold.whenCached(keys) : undefined;
+  }
+
+  /** As `whenCached`, for one page of a scan that will be read in one turn. Other scans wait as they go. */
+  whenPageCached(page: PageExtent): Promise<void> | undefined {
+    const snapshot = this.snapshot();
+    if (snapshot.asksPageCache) return prefetchPage(snapshot, page);
+    snapshot.close();
+    return undefined;
   }
 
   /**
@@ -218,7 +245,7 @@ export class Store {
   /** Pinned and consistent; the caller closes it. */
   snapshot(): Snapshot {
     const { log, lastSequence } = this.writePath;
-    return new Snapshot(this.views, log, lastSequence);
+    return new Snapshot(this.views, this.cold, log, lastSequence);
   }
 
   /** Damage that a scan met: takes the table out of service. Harmless for other errors. */
@@ -288,6 +315,7 @@ export class Store {
   async close(): Promise<boolean> {
     this.failStop.isClosing = true;
     this.ageTimer?.cancel();
+    this.cold.stop();
     this.space.stop();
     this.admission.wake();
     this.quarantine.stop();
@@ -367,6 +395,8 @@ export class Store {
       lostRanges: current.lostRanges.length,
       mappedTables: this.tables.mappedCount,
       pinnedViews: views.pinnedCount,
+      coldWaits: this.cold.counters.waits,
+      abandonedColdWaits: this.cold.counters.abandoned,
       delayedWrites: admission.delayedCount,
       refusedWrites: admission.refusedCount,
       freeBytes: space.freeBytes,

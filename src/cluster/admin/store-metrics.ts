@@ -32,6 +32,12 @@ const COUNTS: readonly Fact[] = [
   ["compactions", "Compactions", "compactions"],
   ["compaction_read_bytes", "Bytes that compactions read", "compactionBytesRead"],
   ["compaction_written_bytes", "Bytes that compactions wrote", "compactionBytesWritten"],
+  ["cold_waits", "Times that a read waited for the disk without blocking", "coldWaits"],
+  [
+    "abandoned_cold_waits",
+    "Reads that gave up waiting for the disk, and blocked",
+    "abandonedColdWaits",
+  ],
   ["delayed_writes", "Writes that had to wait for flush or compaction", "delayedWrites"],
   ["refused_writes", "Writes refused for want of room or speed", "refusedWrites"],
 ];

@@ -64,12 +64,15 @@ export class ManyMerge {
 
   /** Settles when all that was merged is durable. Throws where the store takes nothing at all. */
   async run(): Promise<ManyMerged> {
-    const { clock, pace } = this.node;
+    const { clock, pace, store } = this.node;
     let next = 0;
     while (next < this.entries.length && !this.isLate) {
-      await admitted(this.node.store);
-      const startMs = clock.monoMs();
       const end = this.sliceEnd(next);
+      const fetching = store.whenAllCached(this.entries.slice(next, end).map(({ key }) => key));
+      if (fetching !== undefined) await fetching;
+      if (this.isLate) break;
+      await admitted(store);
+      const startMs = clock.monoMs();
       this.mergeSlice(next, end);
       next = end;
       await pace.rest(clock.monoMs() - startMs, 0);

@@ -18,7 +18,7 @@ import { MerkleForest } from "../../merkle/merkle-forest.ts";
 import { leafCountFor } from "../../merkle/merkle-tree.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { bucketNameOf } from "../../ring/partition.ts";
-import { PartitionScan } from "../keyspace/partition-scan.ts";
+import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
 /** Of one slice: a millisecond or two of work. */
@@ -139,6 +139,8 @@ export class MerkleRebuilder {
   private async scan(build: PartitionBuild): Promise<void> {
     const { clock, pace } = this.node;
     while (this.current === build && !build.isComplete) {
+      await build.whenSliceCached();
+      if (this.current !== build) return;
       const startMs = clock.monoMs();
       const bytes = build.readSlice();
       await pace.rest(clock.monoMs() - startMs, bytes);
@@ -196,18 +198,24 @@ class PartitionBuild {
     this.forest = new MerkleForest(leafCountFor(node.identity.q));
   }
 
+  whenSliceCached(): Promise<void> | undefined {
+    const range = { lower: this.cursor, upper: undefined };
+    return whenPageCached(this.node.store, this.partition, range, SLICE_KEYS, SLICE_BYTES);
+  }
+
   /** @returns bytes read; throws `CorruptionError` at damage */
   readSlice(): number {
     const range = { lower: this.cursor, upper: undefined };
     using scan = new PartitionScan(this.node.store, [this.partition], range, false);
     let bytes = 0;
-    for (let keys = 0; keys < SLICE_KEYS && bytes < SLICE_BYTES && scan.isValid; keys++) {
+    for (let keys = 0; keys < SLICE_KEYS && bytes < SLICE_BYTES && scan.isInPage; keys++) {
       bytes += scan.key.length + scan.value.length;
       this.add(scan);
       scan.next();
     }
-    this.isComplete = !scan.isValid;
-    if (scan.isValid) this.cursor = scan.key.slice();
+    const { position } = scan;
+    this.isComplete = position === undefined;
+    this.cursor = position ?? this.cursor;
     return bytes;
   }
 

@@ -187,6 +187,7 @@ export class RangeCompare {
   private async readOwn(key: Uint8Array): Promise<Uint8Array | undefined> {
     const { store } = this.side.node;
     try {
+      await store.whenCached(key);
       const stored = store.get(key);
       if (stored === undefined) return undefined;
       const record = stored.value.slice();

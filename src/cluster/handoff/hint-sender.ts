@@ -131,7 +131,8 @@ export class HintSender {
   private async sendHints(): Promise<void> {
     const { hints } = this.shared.node;
     if (!this.maySend) return;
-    for (const page of hints.pages(this.target, PAGE_HINTS)) {
+    for await (const page of hints.pages(this.target, PAGE_HINTS)) {
+      await hints.whenExpiryCached(page);
       const additions = hints.additionsFor(this.target);
       for (const stored of page) {
         if (!(await this.untilTurnOf(stored.value.length))) return;
@@ -244,6 +245,7 @@ export class HintSender {
     const { node, unacknowledged } = this.shared;
     await Promise.all(this.flights);
     for (const internalKey of unacknowledged.first(this.target, PASS_KEYS)) {
+      await node.whenCached(internalKey, true);
       if (!this.maySend) return;
       const record = currentRecord(node, this.target, internalKey);
       await this.window.untilRoomFor(record?.length ?? 0);

@@ -28,6 +28,7 @@ import { HintSender, currentRecord, jittered } from "./hint-sender.ts";
 import { BacklogRepair, type TreePusher } from "./backlog-repair.ts";
 import { Deliveries } from "./deliveries.ts";
 import type { UnacknowledgedKeys } from "./unacknowledged-keys.ts";
+import { hintKey } from "../hints/hint-format.ts";
 
 const LOOK_MS = 1000;
 const CHUNK_KEYS = 128;
@@ -233,6 +234,7 @@ export class HintedHandoff implements Mechanism {
       const keys = this.unacknowledged.first(target, CHUNK_KEYS);
       if (keys.length === 0 || this.looks.isStopped || this.isUp(target)) return;
       const adding = keys.map(async (internalKey) => {
+        await this.node.whenCached(internalKey, true, [hintKey(target, internalKey)]);
         const record = currentRecord(this.node, target, internalKey);
         const batch = new WriteBatch();
         if (record !== undefined) this.hints.addTo(batch, target, internalKey, record, undefined);

@@ -20,7 +20,6 @@
  * One piece at a time, under the pace of background work; what cannot be healed now is tried again, at growing
  * intervals. A crash begins anew with what is still lost: every step may be done twice.
  */
-import { compareBytes } from "../../base/bytes.ts";
 import { CorruptionError, messageOf } from "../../base/errors.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -278,6 +277,13 @@ export class Healer {
   /** Visits what was left in the range and is still the newest of its key, and deletes what must not come back. */
   private async settleLeft(range: LostRange, isOffered: boolean): Promise<void> {
     for (let from: Uint8Array | undefined = range.start; from !== undefined && !this.isStopped;) {
+      const extent = { lower: from, upper: range.end };
+      await this.store.whenPageCached({
+        ...extent,
+        entriesMax: LEFT_KEYS_MAX,
+        bytesMax: LEFT_BYTES_MAX,
+      });
+      if (this.isStopped) return;
       const page = this.leftIn({ ...range, start: from });
       for (const { key, value } of page.entries)
         if (await this.settleOne(key, value, isOffered)) await this.deleteLeft(key);
@@ -294,20 +300,20 @@ export class Healer {
 
   private leftIn(range: LostRange): LeftPage {
     using snapshot = this.store.snapshot();
-    const iterator = snapshot.iteratorWithLost();
+    const iterator = snapshot.scan({ withLost: true });
+    iterator.limit = range.end;
     const entries: { key: Uint8Array; value: Uint8Array }[] = [];
     let bytes = 0;
-    for (iterator.seek(range.start); iterator.isValid; iterator.next()) {
+    iterator.seek(range.start);
+    for (let seen = 0; iterator.isInPage; iterator.next(), seen++) {
       const key = iterator.keyBytes.slice(iterator.keyStart, iterator.keyEnd);
-      if (compareBytes(key, range.end) >= 0) break;
-      if (entries.length >= LEFT_KEYS_MAX || bytes >= LEFT_BYTES_MAX)
-        return { entries, bytes, next: key };
+      if (seen >= LEFT_KEYS_MAX || bytes >= LEFT_BYTES_MAX) return { entries, bytes, next: key };
       if (iterator.sequence > range.sequenceMax) continue;
       const value = iterator.valueBytes.slice(iterator.valueStart, iterator.valueEnd);
       entries.push({ key, value });
       bytes += key.length + value.length;
     }
-    return { entries, bytes, next: undefined };
+    return { entries, bytes, next: iterator.position };
   }
 
   private async rebuildTrees(): Promise<void> {

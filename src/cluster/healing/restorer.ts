@@ -115,6 +115,7 @@ export class Restorer {
    */
   async offer(internalKey: Uint8Array, record: Uint8Array): Promise<void> {
     const { node } = this;
+    await node.store.whenCached(internalKey);
     const place = node.locate(internalKey);
     // The partition may have gone to others, and been dropped here, since the record was read.
     if (!node.isOwner(place)) return;

@@ -10,7 +10,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
-import { type EntryIterator, WriteBatch, type Store } from "../../storage/store.ts";
+import { type VisibleIterator, WriteBatch, type Store } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { type Message, message, u64 } from "../../base/message-table.ts";
 
@@ -44,7 +44,7 @@ export class NeedsRepair {
     this.logger = logger;
   }
 
-  load(iterator: EntryIterator): void {
+  load(iterator: VisibleIterator): void {
     MARKS.visit(iterator, (rest) => {
       const target = utf8Text(rest) ?? "";
       this.losses.set(target, 1);

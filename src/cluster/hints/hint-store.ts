@@ -24,7 +24,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import {
-  type EntryIterator,
+  type VisibleIterator,
   type StoreRead,
   VALUE_BYTES_MAX,
   WriteBatch,
@@ -77,6 +77,12 @@ export interface HintedRecord {
   readonly sequence: number;
 }
 
+export interface HintPage {
+  readonly hints: readonly StoredHint[];
+  /** The key after which the next page begins; `undefined` where there is none. */
+  readonly reached: Uint8Array | undefined;
+}
+
 export class HintStore {
   /** For the metrics. `dropped`: too old, and held here anyway. `removed`: delivered. */
   readonly counters = { stored: 0, refused: 0, dropped: 0, removed: 0, takenBack: 0 };
@@ -113,7 +119,7 @@ export class HintStore {
     }
   }
 
-  private count(iterator: EntryIterator): void {
+  private count(iterator: VisibleIterator): void {
     HINTS.visit(iterator, (rest, value) => {
       const account = this.accounts.of(nodeAt(rest, 0));
       const bytes = HINTS.start.length + rest.length + value.length;
@@ -225,6 +231,8 @@ export class HintStore {
   ): Promise<void> {
     const preparing = untilStorable(this.store, record);
     if (preparing !== undefined) await preparing;
+    const fetching = this.store.whenCached(hintKey(target, internalKey));
+    if (fetching !== undefined) await fetching;
     const batch = new WriteBatch();
     if (this.addTo(batch, target, internalKey, record, side) === "added") return this.apply(batch);
     throw new HutchError(
@@ -254,6 +262,11 @@ export class HintStore {
     return found;
   }
 
+  /** What `read` looks up for this key. */
+  keysOf(internalKey: Uint8Array): Uint8Array[] {
+    return this.accounts.targets().map((target) => hintKey(target, internalKey));
+  }
+
   targets(): readonly NodeId[] {
     return this.accounts.targets();
   }
@@ -273,15 +286,12 @@ export class HintStore {
   }
 
   /** Is any hint there that was stored up to then? Where the accounts cannot tell, the hints are looked at. */
-  holdsUpTo(ms: number): boolean {
-    return this.accounts
-      .targets()
-      .some((target) => this.accounts.of(target).oldestMs <= ms && this.finds(target, ms));
-  }
-
-  private finds(target: NodeId, upToMs: number): boolean {
-    for (const page of this.pages(target, SWEEP_HINTS))
-      if (page.some(({ hint }) => hint.storedAtMs <= upToMs)) return true;
+  async holdsUpTo(ms: number): Promise<boolean> {
+    for (const target of this.accounts.targets()) {
+      if (this.accounts.of(target).oldestMs > ms) continue;
+      for await (const page of this.pages(target, SWEEP_HINTS))
+        if (page.some(({ hint }) => hint.storedAtMs <= ms)) return true;
+    }
     return false;
   }
 
@@ -291,37 +301,50 @@ export class HintStore {
   }
 
   /** All hints for `target`, page by page; each is read when it is wanted. */
-  *pages(target: NodeId, countMax: number): Generator<readonly StoredHint[]> {
-    let page = this.page(target, undefined, countMax, PAGE_BYTES);
-    while (page.length > 0) {
-      yield page;
-      page = this.page(target, page.at(-1)!.internalKey, countMax, PAGE_BYTES);
-    }
+  async *pages(target: NodeId, countMax: number): AsyncGenerator<readonly StoredHint[]> {
+    const account = this.accounts.of(target);
+    const { additions, count } = account;
+    let isEmpty = true;
+    let after: Uint8Array | undefined;
+    do {
+      await hintsOf(target).whenCached(this.store, countMax, PAGE_BYTES, after);
+      const { hints, reached } = this.page(target, after, countMax, PAGE_BYTES);
+      after = reached;
+      isEmpty &&= hints.length === 0;
+      if (hints.length > 0) yield hints;
+      else if (after !== undefined) await this.clock.sleep(0);
+    } while (after !== undefined);
+    if (isEmpty && account.additions === additions && account.count === count)
+      this.expectNone(target);
   }
 
-  /** The first hints after key `after`, copied: at most `countMax`, and no more once `bytesMax` are together. */
+  /**
+   * The first hints after key `after`, copied: at most `countMax`, and no more once `bytesMax` are together. A long run
+   * of delivered hints ends a page, too.
+   */
   page(
     target: NodeId,
     after: Uint8Array | undefined,
     countMax: number,
     bytesMax: number,
-  ): readonly StoredHint[] {
+  ): HintPage {
     using snapshot = this.store.snapshot();
     try {
-      const page: StoredHint[] = [];
+      const hints: StoredHint[] = [];
       let bytes = 0;
       // One that cannot be read stays where it is, and keeps nobody from those behind it.
       const take = (internalKey: Uint8Array, stored: Uint8Array): boolean => {
         const value = stored.slice();
         const hint = attempt(CorruptionError, () => decodeHint(value));
         if (hint === undefined) return true;
-        page.push({ internalKey, value, hint });
+        hints.push({ internalKey, value, hint });
         bytes += value.length;
-        return page.length < countMax && bytes < bytesMax;
+        return hints.length < countMax && bytes < bytesMax;
       };
-      new OwnTable(hintKey(target, EMPTY_BYTES)).visit(snapshot.iterator(), take, after);
-      if (page.length === 0 && after === undefined) this.expectNone(target);
-      return page;
+      const reached =
+        hintsOf(target).visitPage(snapshot.scan(), take, after) ?? hints.at(-1)?.internalKey;
+      if (reached === undefined && after === undefined) this.expectNone(target);
+      return { hints, reached };
     } catch (thrown) {
       this.store.reportDamage(thrown);
       if (thrown instanceof CorruptionError) this.needsRepair.mark(target, "damaged");
@@ -343,13 +366,25 @@ export class HintStore {
   /** `target` has `delivered` durably. Does nothing where the hint is no longer that. */
   async remove(target: NodeId, { internalKey, value }: StoredHint): Promise<void> {
     const key = hintKey(target, internalKey);
-    const stored = this.store.get(key);
-    if (stored === undefined || compareBytes(stored.value, value) !== 0) return;
+    const fetching = this.store.whenCached(key);
+    if (fetching !== undefined) await fetching;
+    if (!this.isUnchanged(key, value)) return;
     const batch = new WriteBatch().delete(key);
     const account = this.accounts.of(target);
     this.undoWith(batch, this.accounts.removed(account, key.length + value.length));
     this.counters.removed++;
     await this.apply(batch);
+  }
+
+  private isUnchanged(key: Uint8Array, value: Uint8Array): boolean {
+    const stored = this.store.get(key);
+    return stored !== undefined && compareBytes(stored.value, value) === 0;
+  }
+
+  /** Waits for what `isExpired` reads. */
+  whenExpiryCached(page: readonly StoredHint[]): Promise<void> | undefined {
+    const old = page.filter(({ hint }) => this.isTooOld(hint.storedAtMs));
+    return this.store.whenAllCached(old.map(({ internalKey }) => internalKey));
   }
 
   /**
@@ -387,10 +422,15 @@ export class HintStore {
     account.sweptMonoMs = this.clock.monoMs();
     const { additions } = account;
     let oldestMs = Infinity;
-    for (const page of this.pages(target, SWEEP_HINTS)) {
+    for await (const page of this.pages(target, SWEEP_HINTS)) {
+      await this.whenExpiryCached(page);
       const old: StoredHint[] = [];
       for (const stored of page)
-        if (this.isExpired(stored)) old.push(stored);
+        if (
+          this.isExpired(stored) &&
+          this.isUnchanged(hintKey(target, stored.internalKey), stored.value)
+        )
+          old.push(stored);
         else oldestMs = Math.min(oldestMs, stored.hint.storedAtMs);
       if (old.length > 0) await this.drop(target, old);
     }
@@ -414,6 +454,10 @@ export class HintStore {
     this.logger.warn("hints_too_old", { target, count: hints.length });
     return this.apply(batch);
   }
+}
+
+function hintsOf(target: NodeId): OwnTable {
+  return new OwnTable(hintKey(target, EMPTY_BYTES));
 }
 
 function joined(found: HintedRecord | undefined, { value, sequence }: StoreRead): HintedRecord {

@@ -100,7 +100,7 @@ export class KeyCount {
   async #countIn(partition: number, tally: Tally): Promise<void> {
     using scan = new PartitionScan(this.#store, [partition], EVERYTHING, false);
     if (tally.turn.add(0)) await this.#clock.sleep(0);
-    for (; scan.isValid && !tally.isFull; scan.next()) {
+    for (; !tally.isFull && (await scan.hasEntry()); scan.next()) {
       tally.add(scan.value);
       if (tally.turn.add(scan.value.length)) await this.#clock.sleep(0);
     }

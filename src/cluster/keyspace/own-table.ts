@@ -5,7 +5,7 @@
  */
 import { compareBytes, concatBytes, prefixSuccessor, utf8, utf8Text } from "../../base/bytes.ts";
 import { CorruptionError } from "../../base/errors.ts";
-import type { EntryIterator, LostRange, Store } from "../../storage/store.ts";
+import type { LostRange, ScanIterator, Store, VisibleIterator } from "../../storage/store.ts";
 import { asCorruption, systemKey } from "./replica-store.ts";
 
 /**
@@ -34,6 +34,26 @@ export class OwnTable {
     return concatBytes(this.start, typeof rest === "string" ? utf8(rest) : rest);
   }
 
+  /** The smallest key behind the entry `after`; the start of the table where that is left out. */
+  behind(after: Uint8Array | undefined): Uint8Array {
+    return after === undefined ? this.start : concatBytes(this.key(after), ZERO);
+  }
+
+  /** Waits for the first entries behind `after`; see `Store.whenPageCached`. */
+  whenCached(
+    store: Store,
+    entriesMax: number,
+    bytesMax: number,
+    after?: Uint8Array,
+  ): Promise<void> | undefined {
+    return store.whenPageCached({
+      lower: this.behind(after),
+      upper: this.end,
+      entriesMax,
+      bytesMax,
+    });
+  }
+
   meets({ start, end }: LostRange): boolean {
     return compareBytes(start, this.end) < 0 && compareBytes(end, this.start) > 0;
   }
@@ -57,17 +77,24 @@ export class OwnTable {
   }
 
   /** @param after what stands behind the name in the last entry that is not wanted any more */
-  visit(iterator: EntryIterator, visit: VisitEntry, after?: Uint8Array): void {
-    iterator.seek(after === undefined ? this.start : concatBytes(this.key(after), ZERO));
-    for (; iterator.isValid; iterator.next()) {
-      const { keyBytes, keyStart, keyEnd } = iterator;
-      const key = keyBytes.slice(keyStart, keyEnd);
-      if (compareBytes(key, this.end) >= 0) return;
-      // Only now: behind the last entry comes a client's value, which may be large, or damaged.
-      const { valueBytes, valueStart, valueEnd } = iterator;
-      const value = valueBytes.subarray(valueStart, valueEnd);
-      if (visit(key.subarray(this.start.length), value) === false) return;
-    }
+  visit(iterator: VisibleIterator, visit: VisitEntry, after?: Uint8Array): void {
+    iterator.limit = this.end;
+    for (iterator.seek(this.behind(after)); iterator.isValid; iterator.next())
+      if (this.visitCurrent(iterator, visit) === false) return;
+  }
+
+  /** As `visit`, but a long run of deletions ends it, too. Returns the `after` with which to go on in that case. */
+  visitPage(iterator: ScanIterator, visit: VisitEntry, after?: Uint8Array): Uint8Array | undefined {
+    iterator.limit = this.end;
+    for (iterator.seek(this.behind(after)); iterator.isInPage; iterator.next())
+      if (this.visitCurrent(iterator, visit) === false) return undefined;
+    return iterator.position?.subarray(this.start.length);
+  }
+
+  private visitCurrent(iterator: VisibleIterator, visit: VisitEntry): boolean | void {
+    const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd } = iterator;
+    const rest = keyBytes.slice(keyStart + this.start.length, keyEnd);
+    return visit(rest, valueBytes.subarray(valueStart, valueEnd));
   }
 }
 

@@ -2,11 +2,17 @@
  * Everything that clients wrote into some partitions, of all buckets: internal keys, partition after partition, from
  * one snapshot. What is the node's own (system entries, the memory of idempotency keys, hints) is left out; it sorts
  * below every bucket of its partition.
+ *
+ * A move may pause (`storage/iterators/scan-iterator.ts`), so a reader asks after each one whether there is an entry:
+ *
+ *   await scan.hasEntry()   waits for the disk, and rests between runs of deletions
+ *   scan.isInPage           for a page that is read in one turn, after `whenPageCached`; the next begins at `position`
+ *   scan.isValid            blocks for as long as it takes
  */
 import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
 import { HINT_KEY_MARK } from "../../causality/retention.ts";
 import { internalKeyOf } from "../../ring/partition.ts";
-import type { EntryIterator, Snapshot, Store } from "../../storage/store.ts";
+import type { EntryIterator, ScanIterator, Snapshot, Store } from "../../storage/store.ts";
 import type { KeyRange } from "./key-scan.ts";
 
 /** Bucket names are ASCII letters, digits and a few signs, all between these. */
@@ -14,13 +20,13 @@ const BUCKETS_LOWER = new Uint8Array([HINT_KEY_MARK + 1]);
 const BUCKETS_UPPER = new Uint8Array([0xff]);
 
 /** One snapshot of the store, and a place in it. */
-export class EntryScan {
+export class EntryScan<Iterator extends EntryIterator = EntryIterator> {
   protected readonly snapshot: Snapshot;
-  protected readonly iterator: EntryIterator;
+  protected readonly iterator: Iterator;
 
   private readonly store: Store;
 
-  constructor(store: Store, iteratorOf: (snapshot: Snapshot) => EntryIterator) {
+  constructor(store: Store, iteratorOf: (snapshot: Snapshot) => Iterator) {
     this.store = store;
     this.snapshot = store.snapshot();
     this.iterator = iteratorOf(this.snapshot);
@@ -65,7 +71,7 @@ export class EntryScan {
   }
 }
 
-export class PartitionScan extends EntryScan {
+export class PartitionScan extends EntryScan<ScanIterator> {
   private readonly isReverse: boolean;
   /** What is read, one range per partition, in the order of the scan; an `upper` always. */
   private readonly ranges: readonly Required<KeyRange>[];
@@ -73,15 +79,42 @@ export class PartitionScan extends EntryScan {
 
   /** @param partitions in ascending order; `range` is of internal keys */
   constructor(store: Store, partitions: readonly number[], range: KeyRange, isReverse: boolean) {
-    super(store, (snapshot) => snapshot.iterator());
+    super(store, (snapshot) => snapshot.scan());
     this.isReverse = isReverse;
     const ranges = partitions.map((partition) => within(partition, range));
     this.ranges = isReverse ? ranges.reverse() : ranges;
-    this.begin(() => this.seekNextRange());
+    this.begin(() => this.leaveEndedRange());
   }
 
   get isValid(): boolean {
-    return this.rangeIndex < this.ranges.length;
+    for (; this.iterator.isPaused; this.leaveEndedRange()) this.iterator.finish();
+    return this.iterator.isValid;
+  }
+
+  /** As `hasEntry`, for a reader that may not need the value. */
+  async hasKey(): Promise<boolean> {
+    for (; this.iterator.isPaused; this.leaveEndedRange()) await this.iterator.settle();
+    return this.iterator.isValid;
+  }
+
+  /** Without a promise where key and value can be read at once. */
+  hasEntry(): boolean | Promise<boolean> {
+    if (this.iterator.isPaused) return this.hasKey().then(() => this.hasEntry());
+    return this.whenValueCached()?.then(() => true) ?? this.iterator.isValid;
+  }
+
+  whenValueCached(): Promise<unknown> | undefined {
+    return this.iterator.whenValueCached();
+  }
+
+  /** False at the end of a forward scan of one partition, and after a long run of deletions. */
+  get isInPage(): boolean {
+    return this.iterator.isInPage;
+  }
+
+  /** A copy of the key at which the next page begins; `undefined` after the last page. */
+  get position(): Uint8Array | undefined {
+    return this.iterator.position;
   }
 
   get isIncomplete(): boolean {
@@ -95,31 +128,38 @@ export class PartitionScan extends EntryScan {
   next(): void {
     if (this.isReverse) this.iterator.previous();
     else this.iterator.next();
-    if (!this.isInside()) this.seekNextRange();
+    this.leaveEndedRange();
   }
 
   /** On the first entry that is not before `key`, forward only. */
   skipTo(key: Uint8Array): void {
     this.iterator.seek(key);
-    if (!this.isInside()) this.seekNextRange();
+    this.leaveEndedRange();
   }
 
-  /** On the first entry of the next range that has one. */
-  private seekNextRange(): void {
-    for (this.rangeIndex++; this.rangeIndex < this.ranges.length; this.rangeIndex++) {
-      const { lower, upper } = this.ranges[this.rangeIndex]!;
+  /** Where the iterator has come to the end of its range, goes on in the next one that has an entry or a pause. */
+  private leaveEndedRange(): void {
+    const { iterator, ranges, isReverse } = this;
+    while (!iterator.isValid && !iterator.isPaused && this.rangeIndex + 1 < ranges.length) {
+      const { lower, upper } = ranges[++this.rangeIndex]!;
       if (compareBytes(lower, upper!) >= 0) continue;
-      if (this.isReverse) this.iterator.seekBefore(upper!);
-      else this.iterator.seek(lower);
-      if (this.isInside()) return;
+      iterator.limit = isReverse ? lower : upper;
+      if (isReverse) iterator.seekBefore(upper!);
+      else iterator.seek(lower);
     }
   }
+}
 
-  private isInside(): boolean {
-    if (!this.iterator.isValid) return false;
-    const { lower, upper } = this.ranges[this.rangeIndex]!;
-    return this.isReverse ? compareBytes(this.key, lower) >= 0 : compareBytes(this.key, upper!) < 0;
-  }
+/** Waits for the bytes of a page that a forward scan of `range` in `partition` is about to read. */
+export function whenPageCached(
+  store: Store,
+  partition: number,
+  range: KeyRange,
+  entriesMax: number,
+  bytesMax: number,
+): Promise<void> | undefined {
+  const { lower, upper } = within(partition, range);
+  return store.whenPageCached({ lower, upper: upper!, entriesMax, bytesMax }); // `within` gives an upper
 }
 
 /** The part of `range` that lies in the buckets of `partition`. */

@@ -76,7 +76,7 @@ export class ChunkReads {
     const { peers, config, clock, id } = this.node;
     if (owner === id) {
       // Others have their turn: all of a film that is here could be read in one.
-      await clock.sleep(0);
+      await (this.node.store.whenCached(place.internalKey) ?? clock.sleep(0));
       const { value, durable } = this.node.readHere(place, false);
       if (durable !== undefined) await this.node.inTime(durable, config.replicaTimeoutMs);
       return value;

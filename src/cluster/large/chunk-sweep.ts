@@ -49,7 +49,7 @@ export class ChunkSweep {
       if (view.walk(partition)[0] !== id || !view.isServing(id)) continue;
       const startMs = clock.monoMs();
       try {
-        const tickets = ticketsIn(store, partition);
+        const tickets = await ticketsIn(store, partition);
         await pace.rest(clock.monoMs() - startMs, 0);
         for (const ticket of tickets) if (!this.rounds.isStopped) await this.look(ticket);
       } catch (thrown) {

@@ -22,11 +22,11 @@ const TICKETS_MAX = 1000;
 const ALL_CHUNKS = new TextEncoder().encode(chunkBucketOf(""));
 
 /** Up to `TICKETS_MAX`; those that are left come when these have gone. Throws `CorruptionError`, `DecodeError`. */
-export function ticketsIn(store: Store, partition: number): readonly OpenTicket[] {
+export async function ticketsIn(store: Store, partition: number): Promise<readonly OpenTicket[]> {
   const tickets: OpenTicket[] = [];
   const lower = internalKeyOf(partition, ALL_CHUNKS, EMPTY_BYTES);
   using scan = new PartitionScan(store, [partition], { lower, upper: undefined }, false);
-  while (scan.isValid && tickets.length < TICKETS_MAX) {
+  while (tickets.length < TICKETS_MAX && (await scan.hasKey())) {
     const name = bucketNameOf(scan.key);
     const prefix = bucketPrefix(name);
     const key = scan.key.subarray(internalPrefixBytes(prefix));

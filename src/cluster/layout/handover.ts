@@ -26,7 +26,7 @@ import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import { ownersIn } from "../view/cluster-view.ts";
 import type { ReplicaCount } from "../buckets/replica-count.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
-import { PartitionScan } from "../keyspace/partition-scan.ts";
+import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
 
 /** Pushes at once: most of a push is waiting for a disk elsewhere. */
@@ -67,7 +67,7 @@ export class Handover {
 
   /** True when all is with its new owners. False where it has to be tried again, or is not wanted any more. */
   async run(version: number, isWanted: () => boolean): Promise<boolean> {
-    if (!this.node.amnesia.hasCaughtUp || !this.areHintsDelivered(version)) return false;
+    if (!this.node.amnesia.hasCaughtUp || !(await this.areHintsDelivered(version))) return false;
     const pushes = this.plan();
     this.total = pushes.length;
     this.done = 0;
@@ -84,10 +84,10 @@ export class Handover {
    * Those that were kept when this was first asked. Writes that left later ones have their quorum among the new owners,
    * too: all nodes had acknowledged them.
    */
-  private areHintsDelivered(version: number): boolean {
+  private async areHintsDelivered(version: number): Promise<boolean> {
     const { hints } = this.node;
     if (this.awaited.version !== version) this.awaited = { version, hintsUpToMs: hints.newestMs };
-    return !hints.holdsUpTo(this.awaited.hintsUpToMs);
+    return !(await hints.holdsUpTo(this.awaited.hintsUpToMs));
   }
 
   private plan(): Push[] {
@@ -187,7 +187,7 @@ export class Handover {
     let lower = EVERYTHING.lower;
     for (;;) {
       const startMs = clock.monoMs();
-      const found = this.nextBucket(partition, lower);
+      const found = await this.nextBucket(partition, lower);
       if (found === undefined || this.isStopped) return;
       const { name, range } = found;
       if (isForeign(name))
@@ -198,10 +198,10 @@ export class Handover {
   }
 
   /** The first bucket with a key from `lower` on. */
-  private nextBucket(partition: number, lower: Uint8Array): BucketRange | undefined {
+  private async nextBucket(partition: number, lower: Uint8Array): Promise<BucketRange | undefined> {
     const range = { lower, upper: undefined };
     using scan = new PartitionScan(this.node.store, [partition], range, false);
-    if (!scan.isValid) return undefined;
+    if (!(await scan.hasKey())) return undefined;
     const name = bucketNameOf(scan.key);
     const start = internalKeyOf(partition, bucketPrefix(name), EMPTY_BYTES);
     return { name, range: { lower: start, upper: prefixSuccessor(start)! } }; // it ends with 0x00
@@ -217,16 +217,18 @@ export class Handover {
     leftOver.begin(partition, bucket);
     // Each page begins where the last one ended, and not before all the deletions so far.
     for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
+      const rest = { lower, upper: range.upper };
+      await whenPageCached(store, partition, rest, DROP_KEYS, DROP_BYTES);
       await store.admit("delete");
       const startMs = clock.monoMs();
-      const page = this.read(partition, { lower, upper: range.upper });
+      const page = this.read(partition, rest);
       const { records } = page;
       lower = page.next;
       // What is left after a stop waits for the next life.
-      if (records.length > 0 && this.isStopped) return;
-      if (records.length === 0) break;
-      this.hasDropped = true;
-      const durable = drop(records);
+      if (records.length === 0 && lower === undefined) break;
+      if (this.isStopped) return;
+      this.hasDropped ||= records.length > 0;
+      const durable = records.length > 0 ? drop(records) : undefined;
       // The page and its batch; what the disk takes is nobody's time.
       const workMs = clock.monoMs() - startMs;
       await durable;
@@ -240,11 +242,11 @@ export class Handover {
     const records: ScannedEntry[] = [];
     using scan = new PartitionScan(this.node.store, [partition], range, false);
     let bytes = 0;
-    for (; scan.isValid && records.length < DROP_KEYS && bytes < DROP_BYTES; scan.next()) {
+    for (; scan.isInPage && records.length < DROP_KEYS && bytes < DROP_BYTES; scan.next()) {
       records.push({ key: scan.key.slice(), record: scan.value.slice() });
       bytes += scan.value.length;
     }
-    return { records, bytes, next: scan.isValid ? scan.key.slice() : undefined };
+    return { records, bytes, next: scan.position };
   }
 }
 

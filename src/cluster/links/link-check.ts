@@ -220,6 +220,8 @@ export class LinkCheck {
       for (const [at, { key }] of offered.entries())
         if (words[at] === "same") this.#refused.delete(hex(key));
     let isWhole = !words.includes("later");
+    const bucket = this.#node.buckets.get(this.#far.bucket);
+    await store.whenAllCached(lacking.map((key) => this.#node.placeOf(bucket, key).internalKey));
     for (let next = 0; next < lacking.length;) {
       const readAtMs = this.#node.nowMs();
       const batch = this.#read(lacking, next);

@@ -118,6 +118,7 @@ export class OwnersWord {
 
   /** Settles when what they say is on disk. */
   async #wordsOn(states: readonly CollectItem[]): Promise<readonly LinkWord[]> {
+    await this.#node.store.whenAllCached(states.map(({ internalKey }) => internalKey));
     const { store, id, view } = this.#node;
     if (!view.isServing(id)) return states.map(() => "later");
     const words = states.map((state) => this.#wordOn(state));

@@ -6,6 +6,7 @@
  * record, up to `HELD_BYTES_MAX` together: beyond, only the key, and the record is read again when its turn comes.
  * Deleted and expired keys are still there: the reader decides what to show.
  */
+import { assert } from "../../base/assert.ts";
 import {
   EMPTY_BYTES,
   compareBytes,
@@ -16,7 +17,7 @@ import {
 } from "../../base/bytes.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import { internalKeyOf, internalPrefixBytes, partitionIn } from "../../ring/partition.ts";
-import type { EntryIterator, Store, Snapshot } from "../../storage/store.ts";
+import type { ScanIterator, Store, Snapshot } from "../../storage/store.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { type KeyRange, type KeyScan, ScanTurn } from "../keyspace/key-scan.ts";
 import type { PartitionSet } from "../keyspace/partition-set.ts";
@@ -24,12 +25,14 @@ import type { PartitionSet } from "../keyspace/partition-set.ts";
 const ZERO = new Uint8Array([0]);
 /** Hundreds of partitions may have large records: more than a node has memory for. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
+/** Seeks that wait for the disk at the same time while a scan opens; the others come after them. */
+const PAUSED_SEEKS_MAX = 64;
 
 /** A partition, at its next key. */
 class Run {
   readonly partition: number;
   /** On that key; `undefined` where only a copy of the key is held. */
-  iterator: EntryIterator | undefined = undefined;
+  iterator: ScanIterator | undefined = undefined;
   keyBytes: Uint8Array = EMPTY_BYTES;
   keyStart = 0;
   keyEnd = 0;
@@ -41,7 +44,7 @@ class Run {
   }
 
   /** The iterator has come to another key. */
-  stand(iterator: EntryIterator): void {
+  stand(iterator: ScanIterator): void {
     this.iterator = iterator;
     this.keyBytes = iterator.keyBytes;
     this.keyStart = iterator.keyStart;
@@ -50,7 +53,7 @@ class Run {
   }
 
   /** Gives the iterator away, and with it the record. */
-  leave(): EntryIterator | undefined {
+  leave(): ScanIterator | undefined {
     const { iterator } = this;
     this.keyBytes = this.keyBytes.slice(this.keyStart, this.keyEnd);
     this.keyStart = 0;
@@ -73,7 +76,11 @@ export class BucketScan implements KeyScan {
   private readonly heap: Run[] = [];
   private readonly clock: Clock;
   /** One that no run needs. */
-  private spare: EntryIterator | undefined = undefined;
+  private spare: ScanIterator | undefined = undefined;
+  /** That of the first run, from its move until the heap is in order again. */
+  private moved: ScanIterator | undefined = undefined;
+  /** The group that `skip` is passing over, and the first key behind it. */
+  private skipped: { readonly group: Uint8Array; readonly behind: Uint8Array } | undefined;
   private hasBegun = false;
   private readonly heldBytesMax: number;
   /** Of all runs. */
@@ -105,14 +112,25 @@ export class BucketScan implements KeyScan {
     this.snapshot.close();
   }
 
-  /** After the first time everything is here. */
   settle(): Promise<void> | undefined {
-    if (this.hasBegun) return undefined;
-    this.hasBegun = true;
-    return this.open();
+    if (!this.hasBegun) {
+      this.hasBegun = true;
+      return this.open().then(() => this.settle());
+    }
+    const paused = this.proceed() ?? this.reloadTop();
+    if (paused !== undefined) return paused.settle()?.then(() => this.settle());
+    return this.heap[0]?.iterator?.whenValueCached()?.then(() => undefined);
   }
 
+  /** As `PartitionScan.hasEntry`. */
+  hasEntry(): boolean | Promise<boolean> {
+    return this.settle()?.then(() => this.isValid) ?? this.isValid;
+  }
+
+  /** Blocks where the last move has not been settled. */
   get isValid(): boolean {
+    for (let paused = this.proceed(); paused !== undefined; paused = this.proceed())
+      paused.finish();
     return this.heap.length > 0;
   }
 
@@ -155,7 +173,7 @@ export class BucketScan implements KeyScan {
   private touches(start: Uint8Array, end: Uint8Array): boolean {
     for (let partition = 0; partition < this.partitionCount; partition++) {
       if (!this.isWanted(partition)) continue;
-      const lower = internalKeyOf(partition, this.bucketPrefix, this.range.lower);
+      const lower = this.lowerOf(partition);
       const upper = this.upperOf(partition);
       if (compareBytes(start, upper) < 0 && compareBytes(end, lower) >= 0) return true;
     }
@@ -164,6 +182,10 @@ export class BucketScan implements KeyScan {
 
   private isWanted(partition: number): boolean {
     return this.partitions === undefined || this.partitions.has(partition);
+  }
+
+  private lowerOf(partition: number): Uint8Array {
+    return internalKeyOf(partition, this.bucketPrefix, this.range.lower);
   }
 
   private upperOf(partition: number): Uint8Array {
@@ -177,21 +199,50 @@ export class BucketScan implements KeyScan {
     const iterator = this.first();
     if (this.isReverse) iterator.previous();
     else iterator.next();
-    this.settleTop(iterator);
+    this.moved = iterator;
+    this.proceed();
   }
 
-  /** The iterator on the current record, which is read again where it was large. */
-  private first(): EntryIterator {
-    const run = this.heap[0]!;
-    if (run.iterator !== undefined) return run.iterator;
-    const iterator = this.freeIterator();
-    if (this.isReverse) iterator.seekBefore(concatBytes(run.keyBytes, ZERO));
-    else iterator.seek(run.keyBytes);
-    this.hold(run, iterator);
+  /** The iterator on the current record. */
+  private first(): ScanIterator {
+    if (this.reloadTop() !== undefined) assert(this.isValid, "a snapshot keeps its entries");
+    return this.heap[0]!.iterator!; // `reloadTop` has given it one
+  }
+
+  /** Reads the current record again where only its key was held. Returns the iterator where that has paused. */
+  private reloadTop(): ScanIterator | undefined {
+    const run = this.heap[0];
+    if (run === undefined || run.iterator !== undefined) return undefined;
+    const key = this.isReverse ? concatBytes(run.keyBytes, ZERO) : run.keyBytes;
+    this.moved = this.seek(this.freeIterator(), run.partition, key);
+    return this.proceed();
+  }
+
+  /** Completes the last move as far as that goes at once. Returns the iterator where one has paused. */
+  private proceed(): ScanIterator | undefined {
+    for (;;) {
+      if (this.moved?.isPaused === true) return this.moved;
+      if (this.moved !== undefined) this.settleTop(this.moved);
+      this.moved = undefined;
+      const { skipped } = this;
+      const run = this.heap[0];
+      if (skipped === undefined || run === undefined || !startsWith(this.key, skipped.group)) break;
+      const target = internalKeyOf(run.partition, this.bucketPrefix, skipped.behind);
+      this.moved = this.seek(run.iterator ?? this.freeIterator(), run.partition, target);
+    }
+    this.skipped = undefined;
+    return undefined;
+  }
+
+  /** In the direction of the scan, and no further than the range goes in `partition`. */
+  private seek(iterator: ScanIterator, partition: number, key: Uint8Array): ScanIterator {
+    iterator.limit = this.isReverse ? this.lowerOf(partition) : this.upperOf(partition);
+    if (this.isReverse) iterator.seekBefore(key);
+    else iterator.seek(key);
     return iterator;
   }
 
-  private hold(run: Run, iterator: EntryIterator): void {
+  private hold(run: Run, iterator: ScanIterator): void {
     this.heldBytes -= run.heldBytes;
     run.stand(iterator);
     this.heldBytes += run.heldBytes;
@@ -204,8 +255,8 @@ export class BucketScan implements KeyScan {
     this.spare = run.leave();
   }
 
-  private freeIterator(): EntryIterator {
-    const iterator = this.spare ?? this.snapshot.iterator();
+  private freeIterator(): ScanIterator {
+    const iterator = this.spare ?? this.snapshot.scan();
     this.spare = undefined;
     return iterator;
   }
@@ -217,58 +268,56 @@ export class BucketScan implements KeyScan {
       this.heap.length = 0;
       return;
     }
-    while (this.isValid && startsWith(this.key, group)) {
-      const run = this.heap[0]!;
-      const iterator = run.iterator ?? this.freeIterator();
-      const target = internalKeyOf(run.partition, this.bucketPrefix, behind);
-      if (this.isReverse) iterator.seekBefore(target);
-      else iterator.seek(target);
-      this.settleTop(iterator);
-    }
+    this.skipped = { group, behind };
+    this.proceed();
   }
 
-  /** One iterator probes; it stays with the first partition where it finds something small, and a new one goes on. */
+  /** Partitions whose seek has to wait for the disk do so side by side. */
   private async open(): Promise<void> {
     const { partitionCount, isReverse } = this;
     const step = isReverse ? -1 : 1;
     const turn = new ScanTurn();
-    let iterator = this.freeIterator();
+    const paused = new Map<number, ScanIterator>();
     let partition = isReverse ? partitionCount - 1 : 0;
-    while (partition >= 0 && partition < partitionCount) {
-      if (!this.isWanted(partition)) {
-        partition += step;
-        continue;
+    for (; partition >= 0 && partition < partitionCount; partition += step) {
+      if (!this.isWanted(partition)) continue;
+      const start = isReverse ? this.upperOf(partition) : this.lowerOf(partition);
+      const iterator = this.seek(this.freeIterator(), partition, start);
+      if (iterator.isPaused) paused.set(partition, iterator);
+      else {
+        const { reachedKey } = iterator;
+        if (reachedKey === undefined) break;
+        const reached = partitionIn(reachedKey);
+        this.addRun(partition, iterator);
+        // The partitions in between are empty.
+        if (reached !== partition) partition = reached - step;
       }
-      if (isReverse) iterator.seekBefore(this.upperOf(partition));
-      else iterator.seek(internalKeyOf(partition, this.bucketPrefix, this.range.lower));
-      if (!iterator.isValid) return;
-      if (turn.add(iterator.valueEnd - iterator.valueStart)) await this.clock.sleep(0);
-      const found = partitionIn(iterator.keyBytes, iterator.keyStart);
-      if (this.isInside(iterator, partition)) {
-        const run = new Run(partition);
-        this.hold(run, iterator);
-        this.letGoOfMuch(run);
-        this.push(run);
-        iterator = this.freeIterator();
-        partition += step;
-      } else partition = found === partition ? partition + step : found;
+      const bytes = iterator.isValid ? iterator.valueEnd - iterator.valueStart : 0;
+      if (turn.add(bytes)) await this.clock.sleep(0);
+      if (paused.size >= PAUSED_SEEKS_MAX) await this.addPausedRuns(paused);
     }
+    await this.addPausedRuns(paused);
   }
 
-  private isInside(iterator: EntryIterator, partition: number): boolean {
-    const { keyBytes, keyStart, keyEnd } = iterator;
-    if (!iterator.isValid || partitionIn(keyBytes, keyStart) !== partition) return false;
-    const edge = this.isReverse
-      ? internalKeyOf(partition, this.bucketPrefix, this.range.lower)
-      : this.upperOf(partition);
-    const order = compareRanges(keyBytes, keyStart, keyEnd, edge, 0, edge.length);
-    return this.isReverse ? order >= 0 : order < 0;
+  private async addPausedRuns(paused: Map<number, ScanIterator>): Promise<void> {
+    await Promise.all(Array.from(paused.values(), async (iterator) => iterator.settle()));
+    for (const [partition, iterator] of paused) this.addRun(partition, iterator);
+    paused.clear();
+  }
+
+  /** Where the seek has found nothing, its iterator is free again. */
+  private addRun(partition: number, iterator: ScanIterator): void {
+    if (!iterator.isValid) return void (this.spare = iterator);
+    const run = new Run(partition);
+    this.hold(run, iterator);
+    this.letGoOfMuch(run);
+    this.push(run);
   }
 
   /** @param iterator that of the first run, which it has moved on with */
-  private settleTop(iterator: EntryIterator): void {
+  private settleTop(iterator: ScanIterator): void {
     const run = this.heap[0]!;
-    if (this.isInside(iterator, run.partition)) {
+    if (iterator.isValid) {
       this.hold(run, iterator);
       this.sink(0);
       if (this.heap[0] !== run) this.letGoOfMuch(run);

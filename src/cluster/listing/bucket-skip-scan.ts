@@ -45,12 +45,13 @@ export async function scanBuckets(
   const found = new Map<string, BucketEvidence>();
   try {
     using scan = new PartitionScan(store, partitions, { lower: from, upper: undefined }, false);
-    for (let seeks = 1; scan.isValid && seeks <= PAGE_SEEKS_MAX; seeks++) {
+    for (let seeks = 1; (await scan.hasKey()) && seeks <= PAGE_SEEKS_MAX; seeks++) {
       const name = bucketNameOf(scan.key);
       if (name === "")
         throw new CorruptionError("Cannot list buckets: a stored key has no bucket", "", -1);
       const owner = bucketOfChunks(name);
       const isSampled = owner === undefined && shouldSample(name);
+      if (isSampled) await scan.whenValueCached();
       const strongCopies = isSampled ? strongCopiesOf(node, scan) : 0;
       addEvidence(found, {
         name: owner ?? name,

@@ -11,6 +11,9 @@ import { decodeStored } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { BucketScan } from "./bucket-scan.ts";
 
+/** The first hint of a bucket decides as a rule. */
+const HINTS_AHEAD = 16;
+
 type RecordTest = (record: Uint8Array) => boolean;
 
 /** Throws where damage may have taken a record. */
@@ -21,16 +24,21 @@ export async function holdsRecords(
 ): Promise<boolean> {
   const counts: RecordTest = (record) =>
     which === "any" || isLive(decodeStored(record), node.nowMs());
-  return hasHint(node, bucket, counts) || (await hasReplica(node, bucket, counts));
+  return (await hasHint(node, bucket, counts)) || (await hasReplica(node, bucket, counts));
 }
 
-function hasHint(node: LocalNode, { name, prefix }: Bucket, counts: RecordTest): boolean {
+async function hasHint(
+  node: LocalNode,
+  { name, prefix }: Bucket,
+  counts: RecordTest,
+): Promise<boolean> {
   let isFound = false;
   const visit = (_: Uint8Array, value: Uint8Array): boolean =>
     !(isFound = counts(decodeHint(value).record));
   for (const target of node.hints.targets())
     for (let partition = 0; partition < node.identity.q; partition++) {
       const range = new OwnTable(hintKey(target, internalKeyOf(partition, prefix, EMPTY_BYTES)));
+      await range.whenCached(node.store, HINTS_AHEAD, Infinity);
       const isWhole = range.read(node.store, visit);
       if (isFound) return true;
       if (!isWhole)

@@ -26,7 +26,6 @@ export const SCAN_TIMEOUT_MS = 2000;
 export async function answerScan(node: LocalNode, message: ScanMessage): Promise<ScanReply> {
   try {
     using scan = openScan(node, message);
-    if (scan instanceof BucketScan) await scan.settle();
     return await answerFrom(scan, node, message);
   } catch (thrown) {
     node.store.reportDamage(thrown);
@@ -57,7 +56,9 @@ async function answerFrom(
   const turn = new ScanTurn();
   let bytes = 0;
   let sequenceMax = 0;
-  for (; scan.isValid; scan.next()) {
+  for (; ; scan.next()) {
+    const hasEntry = scan.hasEntry();
+    if (hasEntry !== true && !(await hasEntry)) break;
     const entryBytes = scan.key.length + scan.valueLength;
     const isFull = entries.length >= keysMax || bytes + entryBytes > bytesMax;
     if (isFull && entries.length > 0) break;

@@ -224,6 +224,23 @@ export class LocalNode {
     return this.leftOver.mayStore(place.partition, place.bucket.name);
   }
 
+  /**
+   * Waits until the key can be read here without blocking on the disk; see `Store.whenCached`.
+   *
+   * @param withHints the hints of the key will be read, too
+   * @param others further keys of the store that will be read
+   */
+  whenCached(
+    internalKey: Uint8Array,
+    withHints: boolean,
+    others?: readonly Uint8Array[],
+  ): Promise<void> | undefined {
+    const { store, hints } = this;
+    if (!withHints && others === undefined) return store.whenCached(internalKey);
+    const hinted = withHints ? hints.keysOf(internalKey) : [];
+    return store.whenAllCached([internalKey, ...hinted, ...(others ?? [])]);
+  }
+
   /** An owner's copy, or what a fallback keeps for owners as hints. Throws `CorruptionError`. */
   readHere(place: KeyPlace, isFallback: boolean): LocalState {
     const { store, hints, replica } = this;

@@ -26,7 +26,9 @@ export function takeState(
   from: NodeId,
 ): PeerReply | Promise<PeerReply> {
   if (message.purpose === "write") node.foreground.operations++;
-  const waiting = admitted(node.store);
+  const { store } = node;
+  const waiting =
+    store.whenCached(message.internalKey)?.then(() => admitted(store)) ?? admitted(store);
   // Meanwhile properties of the bucket may change, and the owners of the key.
   return waiting === undefined
     ? merge(node, message, from)

@@ -60,6 +60,11 @@ export class Terms {
     return promised;
   }
 
+  /** What `of` will look up in the store. */
+  keysOf(group: number): Uint8Array[] | undefined {
+    return this.known.has(group) ? undefined : [keyOf(group)];
+  }
+
   /** Counts from now on. `durable` is that of the batch. */
   promise(batch: WriteBatch, group: number, promised: Promised): void {
     assert(promised.term > this.of(group).term, "a promised term only increases");

@@ -31,6 +31,24 @@ export class ClientReads {
   }
 
   read(place: KeyPlace, request: ReadRequest): KeyAnswer | Promise<KeyAnswer> {
+    const { view, store } = this.node;
+    if (!view.isWhole && !this.isEnough(place, request)) return this.readSeveral(place, request);
+    const fetching = store.whenCached(place.internalKey);
+    if (fetching === undefined) return this.readCached(place, request);
+    return this.readFetched(fetching, place, request);
+  }
+
+  private async readFetched(
+    fetching: Promise<void>,
+    place: KeyPlace,
+    request: ReadRequest,
+  ): Promise<KeyAnswer> {
+    await this.node.inTime(fetching, request.timeoutMs);
+    return this.readCached(place, request);
+  }
+
+  /** Decides anew: during a wait the key may have gone to other owners. */
+  private readCached(place: KeyPlace, request: ReadRequest): KeyAnswer | Promise<KeyAnswer> {
     if (this.node.view.isWhole) return this.readHere(place, request, true);
     if (!this.isEnough(place, request)) return this.readSeveral(place, request);
     try {

@@ -32,6 +32,8 @@ import { PeerError, type PeerReply, type RecordReply } from "../peers/peer-messa
 import { type ActingReplica, ReplicaSet } from "../view/replica-set.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { joinStates } from "../replica/join-states.ts";
+import { notOwner } from "../replica/replica-rules.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
 
 /** No hedge before this: faster peers only differ by chance. */
 const HEDGE_MS_MIN = 5;
@@ -137,7 +139,20 @@ export class ReadOperation {
     return true;
   }
 
+  /** A cold copy is waited for as another node's reply is, so the read can hedge and time out. */
   private readHere(replica: ActingReplica): void {
+    const { node, place } = this;
+    const fetching = node.whenCached(place.internalKey, replica.role === "fallback");
+    if (fetching === undefined) return this.readCached(replica, this.set.view);
+    void fetching.then(() => {
+      // Meanwhile the key may have gone to other owners, and been dropped here.
+      if (replica.role === "primary" && !node.isOwner(place))
+        this.failed(replica, notOwner(node.view, place));
+      else this.readCached(replica, node.view);
+    });
+  }
+
+  private readCached(replica: ActingReplica, view: ClusterView): void {
     let durable: Promise<void> | undefined;
     let value: Uint8Array | undefined;
     try {
@@ -148,7 +163,7 @@ export class ReadOperation {
       this.failed(replica, thrown);
       return;
     }
-    const isServing = this.set.view.isServing(replica.node);
+    const isServing = view.isServing(replica.node);
     if (durable === undefined) this.replied(replica, value, isServing);
     else
       durable.then(

@@ -54,6 +54,7 @@ import { expectMembers } from "../node/member-versions.ts";
 import { admitted } from "../node/take-state.ts";
 import type { StandAside } from "../peers/stand-aside.ts";
 import { isRemembered, recallElsewhere } from "./recall-attempt.ts";
+import { hintKey } from "../hints/hint-format.ts";
 
 /** A write is offered to this many minters at most. */
 const MINTERS_MAX = 3;
@@ -189,6 +190,8 @@ export class WriteCoordination {
     const isOwner = set.isOwner(set.view.self);
     const purpose = request.kind === "delete" ? "delete" : "put";
     const wasAside = this.node.aside.has(set.view.self);
+    const fetching = this.whenCached(write, set, isOwner);
+    if (fetching !== undefined) await this.inTime(fetching, write);
     const pause = admitted(this.node.store, purpose);
     if (pause !== undefined) await this.waitFor(pause, write);
     const returning = dependsOnStored(request)
@@ -219,6 +222,21 @@ export class WriteCoordination {
     } else if (outcome.durable !== undefined) await this.inTime(outcome.durable, write);
     if (outcome.kind === "refused") throw outcome.error;
     return this.result(write, outcome, replication, nowMs);
+  }
+
+  /** A write reads its key, its idempotency entry, and the hints that it adds to. */
+  private whenCached(
+    { place: { internalKey }, request }: PendingWrite,
+    set: ReplicaSet,
+    isOwner: boolean,
+  ): Promise<void> | undefined {
+    let others: Uint8Array[] | undefined;
+    if (request.idempotencyKey !== "")
+      others = [idempotencyKeyOf(internalKey, request.idempotencyKey)];
+    for (const holder of set.holders)
+      if (holder !== set.view.self && set.isDown(holder))
+        (others ??= []).push(hintKey(holder, internalKey));
+    return this.node.whenCached(internalKey, !isOwner, others);
   }
 
   /** Throws where minting would break what this node has told those that hold its lease. */

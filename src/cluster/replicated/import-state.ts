@@ -85,6 +85,8 @@ export async function spreadState(
   imported: ImportedState,
   encoded: Uint8Array,
 ): Promise<number> {
+  const fetching = shared.node.store.whenCached(imported.place.internalKey);
+  if (fetching !== undefined) await fetching;
   const { clock, replica, trusted, peers, view } = shared.node;
   const { place, record, linkedUntilMs = Infinity } = imported;
   const { isVerified = linkedUntilMs < Infinity, isStrict = isVerified } = imported;

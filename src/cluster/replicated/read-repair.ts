@@ -74,6 +74,8 @@ export class ReadRepair {
   ): Promise<boolean> {
     const { id, replica, hints } = this.node;
     const options = { encoded: value, isFromPeer: true };
+    const fetching = owner === id ? this.node.store.whenCached(place.internalKey) : undefined;
+    if (fetching !== undefined) await fetching;
     if (owner !== id) await hints.add(owner, place.internalKey, value, undefined);
     // The read began under an older layout perhaps, and what was this node's may have been dropped since.
     else if (!this.node.isOwner(place)) return false;

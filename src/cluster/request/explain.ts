@@ -104,6 +104,7 @@ function contentOf({
 
 async function hearSelf(node: LocalNode, place: KeyPlace, role: ReplicaRole): Promise<Heard> {
   try {
+    await node.whenCached(place.internalKey, role === "fallback");
     const { value, durable } = node.readHere(place, role === "fallback");
     if (durable !== undefined) await node.inTime(durable, EXPLAIN_MS);
     return { value };

@@ -53,6 +53,15 @@ export class RetryArchive {
     this.#owners = owners;
   }
 
+  /** Waits for the entries that a write on top of `held` looks up; see `Store.whenCached`. */
+  whenCached(place: KeyPlace, held: Dotted, digest: string | undefined): Promise<void> | undefined {
+    const { retries } = markOf(held);
+    if (retries.length < RETRIES_MIN) return undefined;
+    const digests = retries.length < ARCHIVE_FROM ? [] : retries.map(({ key }) => key);
+    if (digest !== undefined) digests.push(digest);
+    return this.#node.store.whenAllCached(digests.map((each) => entryKeyOf(place, each)));
+  }
+
   /** The retries of `held` that the next version has to keep. */
   kept(place: KeyPlace, held: Dotted): readonly Retry[] {
     const { retries } = markOf(held);

@@ -47,6 +47,12 @@ export class StrongCopy {
     return joinActor(this.timeline, this.groupOf(place));
   }
 
+  /** Waits for the key and for the promise of its group; see `Store.whenCached`. */
+  whenCached(place: KeyPlace): Promise<void> | undefined {
+    const { node } = this;
+    return node.whenCached(place.internalKey, false, node.terms.keysOf(this.groupOf(place)));
+  }
+
   /** Throws `CorruptionError` where it is lost. What is no version of the key's timeline counts as absent. */
   read(place: KeyPlace): Copy {
     const stored = this.node.replica.read(place);

@@ -8,7 +8,7 @@
 import { defineCounters } from "../../base/counters.ts";
 import { maxHlc } from "../../causality/lww.ts";
 import type { Record } from "../../causality/record.ts";
-import { HutchError } from "../../base/errors.ts";
+import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
 import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
@@ -48,6 +48,7 @@ import type { Metrics } from "../../base/metrics.ts";
 import { explainKey } from "../request/explain.ts";
 import type { RequestGate } from "../request/request-gate.ts";
 import { RetryArchive } from "./retry-archive.ts";
+import { digestOfKey } from "../../causality/timeline.ts";
 
 /** Nobody waits longer to be told why. */
 const EXPLAIN_MS = 1000;
@@ -105,7 +106,7 @@ export class StrongKeys implements KeyProtocol {
     const { clock, answers } = this.node;
     const { timeoutMs } = request;
     const deadlineMonoMs = clock.monoMs() + timeoutMs;
-    const reading = this.reads.certain(place, deadlineMonoMs);
+    const reading = this.withCached(place, () => this.reads.certain(place, deadlineMonoMs));
     const single = await this.inTime(reading, deadlineMonoMs, () => readTimeout(timeoutMs));
     const answer = answers.strong(place, single, 0);
     const n = this.owners.setsOf(place)[0]!.length;
@@ -151,11 +152,19 @@ export class StrongKeys implements KeyProtocol {
 
   private async writeFrom(write: PendingWrite, source: RequestSource): Promise<CoordinatedWrite> {
     const { deadlineMonoMs, request } = write;
-    const route = new LeaderRoute(this.copies, write.place, source, deadlineMonoMs, request);
-    const writing = route.follow((node, timeoutMs) =>
-      node === this.node.id ? this.writeHere(write) : this.forward(write, node, source, timeoutMs),
+    const writing = this.withCached(write.place, () =>
+      new LeaderRoute(this.copies, write.place, source, deadlineMonoMs, request).follow(
+        (node, timeoutMs) =>
+          node === this.node.id
+            ? this.writeHere(write)
+            : this.forward(write, node, source, timeoutMs),
+      ),
     );
     return this.inTime(writing, deadlineMonoMs, notDecidedInTime);
+  }
+
+  private withCached<T>(place: KeyPlace, work: () => Promise<T>): Promise<T> {
+    return this.copies.whenCached(place)?.then(work) ?? work();
   }
 
   /** Other nodes are asked with a limit of time; our own disk, on which a leader's part rests, may hang. */
@@ -164,8 +173,17 @@ export class StrongKeys implements KeyProtocol {
   }
 
   private async writeHere(write: PendingWrite): Promise<CoordinatedWrite> {
+    const fetching = this.whenRetriesCached(write);
+    if (fetching !== undefined) await fetching;
     await this.prepared();
     return this.writes.write({ ...write, sets: this.owners.setsOf(write.place) });
+  }
+
+  /** The record says which entries of the archive a write looks up. Damage is for the write itself to meet. */
+  private whenRetriesCached({ place, request }: PendingWrite): Promise<void> | undefined {
+    const held = attempt(CorruptionError, () => this.copies.read(place).single);
+    const digest = request.idempotencyKey === "" ? undefined : digestOfKey(request.idempotencyKey);
+    return held && this.archive.whenCached(place, held, digest);
   }
 
   /** The disk has room, and programs that know nothing of strong keys leave it alone from now on. */
@@ -227,6 +245,8 @@ export class StrongKeys implements KeyProtocol {
     budgetMs: number,
   ): Promise<ReplicaReply> {
     const place = this.node.locate(question.internalKey);
+    const fetching = this.copies.whenCached(place);
+    if (fetching !== undefined) await fetching;
     if (question.kind === "look") return this.copies.look(place, question.knownDigest);
     if (question.kind === "settle") {
       const source = question.isPassedOn ? "owner" : "node";

@@ -61,6 +61,12 @@ export class CollectAnswers {
 
   /** One for each item, in order; settles when what it says is on disk. */
   async verdicts(request: CollectRequest): Promise<CollectVerdict[]> {
+    const keys = request.items.flatMap(({ internalKey }) => [
+      internalKey,
+      ...this.node.hints.keysOf(internalKey),
+    ]);
+    const fetching = this.node.store.whenAllCached(keys);
+    if (fetching !== undefined) await fetching;
     const { view, id } = this.node;
     const items = request.items.map((item) => this.placed(item, request.partition));
     // A collector that does not know of the newest layout does not know all owners.

@@ -178,6 +178,8 @@ export class Suspects implements MergeGate {
   /** Answers topic `held`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const request = HELD.decode(body);
+    const fetching = this.node.store.whenCached(request.internalKey);
+    if (fetching !== undefined) await fetching;
     const place = this.node.locate(request.internalKey);
     if (request.kind === "ask") {
       const { entries } = request;
@@ -229,6 +231,7 @@ export class Suspects implements MergeGate {
    */
   async review(internalKey: Uint8Array): Promise<"kept" | "withdrawn"> {
     const { node } = this;
+    await node.store.whenCached(internalKey);
     const place = node.locate(internalKey);
     const { partition } = place;
     const own = this.evidence.recordOf(place);

@@ -168,6 +168,8 @@ export class ChangeFeed implements RecordObserver {
     here: FeedPosition,
   ): Promise<Changes> {
     const { keys, end } = this.#notes.since(since, prefix);
+    const fetching = this.#node.store.whenAllCached([...keys]);
+    if (fetching !== undefined) await fetching;
     const news = new News(this.#node, this.#node.store);
     for (const internalKey of keys) {
       const stored = this.#node.store.get(internalKey);

@@ -11,6 +11,7 @@ import {
   unpackBlock,
 } from "../table/table-file.ts";
 import { type BlobReference, blobSalt } from "./blob.ts";
+import type { CacheProbe } from "../cold/cache-probe.ts";
 
 /** For the jobs of workers, which may read in any number of blobs. */
 const OPEN_FILES_MAX = 64;
@@ -38,6 +39,11 @@ export class BlobReader {
     const value = unpackBlock(section, this.compression, file.path, offset);
     if (value.length !== valueBytes) throw damagedSection(file.path, offset);
     return value;
+  }
+
+  /** Whether `read` would find the value in the page cache. Throws as `open`. */
+  isCached({ blobId, offset, sectionBytes }: BlobReference, probe: CacheProbe): boolean {
+    return probe.isCached(this.open(blobId), offset, sectionBytes);
   }
 
   /** The file is about to go. */

@@ -50,6 +50,11 @@ export abstract class EntryIterator {
   /** Requires `isValid`. */
   abstract previous(): void;
 
+  /** Whether `valueBytes` can be read without the disk; its `CacheProbe` notes a miss. Requires `isValid`. */
+  isValueCached(): boolean {
+    return true;
+  }
+
   seekToFirst(): void {
     this.seek(EMPTY_BYTES);
   }

@@ -8,20 +8,27 @@ import { compareBytes } from "../../base/bytes.ts";
 import type { Table } from "../table/table.ts";
 import { TableIterator } from "../table/table-iterator.ts";
 import { EntryIterator } from "./entry-iterator.ts";
+import type { CacheProbe } from "../cold/cache-probe.ts";
 
 export class LevelIterator extends EntryIterator {
   private readonly tables: readonly Table[];
+  private readonly probe: CacheProbe | undefined;
   private openIndex = -1;
-  private current: EntryIterator | undefined;
+  private current: TableIterator | undefined;
 
   /** @param tables ascending and disjoint */
-  constructor(tables: readonly Table[]) {
+  constructor(tables: readonly Table[], probe?: CacheProbe) {
     super();
+    this.probe = probe;
     this.tables = tables;
   }
 
   get valueBytes(): Uint8Array {
     return this.standing().valueBytes;
+  }
+
+  override isValueCached(): boolean {
+    return this.standing().isValueCached();
   }
 
   seek(key: Uint8Array): void {
@@ -71,14 +78,15 @@ export class LevelIterator extends EntryIterator {
       if (index !== from && step > 0) iterator.seekToFirst();
       else if (index !== from) iterator.seekToLast();
       if (iterator.isValid) return this.standWith(iterator);
+      if (this.probe?.hasMissed === true) break;
     }
     this.isValid = false;
   }
 
-  private open(index: number): EntryIterator {
+  private open(index: number): TableIterator {
     this.isValid = false;
     if (this.openIndex !== index || this.current === undefined) {
-      this.current = new TableIterator(this.tables[index]!);
+      this.current = new TableIterator(this.tables[index]!, false, this.probe);
       this.openIndex = index;
     }
     return this.current;

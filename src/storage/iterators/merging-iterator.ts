@@ -33,6 +33,10 @@ export class MergingIterator extends EntryIterator {
     return this.runs[this.heap[0]!]!.valueBytes;
   }
 
+  override isValueCached(): boolean {
+    return this.runs[this.heap[0]!]!.isValueCached();
+  }
+
   seek(key: Uint8Array): void {
     this.isValid = false;
     for (const run of this.runs) run.seek(key);

@@ -1,9 +1,16 @@
-/** What a reader may see of a run: no deleted entries, and none that may have been replaced by what was lost. */
+/**
+ * What a reader may see of a run: no deleted entries, and none that may have been replaced by what was lost. A move
+ * blocks until it is done; `ScanIterator` has moves of bounded cost.
+ */
+import { compareRanges } from "../../base/bytes.ts";
 import { type LostRange, lostRangeOf } from "../levels/lost-ranges.ts";
 import { DELETE_ENTRY, EntryIterator } from "./entry-iterator.ts";
 
 export class VisibleIterator extends EntryIterator {
-  private readonly source: EntryIterator;
+  /** Where moves end, even among deletions: exclusive going forwards, inclusive going backwards. */
+  limit: Uint8Array | undefined = undefined;
+  protected readonly source: EntryIterator;
+  protected isForward = true;
   private readonly lostRanges: readonly LostRange[];
 
   /** @param lostRanges entries in one of them are hidden, unless they are newer than all that it has lost */
@@ -18,36 +25,56 @@ export class VisibleIterator extends EntryIterator {
   }
 
   seek(key: Uint8Array): void {
-    this.source.seek(key);
-    this.settle(true);
+    this.isForward = true;
+    this.jump(key);
+    this.skipHidden();
   }
 
   seekBefore(key: Uint8Array): void {
-    this.source.seekBefore(key);
-    this.settle(false);
+    this.isForward = false;
+    this.jump(key);
+    this.skipHidden();
   }
 
   next(): void {
-    this.source.next();
-    this.settle(true);
+    this.isForward = true;
+    this.step();
+    this.skipHidden();
   }
 
   previous(): void {
-    this.source.previous();
-    this.settle(false);
+    this.isForward = false;
+    this.step();
+    this.skipHidden();
+  }
+
+  protected jump(key: Uint8Array): void {
+    this.isValid = false;
+    if (this.isForward) this.source.seek(key);
+    else this.source.seekBefore(key);
+  }
+
+  protected step(): void {
+    this.isValid = false;
+    if (this.isForward) this.source.next();
+    else this.source.previous();
   }
 
   /** Moves on to the first entry that may be seen. */
-  private settle(isForward: boolean): void {
-    const { source } = this;
-    while (source.isValid && this.isHidden())
-      if (isForward) source.next();
-      else source.previous();
-    this.isValid = source.isValid;
-    if (source.isValid) this.standWith(source);
+  protected skipHidden(): void {
+    for (; this.isWithinLimit(); this.step())
+      if (!this.isHidden()) return this.standWith(this.source);
   }
 
-  private isHidden(): boolean {
+  protected isWithinLimit(): boolean {
+    const { source, limit } = this;
+    if (!source.isValid || limit === undefined) return source.isValid;
+    const { keyBytes, keyStart, keyEnd } = source;
+    const order = compareRanges(keyBytes, keyStart, keyEnd, limit, 0, limit.length);
+    return this.isForward ? order < 0 : order >= 0;
+  }
+
+  protected isHidden(): boolean {
     const { source, lostRanges } = this;
     if (source.kind === DELETE_ENTRY) return true;
     if (lostRanges.length === 0) return false;

@@ -22,10 +22,12 @@ import {
 import { DecodedBlock } from "./decoded-block.ts";
 import { valueEndIn, valueStartIn } from "./block-stub.ts";
 import type { Table } from "./table.ts";
+import type { CacheProbe } from "../cold/cache-probe.ts";
 
 export class TableIterator extends EntryIterator {
   private readonly table: Table;
   private readonly isForMerge: boolean;
+  private readonly probe: CacheProbe | undefined;
   private readonly cursor = new BlockCursor();
   private readonly decoded = new DecodedBlock();
   private blockIndex = -1;
@@ -45,9 +47,11 @@ export class TableIterator extends EntryIterator {
    *
    * @param isForMerge references to blobs are not followed, but are the values of entries of kind `BLOB_ENTRY`; large
    *   blocks are loaded whole at once
+   * @param probe is asked before each block; where the block is cold, the iterator ends
    */
-  constructor(table: Table, isForMerge = false) {
+  constructor(table: Table, isForMerge = false, probe?: CacheProbe) {
     super();
+    this.probe = probe;
     this.table = table;
     this.isForMerge = isForMerge;
   }
@@ -56,6 +60,27 @@ export class TableIterator extends EntryIterator {
     if (this.reference !== undefined)
       return (this.farBytes ??= this.table.blobs.read(this.reference));
     return this.isStub ? (this.farBytes ??= this.loadWholeBlock()) : this.blockBytes;
+  }
+
+  override isValueCached(): boolean {
+    const { reference, probe } = this;
+    if (reference === undefined || probe === undefined || this.farBytes !== undefined) return true;
+    return this.table.blobs.isCached(reference, probe);
+  }
+
+  /** About the piece of the index that a seek to `key` searches. */
+  private isIndexCold(key: Uint8Array, find: "find" | "findBefore"): boolean {
+    const { probe, table } = this;
+    if (probe?.isOn !== true) return false;
+    return !table.isRunCached(table.index.directory.runs[find](key), probe.isCached);
+  }
+
+  private isDataCold(index: number): boolean {
+    return this.probe?.isOn === true && !this.table.isDataCached(index, this.probe.isCached);
+  }
+
+  private isBlockCold(index: number): boolean {
+    return this.probe?.isOn === true && !this.table.isBlockCached(index, this.probe.isCached);
   }
 
   private loadWholeBlock(): Uint8Array {
@@ -67,16 +92,19 @@ export class TableIterator extends EntryIterator {
   }
 
   seek(key: Uint8Array): void {
+    if (this.isIndexCold(key, "find")) return this.end();
     const index = this.table.index.find(key);
     if (index < 0) return this.firstOfBlock(0);
+    if (this.isDataCold(index)) return this.end();
     this.load(index);
     if (this.search(key)) this.takeFromCursor();
     else this.firstOfBlock(index + 1);
   }
 
   seekBefore(key: Uint8Array): void {
+    if (this.isIndexCold(key, "findBefore")) return this.end();
     const index = this.table.index.findBefore(key);
-    if (index < 0) return this.end();
+    if (index < 0 || this.isDataCold(index)) return this.end();
     this.load(index);
     this.decode();
     this.takeDecoded(this.decoded.countBefore(key) - 1);
@@ -105,7 +133,7 @@ export class TableIterator extends EntryIterator {
   }
 
   private firstOfBlock(index: number): void {
-    if (index >= this.table.index.blockCount) return this.end();
+    if (index >= this.table.index.blockCount || this.isBlockCold(index)) return this.end();
     this.load(index);
     this.cursor.open(this.blockBytes, this.blockStart, this.blockEnd);
     if (this.advance()) this.takeFromCursor();
@@ -169,7 +197,7 @@ export class TableIterator extends EntryIterator {
   /** Stands on entry `at` of the decoded block, or, where `at` is -1, on the last entry of the block before. */
   private takeDecoded(at: number): void {
     if (at < 0) {
-      if (this.blockIndex === 0) return this.end();
+      if (this.blockIndex === 0 || this.isBlockCold(this.blockIndex - 1)) return this.end();
       this.load(this.blockIndex - 1);
       this.decode();
       return this.takeDecoded(this.decoded.count - 1);

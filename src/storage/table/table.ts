@@ -19,7 +19,7 @@ import { BlockCursor, searchBlock } from "../../kernels/block-kernels.ts";
 import { bloomMayContain } from "../../kernels/kernels.ts";
 import { type Disk, DiskError, type DiskFile } from "../../ports/disk.ts";
 import type { BlobReader } from "../blobs/blob-reader.ts";
-import { decodeReference } from "../blobs/blob.ts";
+import { type BlobReference, decodeReference } from "../blobs/blob.ts";
 import {
   BLOB_ENTRY,
   type EntryKind,
@@ -33,6 +33,7 @@ import { isSectionIntact, TRAILER_BYTES } from "./section.ts";
 import { type FileRange, runOf, SparseIndex } from "./sparse-index.ts";
 import { damagedSection, TableFile, unpackBlock } from "./table-file.ts";
 import type { TableMetadata } from "./table-metadata.ts";
+import type { CacheProbe } from "../cold/cache-probe.ts";
 
 /** `map`: uncompressed blocks are served from the page cache. `read`: every block by `pread`, for unverified files. */
 export type ReadMode = "map" | "read";
@@ -137,27 +138,36 @@ export class Table {
   }
 
   /**
-   * Can the block of `key` be loaded without waiting for the disk? Asks `isCached` about the piece of the index, and
-   * only where that is there about the block, so a cold key takes two rounds. Throws `CorruptionError`.
+   * Goes the way of `get` behind the Bloom filter, as far as the page cache has the bytes: the piece of the index, the
+   * block, the blob. True where a lookup ends here, at the key or at cold bytes. Throws `CorruptionError`.
    */
-  isKeyCached(key: Uint8Array, isCached: IsCached): boolean {
-    const run = this.index.directory.runs.find(key);
-    if (run < 0) return true;
-    if (!this.isRangeCached(this.index.indexPieceOf(run), isCached)) return false;
-    return this.isDataCached(this.index.find(key), isCached);
+  probe(key: Uint8Array, probe: CacheProbe): boolean {
+    if (!this.isRunCached(this.index.directory.runs.find(key), probe.isCached)) return true;
+    const blockIndex = this.index.find(key);
+    if (blockIndex < 0) return false;
+    if (!this.isDataCached(blockIndex, probe.isCached)) return true;
+    if (!this.search(blockIndex, key)) return false;
+    if (this.cursor.kind === BLOB_ENTRY) this.blobs.isCached(this.referenceIn(blockIndex), probe);
+    this.letGoOfLarge();
+    return true;
   }
 
-  /** As `isKeyCached`, for the block with this number. */
+  /** Can the run's piece of the index be searched without waiting for the disk? True for -1, which is no run. */
+  isRunCached(run: number, isCached: IsCached): boolean {
+    return run < 0 || this.isRangeCached(this.index.indexPieceOf(run), isCached);
+  }
+
+  /** Asks about the block's piece of the index, and then about the block. Throws `CorruptionError`. */
   isBlockCached(block: number, isCached: IsCached): boolean {
-    if (!this.isRangeCached(this.index.indexPieceOf(runOf(block)), isCached)) return false;
-    return this.isDataCached(block, isCached);
+    return this.isRunCached(runOf(block), isCached) && this.isDataCached(block, isCached);
   }
 
   isRangeCached({ offset, length }: FileRange, isCached: IsCached): boolean {
     return length === 0 || isCached(this.tableFile.file, offset, length);
   }
 
-  private isDataCached(block: number, isCached: IsCached): boolean {
+  /** Requires that the block's piece of the index is cached. */
+  isDataCached(block: number, isCached: IsCached): boolean {
     const offset = this.index.blockOffset(block);
     return isCached(this.tableFile.file, offset, this.index.blockEnd(block) - offset);
   }
@@ -176,16 +186,8 @@ export class Table {
   ): boolean {
     if (!bloomMayContain(this.bloom, h0, h1, h2, h3)) return false;
     const blockIndex = this.index.find(key);
-    if (blockIndex < 0) return false;
-    this.loadBlock(blockIndex, true);
+    if (blockIndex < 0 || !this.search(blockIndex, key)) return false;
     const { cursor } = this;
-    try {
-      if (!searchBlock(this.loadedBytes, this.loadedStart, this.loadedEnd, key, cursor))
-        return false;
-    } catch (thrown) {
-      throw this.blockError(blockIndex, thrown);
-    }
-    if (!cursor.exact) return false;
     result.sequence = cursor.sequence;
     if (cursor.kind === BLOB_ENTRY) this.followReference(blockIndex, result);
     else {
@@ -199,11 +201,26 @@ export class Table {
     return true;
   }
 
-  private followReference(blockIndex: number, result: EntryLookup): void {
+  /** Loads the block. True where the cursor is on `key`. */
+  private search(blockIndex: number, key: Uint8Array): boolean {
+    this.loadBlock(blockIndex, true);
+    const { cursor } = this;
+    try {
+      return (
+        searchBlock(this.loadedBytes, this.loadedStart, this.loadedEnd, key, cursor) && cursor.exact
+      );
+    } catch (thrown) {
+      throw this.blockError(blockIndex, thrown);
+    }
+  }
+
+  private referenceIn(blockIndex: number): BlobReference {
     const { valueStart, valueEnd } = this.cursor;
-    const reference = this.decoding(blockIndex, () =>
-      decodeReference(this.loadedBytes, valueStart, valueEnd),
-    );
+    return this.decoding(blockIndex, () => decodeReference(this.loadedBytes, valueStart, valueEnd));
+  }
+
+  private followReference(blockIndex: number, result: EntryLookup): void {
+    const reference = this.referenceIn(blockIndex);
     result.kind = PUT_ENTRY;
     result.valueBytes = this.blobs.read(reference);
     result.valueStart = 0;

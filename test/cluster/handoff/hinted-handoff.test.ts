@@ -430,7 +430,7 @@ test("a power loss at any moment of the replay loses no hint", async () => {
     world.set(B, "alive");
     await world.pass(LATEST_START_MS);
     const next = await world.restart("power-loss");
-    const kept = next.hints.page(B, undefined, 10, 1e6).map(({ internalKey }) => internalKey);
+    const kept = next.hints.page(B, undefined, 10, 1e6).hints.map(({ internalKey }) => internalKey);
     for (let i = 0; i < 6; i++) {
       const isKept = kept.some((key) => Buffer.compare(key, keyOf(`k${1000 + i}`)) === 0);
       expect(isKept || next.peers.valuesAt(B, `k${1000 + i}`) !== "").toBe(true);

@@ -34,7 +34,7 @@ import { codeOf } from "../../support/one-node.ts";
 
 const MIB = 1024 * 1024;
 const only = (world: HintWorld, target = B): Record =>
-  decodeRecord(world.hints.page(target, undefined, 10, MIB)[0]!.hint.record);
+  decodeRecord(world.hints.page(target, undefined, 10, MIB).hints[0]!.hint.record);
 
 test("a hint is the merged state of all that was written meanwhile", async () => {
   const world = await HintWorld.start();
@@ -101,7 +101,7 @@ test("the memory of every Idempotency-Key goes along, the newest sixteen", async
   }));
   for (const side of [...sides, sides[9]!])
     await world.hints.add(B, keyOf("k"), stateOf("v"), side);
-  const { hint } = world.hints.page(B, undefined, 1, MIB)[0]!;
+  const { hint } = world.hints.page(B, undefined, 1, MIB).hints[0]!;
   const kept = [...sides.slice(1, 9), ...sides.slice(10), sides[9]!];
   expect(hint.sides.map(({ key }) => key[3])).toEqual(kept.map(({ key }) => key[3]));
   expect(hint.sides.at(-1)!.value).toEqual(sides[9]!.value);
@@ -125,7 +125,7 @@ test("the window opens again when the oldest hints are delivered, not while a fl
   await world.add("old", "v");
   world.clock.advance(HOUR / 2);
   await world.add("young", "v");
-  const [old, young] = world.hints.page(B, undefined, 2, MIB);
+  const [old, young] = world.hints.page(B, undefined, 2, MIB).hints;
   await world.hints.remove(B, young!);
   world.clock.advance(HOUR / 2 + 1);
   expect(await codeOf(world.add("k", "v"))).toBe("unavailable");
@@ -138,7 +138,7 @@ test("a sweep finds the oldest hint that is left", async () => {
   await world.add("old", "v");
   world.clock.advance(HOUR / 2);
   await world.add("young", "v");
-  await world.hints.remove(B, world.hints.page(B, undefined, 1, MIB)[0]!);
+  await world.hints.remove(B, world.hints.page(B, undefined, 1, MIB).hints[0]!);
   world.clock.advance(HOUR / 2 + 1);
   expect(world.hints.isSweepDue(B)).toBe(true);
   await world.hints.sweep(B);
@@ -194,7 +194,7 @@ test("what is older than its time to live is dropped, its target marked in the s
   await world.hints.sweep(B);
   const next = await world.restart("power-loss");
   expect(next.held()).toBe(1);
-  expect(next.hints.page(B, undefined, 9, MIB)[0]!.internalKey).toEqual(keyOf("young"));
+  expect(next.hints.page(B, undefined, 9, MIB).hints[0]!.internalKey).toEqual(keyOf("young"));
   expect(next.hints.needsRepair.has(B)).toBe(true);
 });
 
@@ -219,7 +219,7 @@ test("a hint that grows is as old as its oldest part", async () => {
   await world.add("k", "old");
   world.clock.advance(1000);
   await world.add("k", "new", 2);
-  expect(world.hints.page(B, undefined, 1, MIB)[0]!.hint.storedAtMs).toBe(startMs);
+  expect(world.hints.page(B, undefined, 1, MIB).hints[0]!.hint.storedAtMs).toBe(startMs);
 });
 
 test("hints are found at the start, by target", async () => {
@@ -261,7 +261,7 @@ test("hints that vanish with their table are not counted for ever", async () => 
   await world.add("a", "v");
   await world.opened.store.apply(new WriteBatch().delete(hintKey(B, keyOf("a"))));
   expect(world.held()).toBe(1);
-  expect(world.hints.page(B, undefined, 9, MIB)).toEqual([]);
+  expect(world.hints.page(B, undefined, 9, MIB).hints).toEqual([]);
   expect(world.held()).toBe(0);
   expect(world.hints.needsRepair.has(B)).toBe(true);
 });
@@ -298,12 +298,12 @@ test("a hint of a later version stays as it is, keeps nobody from those behind i
   const key = hintKey(B, keyOf("b"));
   const later = new Uint8Array([9, ...world.opened.store.get(key)!.value.subarray(1)]);
   await world.opened.store.apply(new WriteBatch().put(key, later));
-  const readable = world.hints.page(B, undefined, 9, MIB);
+  const readable = world.hints.page(B, undefined, 9, MIB).hints;
   expect(readable.map(({ hint }) => textOf(decodeRecord(hint.record)))).toEqual(["a", "c"]);
   for (const hint of readable) await world.hints.remove(B, hint);
   expect(world.hints.needsRepair.has(B)).toBe(false);
   // Nothing else is left to deliver: a change of the ring that waits for that need not wait for the one.
-  expect(world.hints.holdsUpTo(Infinity)).toBe(false);
+  expect(await world.hints.holdsUpTo(Infinity)).toBe(false);
   expect([world.held(), world.hints.needsRepair.has(B)]).toEqual([0, true]);
   expect(world.opened.store.get(key)!.value).toEqual(later);
 });
@@ -311,11 +311,11 @@ test("a hint of a later version stays as it is, keeps nobody from those behind i
 test("a hint is removed only as it was delivered", async () => {
   const world = await HintWorld.start();
   await world.add("k", "1", 1);
-  const delivered = world.hints.page(B, undefined, 1, MIB)[0]!;
+  const delivered = world.hints.page(B, undefined, 1, MIB).hints[0]!;
   await world.add("k", "2", 2);
   await world.hints.remove(B, delivered);
   expect(textOf(only(world))).toBe("2");
-  await world.hints.remove(B, world.hints.page(B, undefined, 1, MIB)[0]!);
+  await world.hints.remove(B, world.hints.page(B, undefined, 1, MIB).hints[0]!);
   await world.hints.remove(B, delivered);
   expect(world.hints.heldFor(B)).toEqual({ count: 0, bytes: 0, oldestMs: 0 });
 });
@@ -327,13 +327,13 @@ test("a page is bounded in hints and bytes, and pages together are all hints in 
   await world.add("z", "of another target", 1, C);
   const seen: Uint8Array[] = [];
   for (let after: Uint8Array | undefined; ; after = seen.at(-1)) {
-    const page = world.hints.page(B, after, 2, MIB);
+    const page = world.hints.page(B, after, 2, MIB).hints;
     expect(page.length).toBeLessThanOrEqual(2);
     if (page.length === 0) break;
     seen.push(...page.map(({ internalKey }) => internalKey));
   }
   expect(seen).toEqual(names.sort().map(keyOf));
-  expect(world.hints.page(B, undefined, 9, 101)).toHaveLength(1);
+  expect(world.hints.page(B, undefined, 9, 101).hints).toHaveLength(1);
 });
 
 test("compaction keeps hints whatever the time", async () => {
@@ -341,7 +341,7 @@ test("compaction keeps hints whatever the time", async () => {
   await world.add("k", "v");
   const retain = retainEntries({ nowMs: 1e15 });
   const key = hintKey(B, keyOf("k"));
-  const { value } = world.hints.page(B, undefined, 1, MIB)[0]!;
+  const { value } = world.hints.page(B, undefined, 1, MIB).hints[0]!;
   expect(retain(key, 0, key.length, value, 0, value.length)).toBe(true);
 });
 
@@ -399,7 +399,7 @@ async function take(world: HintWorld, model: Model, step: Step): Promise<HintWor
     model.set(place, merge(model.get(place) ?? [], step.record));
     return world;
   }
-  const page = world.hints.page(target, undefined, 9, MIB);
+  const page = world.hints.page(target, undefined, 9, MIB).hints;
   const stored = page[step.which];
   if (stored === undefined) return world;
   await world.hints.remove(target, stored);
@@ -409,7 +409,7 @@ async function take(world: HintWorld, model: Model, step: Step): Promise<HintWor
 
 function contentOf(world: HintWorld): string[] {
   return [B, C].flatMap((target) => {
-    const page = world.hints.page(target, undefined, 9, MIB);
+    const page = world.hints.page(target, undefined, 9, MIB).hints;
     const bytes = page.reduce((sum, { value }) => sum + value.length + 11 + keyOf("a").length, 0);
     expect(world.hints.heldFor(target)).toMatchObject({ count: page.length, bytes });
     return page.map(({ internalKey, hint }) => {

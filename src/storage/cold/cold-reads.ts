@@ -1,0 +1,135 @@
+/**
+ * Keeps reads from blocking the event loop on the disk (docs/decisions/cold-reads.md).
+ *
+ * A reader first tries its read with a `CacheProbe`, which stops it before bytes that the page cache lacks. It waits
+ * for these and tries again: a lookup may need a piece of an index, then a block, then a blob. Waiting is only a hint.
+ * The real read is the same synchronous one with or without it, and blocks if the bytes have been evicted again.
+ *
+ * Asking costs about as much as a warm lookup. So while the tables fit into memory and nothing has been cold for a
+ * while, only a sample of the readers asks. A store starts by asking always: after a reboot a small one is cold, too.
+ */
+import type { StorePorts } from "../store-ports.ts";
+import type { FailStop } from "../failure.ts";
+import { ReadPath } from "../read-path.ts";
+import type { ViewOwner } from "../store-view.ts";
+import { dataBytesOf } from "../table/table-metadata.ts";
+import { CacheProbe } from "./cache-probe.ts";
+import { FetchQueue } from "./fetch-queue.ts";
+
+/** After this time a reader stops waiting and blocks. */
+export const COLD_WAIT_MS_MAX = 2000;
+/** And after this many waits in a row: its bytes are evicted as fast as they arrive. */
+const ROUNDS_MAX = 32;
+/** After this many questions without a miss, a store that fits into memory goes over to sampling. */
+export const WARM_QUESTIONS = 4096;
+/** One reader in so many asks then. A prime, so that it does not keep step with the readers of one request. */
+export const SAMPLE_EVERY = 61;
+/** The tables fit into memory while they take no more than this share of it. */
+const FITTING_SHARE = 0.5;
+
+export class ColdReads {
+  readonly counters = {
+    /** Times that a reader has waited for the disk without blocking. */
+    waits: 0,
+    /** Readers that gave up waiting, and blocked. */
+    abandoned: 0,
+  };
+  readonly #ports: StorePorts;
+  readonly #views: ViewOwner;
+  readonly #queue: FetchQueue;
+  readonly #reader = new ReadPath();
+  readonly #probe = new CacheProbe();
+  #isSampling = false;
+  #skipped = 0;
+  #warmQuestions = 0;
+
+  constructor(ports: StorePorts, views: ViewOwner, failStop: FailStop) {
+    this.#ports = ports;
+    this.#views = views;
+    this.#queue = new FetchQueue(ports.clock, failStop);
+    this.#probe.isOn = true;
+  }
+
+  /** Decides for one reader whether it asks the page cache. */
+  shouldAsk(): boolean {
+    if (this.#isSampling && ++this.#skipped < SAMPLE_EVERY) return false;
+    this.#skipped = 0;
+    const { cacheBytes } = this.#ports.disk;
+    if (cacheBytes === undefined || this.#queue.isStopped) return false;
+    if (++this.#warmQuestions >= WARM_QUESTIONS) {
+      this.#warmQuestions = 0;
+      this.#isSampling = this.#fitsInto(cacheBytes * FITTING_SHARE);
+    }
+    return true;
+  }
+
+  /** For a caller that `shouldAsk`. The keys are fetched side by side, and must not change meanwhile. */
+  whenCached(keys: readonly Uint8Array[]): Promise<void> | undefined {
+    const probe = this.#probe;
+    const tryLookups = (): void => {
+      for (const key of keys) this.#reader.probe(this.#views.current, key, probe);
+    };
+    tryLookups();
+    return probe.hasMissed ? this.#retryLookups(tryLookups) : undefined;
+  }
+
+  async #retryLookups(tryLookups: () => void): Promise<void> {
+    const patience = this.patience();
+    while (this.#probe.hasMissed) {
+      // The pin keeps the files open: a closed descriptor may be given to another file.
+      const view = this.#views.pin();
+      const isWorthRetrying = await this.waitFor(this.#probe, patience);
+      this.#views.release(view);
+      if (isWorthRetrying) tryLookups();
+      else return;
+    }
+  }
+
+  /** For the waits of one read. */
+  patience(): Patience {
+    return { deadlineMs: this.#ports.clock.monoMs() + COLD_WAIT_MS_MAX, rounds: 0 };
+  }
+
+  /** Waits for what `probe` has missed, whose files the caller keeps open. False where the reader should block. */
+  async waitFor(probe: CacheProbe, patience: Patience): Promise<boolean> {
+    const misses = probe.takeMisses();
+    const queue = this.#queue;
+    this.#isSampling = false;
+    this.#warmQuestions = 0;
+    if (queue.isStopped) return false;
+    if (!queue.isFull && patience.rounds++ < ROUNDS_MAX) {
+      this.counters.waits++;
+      await queue.whenFetched(misses, patience.deadlineMs);
+      if (this.#ports.clock.monoMs() < patience.deadlineMs) return !queue.isStopped;
+    }
+    this.counters.abandoned++;
+    return false;
+  }
+
+  /** Lets other work run. */
+  nextTurn(): Promise<void> {
+    return this.#ports.clock.sleep(0);
+  }
+
+  /** Ends all waits, while the tables are still open. */
+  stop(): void {
+    this.#queue.stop();
+  }
+
+  /** Stops at the limit, so the work is bounded by the memory and not by the store. */
+  #fitsInto(bytesMax: number): boolean {
+    let bytes = 0;
+    for (const level of this.#views.current.levels)
+      for (const { metadata } of level) {
+        bytes += dataBytesOf(metadata);
+        if (bytes > bytesMax) return false;
+      }
+    return bytes < bytesMax;
+  }
+}
+
+export interface Patience {
+  /** Monotonic. */
+  readonly deadlineMs: number;
+  rounds: number;
+}
