@@ -22,13 +22,13 @@ const examples = page.split(/^## /m).flatMap((section, index) => {
 /** What each prints, where the page says so or a reader would expect it. */
 const PRINTED: Readonly<Record<string, string>> = {
   first: "world\nundefined\n",
-  "Many keys": '[ "written", "written", "absent" ]\nu/1\nu/2\nu/1 Ada\nu/2 Grace\n',
+  "Batches and listings": '[ "written", "written", "absent" ]\nu/1\nu/2\nu/1 Ada\nu/2 Grace\n',
   "Files as streams": "23 of 23 bytes\nvideo/webm 23 true\nfilm\n",
   "Watch what changes": "2026/17 42\n",
-  "Change what is there": '[ "new" ] 1\n',
+  "Read-modify-write": '[ "new" ] 1\n',
   Siblings: "undefined\n",
   "Contexts and web forms": "",
-  "Levels and sessions": "mine\n",
+  "Consistency levels and sessions": "mine\n",
   "Tokens and certificates": "undefined\n",
 };
 
@@ -64,14 +64,14 @@ describe("docs/client.md", () => {
     expect(examples.map(({ heading }) => heading)).toEqual([
       "first",
       "Values",
-      "Many keys",
+      "Batches and listings",
       "Files as streams",
       "Watch what changes",
-      "Change what is there",
+      "Read-modify-write",
       "Siblings",
       "Contexts and web forms",
-      "Levels and sessions",
-      "When something fails",
+      "Consistency levels and sessions",
+      "Errors and retries",
       "Tokens and certificates",
     ]);
   });
@@ -82,6 +82,6 @@ describe("docs/client.md", () => {
     const expected = PRINTED[heading];
     if (expected !== undefined) expect(output).toBe(expected);
     if (heading === "Values") expect(output).toMatch(/^\[ "apple" \] Zoë 20\d\d-\S+Z\nitems\n$/);
-    if (heading === "When something fails") expect(output).toMatch(/^bad-ttl no\n400 \S+\n$/);
+    if (heading === "Errors and retries") expect(output).toMatch(/^bad-ttl no\n400 \S+\n$/);
   });
 });
