@@ -45,7 +45,7 @@ function ring(): Svg {
   const svg = new Svg(
     WIDTH,
     330,
-    `A ring of ${q} partitions, each with three of five nodes as its owners`,
+    `A ring of ${q} partitions, each with three of five nodes as its replicas`,
   );
   const [x, y] = [190, 165];
   for (let p = 0; p < q; p++)
@@ -74,19 +74,14 @@ function ring(): Svg {
   const left = 400;
   svg.text(left, 70, `cart/7 is in partition ${partition} of ${q}`, "bold");
   for (const [index, name] of list.entries()) {
-    const role = index < COPIES ? "keeps a copy" : "stands in when one of them is down";
+    const role = index < COPIES ? "replica" : "fallback node";
     svg.box(left, 90 + index * 30, 22, 22, COLOURS[Number(name.slice(1)) - 1]!, 4);
     svg
       .text(left + 34, 106 + index * 30, name, "bold")
       .text(left + 64, 106 + index * 30, role, "quiet");
   }
-  svg.text(left, 270, "Outside the first copy, inside the third.", "small quiet");
-  return svg.text(
-    left,
-    288,
-    `Each node has ${(q * COPIES) / 5} copies, give or take one.`,
-    "small quiet",
-  );
+  svg.text(left, 270, "Outer ring: first replica. Inner: third.", "small quiet");
+  return svg.text(left, 288, `A node holds about ${(q * COPIES) / 5} partitions.`, "small quiet");
 }
 
 /** A write that two of three have, and a read that asks two of three. */
@@ -130,7 +125,7 @@ function quorum(): Svg {
   svg.text(
     360,
     264,
-    `W + R > N:  ${w} + ${r} > ${n}, so one of those who answer has the write`,
+    `W + R > N:  ${w} + ${r} > ${n}, so the read quorum includes a replica that has the write`,
     "mid small quiet",
   );
   return svg;
@@ -204,7 +199,7 @@ function hints(): Svg {
       svg.text(
         left + 78,
         y + 15,
-        isDown ? "away" : isOld ? "catching up" : "new value",
+        isDown ? "down" : isOld ? "catching up" : "new value",
         "small quiet",
       );
     }
@@ -217,7 +212,7 @@ function hints(): Svg {
   return svg.text(
     360,
     236,
-    "A hint is the write itself with the name of its owner, on disk, and for three hours.",
+    "A hint is the write plus the name of its target replica. It is kept on disk for three hours.",
     "mid small quiet",
   );
 }
@@ -237,11 +232,7 @@ function merkle(): Svg {
     one.findIndex((word, at) => word !== other[at]) >> 1;
   const branch = differing(own.branches(), theirs.branches());
   const leaf = differing(own.leaves(branch), theirs.leaves(branch));
-  const svg = new Svg(
-    WIDTH,
-    280,
-    "Two trees differ in one leaf; the way there is three short questions",
-  );
+  const svg = new Svg(WIDTH, 280, "Two trees differ in one leaf; three short requests find it");
   const row = (y: number, cells: number, marked: number): number => {
     const wide = 680 / cells;
     for (let cell = 0; cell < cells; cell++)
@@ -260,7 +251,7 @@ function merkle(): Svg {
   svg.text(
     20,
     24,
-    "Are the roots equal? 8 bytes. Nearly always they are, and that was all.",
+    "Are the roots equal? 8 bytes. Usually they are, and the comparison ends.",
     "small quiet",
   );
   svg.text(20, 104, `which of ${BRANCH_COUNT} branches? 512 bytes`, "small quiet");
@@ -290,11 +281,11 @@ function lsm(): Svg {
   const svg = new Svg(
     WIDTH,
     330,
-    "A write goes to the log and to memory; memory becomes tables, and tables are merged",
+    "A write goes to the write-ahead log and the memtable, which is flushed to SSTables that are compacted",
   );
   svg.box(20, 40, 70, 40).text(55, 65, "write", "mid bold");
   svg.arrow(92, 52, 158, 38).arrow(92, 68, 158, 96);
-  svg.box(162, 16, 170, 40).text(247, 41, "log: synced to disk", "mid small");
+  svg.box(162, 16, 170, 40).text(247, 41, "write-ahead log, fsynced", "mid small");
   svg.box(162, 76, 170, 40, "a").text(247, 101, `memtable, ${mib(memtableBytes)}`, "mid small on");
   svg
     .line(20, 134, 560, 134, "faint dash")
@@ -305,7 +296,7 @@ function lsm(): Svg {
     {
       count: level0Trigger,
       width: 60,
-      size: `${level0Trigger} tables, then merged down`,
+      size: `${level0Trigger} SSTables, then compacted`,
       colour: "b",
     },
     { count: 6, width: 60, size: mib(levelBaseBytes), colour: "c" },
@@ -323,7 +314,7 @@ function lsm(): Svg {
   svg.arrow(608, 60, 338, 92, "line dash").arrow(655, 82, 655, 300, "line dash");
   return svg
     .text(648, 132, "newest first;", "end small quiet")
-    .text(648, 148, "a filter skips most tables", "end small quiet");
+    .text(648, 148, "Bloom filters skip most", "end small quiet");
 }
 
 if (import.meta.main)
