@@ -1,11 +1,11 @@
 /**
- * The author of a write: one node's local copy of the data, from one start that may have forgotten something to the
- * next.
+ * An actor is the author of a write: one incarnation of one node. A node starts a new incarnation whenever it may have
+ * lost data.
  *
  *   actor = node id (8 bytes) + incarnation (u32)      text: 24 hex digits, node id first, both big-endian
  *   dot   = actor + counter                            text: `actor.counter`
  *
- * Text order of actors is byte order, which the LWW order and every sorted list of entries use.
+ * The text order of actors equals their byte order, which the LWW order and every sorted list of entries use.
  */
 import { assert } from "../base/assert.ts";
 import { DecodeError } from "../base/byte-reader.ts";
@@ -26,10 +26,10 @@ export function makeActor(nodeId: Uint8Array, incarnation: number): Actor {
   return joinActor(hex(nodeId), incarnation);
 }
 
-/** Nearly every record of a node names one actor, so its text is kept. */
+/** Nearly every record of a node names the same actor, so its text form is cached. */
 let lastJoinedNode = "";
 let lastIncarnation = -1;
-let lastActor = "" as Actor; // never given out: no incarnation is -1
+let lastActor = "" as Actor; // never returned: no incarnation is -1
 
 /** From a node id in text form: 16 lower-case digits. */
 export function joinActor(node: string, incarnation: number): Actor {
@@ -58,7 +58,7 @@ export function writeNode(writer: ByteWriter, actor: Actor): void {
   for (let i = 0; i < NODE_ID_BYTES; i++) buffer[writer.length++] = splitNode[i]!;
 }
 
-/** The last actor taken apart: tokens, ETags and records of one answer name the same one. */
+/** Caches the last actor that was split: the tokens, ETags and records of one response name the same actor. */
 let splitActor: Actor | undefined;
 let splitIncarnation = 0;
 const splitNode = new Uint8Array(NODE_ID_BYTES);
@@ -69,7 +69,7 @@ function split(actor: Actor): void {
   splitActor = actor;
 }
 
-/** Throws `DecodeError` for text that is no actor. */
+/** Throws `DecodeError` if the text is not an actor. */
 export function parseActor(text: string): Actor {
   if (!ACTOR_TEXT.test(text))
     throw new DecodeError(`Cannot read actor: "${text}" is not 24 hex digits`);
@@ -80,7 +80,7 @@ export function dotText(actor: Actor, counter: number): string {
   return `${actor}.${counter}`;
 }
 
-/** The node that nearly every record names is the same one, so its text is kept. */
+/** Nearly every record names the same node, so its text form is cached. */
 const lastNodeBytes = new Uint8Array(NODE_ID_BYTES);
 let lastNode = "00".repeat(NODE_ID_BYTES);
 
@@ -105,7 +105,7 @@ export function readNode(reader: ByteReader): string {
   return nodeAt(reader.bytes, at);
 }
 
-/** What is sorted by actor, in groups that have a node in common: its id is written once for each. */
+/** Groups entries, which are sorted by actor, by their node, so that each node id is written once. */
 export function groupByNode<Entry extends { readonly actor: Actor }>(
   entries: readonly Entry[],
 ): Entry[][] {

@@ -1,10 +1,10 @@
 /**
- * The one bound on a record's vector (docs/decisions/context-bound.md). Entries without values are kept, because they
- * say what is superseded; but a node that stops uncleanly a thousand times would leave a thousand of them in a hot key.
- * Above `RECORD_ENTRIES_MAX` the oldest retired incarnations are folded away: entries without values of a node of which
- * the record knows a newer incarnation, smallest counter first.
+ * The only bound on the version vector of a record (docs/decisions/context-bound.md). Entries without values are kept,
+ * because they record which versions are superseded. A node that stops uncleanly a thousand times would leave a
+ * thousand of them in a hot key. Above `RECORD_ENTRIES_MAX`, retired incarnations are pruned, smallest counter first.
+ * An entry is retired if it has no values and the record has a newer incarnation of the same node.
  *
- * Only a mint folds, never a merge, so merging stays a join.
+ * Only a new write prunes. A merge never does, so merging stays a join.
  */
 import { incarnationOf, nodeOf } from "./actor.ts";
 import type { Entry, Siblings } from "./siblings.ts";
@@ -20,7 +20,7 @@ export function boundEntries<P>(state: Siblings<P>): Siblings<P> {
   return state.filter((entry) => !folded.has(entry));
 }
 
-/** Entries are sorted, so a newer incarnation of the same node stands right behind. */
+/** Entries are sorted, so a newer incarnation of the same node is the next entry. */
 function isRetired<P>(state: Siblings<P>, index: number): boolean {
   const next = state[index + 1];
   const own = state[index]!;

@@ -1,8 +1,8 @@
 /**
- * What somebody has seen of one key: a version vector plus single dots.
+ * A causal context lists the versions of one key that a client has seen: a version vector plus single dots.
  *
- * (a, n) in the vector covers every dot of `a` up to n. A single dot covers itself only: the token of a write names its
- * own value without claiming siblings that the writer never saw.
+ * (a, n) in the vector covers every dot of `a` up to n. A single dot covers only itself, so the token of a write can
+ * name its own value without covering siblings that the writer never saw.
  *
  * Invariant: entries sorted by actor, distinct, counters at least 1; dots sorted, none covered by the vector.
  */
@@ -20,7 +20,7 @@ export interface CausalContext {
 
 export const EMPTY_CONTEXT: CausalContext = { entries: [], dots: [] };
 
-/** How far the vector reaches for `actor`; 0 for not at all. */
+/** The counter of `actor` in the vector; 0 if it has none. */
 export function counterOf(context: CausalContext, actor: Actor): number {
   for (const entry of context.entries) if (entry.actor === actor) return entry.counter;
   return 0;

@@ -1,17 +1,15 @@
 /**
- * What a change makes of a key's state: the part of `write-decision.ts` for values that merge by themselves
- * (`parts.ts`).
+ * Applies a PATCH to the state of a key. This is the counterpart of `write-decision.ts` for CRDTs (`parts.ts`).
  *
- *   increment     replaces the minter's own part of that count, and no other: a total has one author
- *   add, set      replace the parts of that member or field that the minter sees
- *   remove        replaces them by nothing
- *   delete        replaces all parts of that field by nothing
+ *   increment     replaces only the coordinator's own part of the counter, because each total has one author
+ *   add, set      replace the parts of the member or field that the coordinator sees
+ *   remove        removes these parts
+ *   delete        removes all parts of the field
  *
- * - Each new part has a dot of its own, one after the other.
- * - Of counts that go, a memo keeps how far they had come (`memos.ts`). Every change lists its newest dot, if need be
- *   that of an empty memo: a replica that knows this dot knows what was removed.
- * - What is deleted or has expired, and what is of another kind than the one that people see, goes with the next
- *   change.
+ * - Each new part gets its own dot, with consecutive counters.
+ * - A memo records the totals of removed counter parts (`memos.ts`). Every change stores its newest dot, if necessary
+ *   as an empty memo, so a replica that knows this dot also knows the removals.
+ * - The next change drops tombstones, expired values, and parts whose type differs from the visible one.
  */
 import { HutchError } from "../base/errors.ts";
 import type { Actor } from "./actor.ts";
@@ -26,26 +24,26 @@ import { type Pieces, type PlacedPart, piecesOf } from "./pieces.ts";
 import type { Record } from "./record.ts";
 import type { Entry } from "./siblings.ts";
 
-/** Parts of one key that a change may leave. */
+/** The maximum number of parts that a key may have after a change. */
 export const PARTS_MAX = 10_000;
 
 export interface ChangeSetting {
   readonly actor: Actor;
-  /** The first new dot; those that follow are free, too. */
+  /** The counter of the first new dot. The following counters are unused too. */
   readonly counter: number;
-  /** Of all new payloads. */
+  /** The timestamp of all new payloads. */
   readonly hlc: number;
   readonly nowMs: number;
   /**
-   * What the writer says it has seen: only that is taken away. `undefined` for all that is here. Counts do not go by
-   * it: a total cannot be split.
+   * The writer's causal context: only the parts that it covers are removed. `undefined` removes all local parts.
+   * Counters ignore the context, because a total cannot be split.
    */
   readonly context: CausalContext | undefined;
-  /** Unix ms, 0 for never: of a key that begins now. */
+  /** The expiry of a key that this change creates, in Unix ms; 0 for never. */
   readonly newKeyExpiresAtMs: number;
-  /** Unix ms: the key lives at least so long; 0 leaves it as it is. */
+  /** The key lives at least until this time, in Unix ms; 0 leaves the expiry unchanged. */
   readonly extendedToMs: number;
-  /** The hybrid clock before which removals are known everywhere; 0 where that is never sure. */
+  /** All replicas know the removals before this HLC; 0 if that is never certain. */
   readonly settledHlc: number;
 }
 
@@ -64,8 +62,8 @@ export function changeParts(before: Record, change: Change, setting: ChangeSetti
 }
 
 /**
- * What a change is about: by field the members of a set, or all of it. Only that is sorted out; a set may have
- * thousands of others.
+ * The targets of a change: for each field, some members of its set or the whole field. Only these are indexed, because
+ * a set may have thousands of other members.
  */
 type Names = ReadonlyMap<string, ReadonlySet<string> | "all">;
 
@@ -80,34 +78,34 @@ function namesIn(change: Change): Names {
   return names;
 }
 
-/** What there is of one member of a set, of one count, or of one field with a value. */
+/** The parts of one set member, one counter, or one register. */
 interface Slot {
-  /** As it was. */
+  /** The parts before the change. */
   placed: PlacedPart[];
-  /** What this change writes. */
+  /** The part that this change writes. */
   fresh: Part | undefined;
 }
 
-/** All of one kind. */
+/** All parts of a field have the same type. */
 interface Field {
   readonly type: Part["type"];
-  /** By member; under "" where the field is no set. */
+  /** Indexed by member; the only key is "" if the field is not a set. */
   readonly slots: Map<string, Slot>;
-  /** Has it members that the change does not name? */
+  /** True if the set has members that the change does not name. */
   hasOthers: boolean;
 }
 
-/** The state while steps change it. */
+/** The mutable state to which the steps of a change are applied. */
 class Draft {
   readonly #setting: ChangeSetting;
   readonly #pieces: Pieces;
   readonly #settled: SettledTotals;
-  /** Those that the change names. */
+  /** The fields that the change names. */
   readonly #fields = new Map<string, Field>();
-  /** What it does not name, and so leaves as it is. */
+  /** The parts that the change does not name, and leaves unchanged. */
   readonly #others: PlacedPart[] = [];
   readonly #gone = new Set<Payload>();
-  /** Counts that were taken away, as opposed to replaced. */
+  /** Counter parts that were removed, as opposed to replaced. */
   readonly #lost: PlacedPart[] = [];
   /** The key had a value, and it has not expired. */
   readonly #isThere: boolean;
@@ -168,7 +166,7 @@ class Draft {
     }
   }
 
-  /** The key is one thing as a whole or has fields, and a field is of one kind. */
+  /** A key is either a single counter or set, or a map of fields, and each field has one type. */
   #expectKind(field: string, type: Part["type"]): void {
     const found = this.#fields.get(field)?.type;
     if (found !== undefined && found !== type)
@@ -179,7 +177,7 @@ class Draft {
     if (this.#isWhole === !isWhole) throw wrongType(isWhole ? HAS_FIELDS : HAS_NO_FIELDS);
   }
 
-  /** Is what there is about the key itself? `undefined` where there is nothing. */
+  /** True if the existing parts belong to the key itself and not to fields; `undefined` if there are no parts. */
   get #isWhole(): boolean | undefined {
     const field = this.#others[0]?.part.field ?? this.#fields.keys().next().value;
     return field === undefined ? undefined : field === WHOLE_KEY;
@@ -194,7 +192,7 @@ class Draft {
   #increment(field: string, amount: number): void {
     this.#expectKind(field, "count");
     const { actor } = this.#setting;
-    // Where this life has none yet, `finish` knows the dot with which it begins.
+    // If this incarnation has no part yet, `finish` fills in the dot at which the new part begins.
     const begun = { type: "count", field, since: 0, total: 0, settledTo: 0, settled: 0 } as const;
     const slot = this.#slotOf(begun);
     const own = slot.placed.find((placed) => placed.actor === actor);
@@ -239,7 +237,7 @@ class Draft {
     if (own.slots.size === 0 && !own.hasOthers) this.#fields.delete(field);
   }
 
-  /** If so, it is gone. */
+  /** Returns whether the writer has seen the part, and removes the part if so. */
   #isSeen(placed: PlacedPart): boolean {
     const { context } = this.#setting;
     const { actor, counter, part } = placed;
@@ -268,7 +266,7 @@ class Draft {
     const memo = this.#memoAfter(left, payloads.length > 0);
     if (memo !== undefined) {
       for (const { payload } of this.#pieces.memos) this.#gone.add(payload);
-      // Where nothing else is written, it says how long what is left lives.
+      // If the change writes nothing else, the memo carries the expiry of the remaining parts.
       const expiresAtMs = payloads.length === 0 && left.length > 0 ? this.#expiresAtMs : 0;
       if (memo.length > 0 || payloads.length === 0)
         payloads.push(this.#payload("memo", encodeMemo(memo), expiresAtMs));
@@ -285,7 +283,7 @@ class Draft {
     );
   }
 
-  /** `undefined` where those that are there say all that is to be said, and nothing of a life that is over. */
+  /** Returns `undefined` if the existing memos are complete and none belongs to a deleted or expired value. */
   #memoAfter(left: readonly PlacedPart[], isListed: boolean): Memo | undefined {
     const { hlc, settledHlc } = this.#setting;
     const { memos } = this.#pieces;
@@ -304,7 +302,7 @@ class Draft {
     return { ...plainValue(hlc, value), isTombstone: piece === "memo", piece, expiresAtMs };
   }
 
-  /** Without what is gone, and with `payloads` under the next dots. */
+  /** Returns `before` without the removed parts, and with `payloads` under the next dots. */
   #written(before: Record, payloads: readonly Payload[]): Record {
     const { actor, counter } = this.#setting;
     const gone = this.#gone;

@@ -1,14 +1,14 @@
 /**
- * What a PATCH asks for, as JSON, and as single steps in the order in which they are done.
+ * The body of a PATCH, as JSON and as a list of steps in the order in which they are applied.
  *
  *   {"delete":["milk"]}                      fields of a map
  *   {"remove":["tea"]}                       members of a set                  {"remove":{"tags":["old"]}}
- *   {"set":{"name":"Ann"}}                   fields, of which the latest counts
+ *   {"set":{"name":"Ann"}}                   last-writer-wins registers
  *   {"add":["tea"]}                          members of a set                  {"add":{"tags":["new"]}}
- *   {"increment":1}                          a count                           {"increment":{"tea":2}}
+ *   {"increment":1}                          a counter                         {"increment":{"tea":2}}
  *
- * A number or a list is about the key itself, an object about its fields. What takes away comes first, whatever the
- * order in the text: so `{"delete":["tea"],"increment":{"tea":2}}` begins anew at 2.
+ * A number or a list applies to the key itself, and an object applies to its fields. Removals run first, whatever their
+ * order in the text, so `{"delete":["tea"],"increment":{"tea":2}}` restarts the counter at 2.
  */
 import { utf8Text } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
@@ -17,7 +17,7 @@ import { WHOLE_KEY } from "./parts.ts";
 export const WORDS = ["delete", "remove", "set", "add", "increment"] as const;
 type Word = (typeof WORDS)[number];
 
-/** Steps of one change. */
+/** The maximum number of steps in one change. */
 export const CHANGES_MAX = 1000;
 
 export type ChangeStep =
@@ -49,7 +49,7 @@ export function readChange(json: unknown): Change {
   return steps;
 }
 
-/** The change in the text that a request carries. Throws as `readChange` does. */
+/** Parses the change in a request body. Throws as `readChange` does. */
 export function decodeChange(bytes: Uint8Array): Change {
   let json: unknown;
   try {
@@ -60,7 +60,7 @@ export function decodeChange(bytes: Uint8Array): Change {
   return readChange(json);
 }
 
-/** Does it take something away, so that it depends on what is there? */
+/** True if the change removes something, so that its effect depends on the stored state. */
 export function takesAway(change: Change): boolean {
   return change.some(({ word }) => word === "delete" || word === "remove");
 }
@@ -116,7 +116,7 @@ function wholeOf(json: unknown): number {
   throw bad(`${shown.slice(0, 32)} cannot be counted`, "a whole number below 2^53");
 }
 
-/** JSON as everybody writes it. Throws for a number that would come back as another one. */
+/** Serializes a value as standard JSON. Throws for a number that would not survive the round trip. */
 function textOf(json: unknown): string {
   return JSON.stringify(json, (_name, value: unknown) => {
     if (typeof value !== "number" || Number.isSafeInteger(value)) return value;

@@ -1,14 +1,14 @@
 /**
- * The opaque text form of a causal context, `X-Causal-Context`. Clients are not trusted with it:
+ * The opaque text form of a causal context, `X-Causal-Context`. It is signed, because clients are not trusted:
  *
  *   version u8 = 1 | cluster fingerprint u32 | key fingerprint u32 | greatest hlc covered varint
  *   | vector: groups varint, each: node id 8, entries varint, each: incarnation varint, counter varint
  *   | dots varint, each: node id 8, incarnation varint, counter varint
  *   | SipHash-2-4 of all that under the cluster secret, 8 bytes                                       in base64url
  *
- * It means something only for the key and the cluster it was made for. A replica believes it, also where it has
- * not seen the versions that it names (docs/decisions/sealed-contexts.md). With at most 128 entries
- * (docs/decisions/context-bound.md) it stays below 8 KiB: 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
+ * A token is valid only for the key and the cluster for which it was issued. A replica trusts it even if it has not
+ * seen the versions that it names (docs/decisions/sealed-contexts.md). With at most 128 entries
+ * (docs/decisions/context-bound.md), it stays below 8 KiB: 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
  */
 import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
@@ -32,7 +32,7 @@ export const CONTEXT_TOKEN_CHARACTERS_MAX = 8192;
 const VERSION = 1;
 
 export interface DecodedContext extends CausalContext {
-  /** The greatest hlc among the values covered: what follows them is stamped above it. */
+  /** The greatest HLC among the covered values. A write with this context gets a greater timestamp. */
   readonly hlc: number;
 }
 
@@ -86,11 +86,12 @@ export class ContextTokens {
   private finish(writer: ByteWriter): string {
     seal(writer, this.secret);
     const token = base64url(writer.view());
-    // Counts keep a part of each life of each node. A change needs no context, and no header takes a longer one.
+    // A counter has a part for each incarnation of each node, so its token can exceed any header. A PATCH needs no
+    // context, so the token is omitted.
     return token.length > CONTEXT_TOKEN_CHARACTERS_MAX ? "" : token;
   }
 
-  /** Throws `bad-context` for what is no token of any kind, `context-mismatch` for one of another key or cluster. */
+  /** Throws `bad-context` for an invalid token, and `context-mismatch` for a token of another key or cluster. */
   decode(key: number, token: string): DecodedContext {
     const bytes = token.length <= CONTEXT_TOKEN_CHARACTERS_MAX ? fromBase64url(token) : undefined;
     if (bytes === undefined) throw badContext("it is not a token");

@@ -1,7 +1,7 @@
 /**
- * Equal concurrent values are one to the reader: internal retries of a client must not look like a conflict. Equality
- * is of what a client can see: deleted or not, value bytes, content type and encoding, metadata. The state itself keeps
- * every dot.
+ * Readers see equal concurrent values as one, so that a client's retries do not look like a conflict. Equality covers
+ * everything that a client can see: the tombstone flag, the value bytes, the content type and encoding, and the
+ * metadata. The stored state keeps every dot.
  */
 import { equalBytes } from "../base/bytes.ts";
 import { crc32 } from "../kernels/kernels.ts";
@@ -10,8 +10,8 @@ import type { Payload, PayloadMetadata } from "./payload.ts";
 import type { Dotted } from "./record.ts";
 
 /**
- * Longer values are first compared by a checksum, which is made once: n values that differ at their ends only would be
- * read n² times.
+ * Longer values are first compared by a checksum that is computed once. Otherwise, n values that differ only at their
+ * ends would be read n² times.
  */
 const SHORT_BYTES_MAX = 1024;
 
@@ -20,7 +20,7 @@ export function isDead(payload: Payload, nowMs: number): boolean {
   return payload.isTombstone || (payload.expiresAtMs !== 0 && payload.expiresAtMs <= nowMs);
 }
 
-/** The first of each set of equal ones, order kept. */
+/** Keeps the first of each group of equal values, in the original order. */
 export function distinctValues(values: readonly Dotted[], nowMs: number): readonly Dotted[] {
   if (values.length < 2) return values;
   const distinct: Dotted[] = [];

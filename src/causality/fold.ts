@@ -1,13 +1,12 @@
 /**
- * What a merged value looks like: its pieces (`parts.ts`) folded into one JSON text.
+ * Computes the visible value of a CRDT by folding its parts (`parts.ts`) into one JSON text.
  *
  *   parts of the key itself        5                    or ["honey","tea"]
  *   parts of fields                {"beta":true,"tags":["new"],"tea":2}
  *
- * - Equal states give equal bytes: fields and members stand in the order of their UTF-8 bytes.
- * - Where two sides have given a key or a field different kinds at the same moment, the kind of the latest part is
- *   shown.
- * - The key ends with what of it lives longest. Pieces do not expire one by one.
+ * - Equal states give equal bytes: fields and members are sorted by their UTF-8 bytes.
+ * - If concurrent writes have given a key or a field different types, the type of the latest part is visible.
+ * - The key expires with its longest-lived part. Parts do not expire individually.
  */
 import { utf8 } from "../base/bytes.ts";
 import { compareLww, newestFirst } from "./lww.ts";
@@ -20,8 +19,9 @@ import type { Dotted, Record } from "./record.ts";
 const JSON_TYPE = "application/json";
 
 /**
- * The values of a state as people see them, the latest write first: all parts together are one. A deletion beside them
- * has taken what it had seen, and is no value of its own; a memo is one only where there is nothing else.
+ * The values of a state as clients see them, latest write first. All CRDT parts together form one value. A tombstone
+ * beside them has removed the parts that it saw, and is not listed. A memo appears as a tombstone only if the state has
+ * nothing else.
  */
 export function shownValues(record: Record): readonly Dotted[] {
   if (!hasPieces(record)) return newestFirst(record);
@@ -57,7 +57,10 @@ function deletionOf(memos: readonly PlacedMemo[]): Dotted {
   return { actor, counter, payload: tombstone(payload.hlc) };
 }
 
-/** Unix ms at which all of it ends; 0 for never. A memo speaks for a removed part that would have lived longest. */
+/**
+ * The expiry of the whole value in Unix ms; 0 for never. A memo carries the expiry of a removed part that would have
+ * lived longest.
+ */
 export function expiryOf(parts: readonly PlacedPart[], memos: readonly PlacedMemo[]): number {
   let last = 0;
   for (const { payload } of parts) {
@@ -74,7 +77,7 @@ export function newestOf<One extends Dotted>(dotted: readonly One[]): One | unde
   return newest;
 }
 
-/** The parts of the kinds that are shown. */
+/** The parts whose type is the visible one. */
 export function shownParts(parts: readonly PlacedPart[]): readonly PlacedPart[] {
   const newest = newestOf(parts);
   if (newest === undefined) return parts;
@@ -89,7 +92,7 @@ export function shownParts(parts: readonly PlacedPart[]): readonly PlacedPart[] 
   return parts.filter(({ part }) => newestOfField.get(part.field)?.part.type === part.type);
 }
 
-/** The JSON text of at least one part. */
+/** Returns the JSON text of the value. `parts` must not be empty. */
 export function fold(parts: readonly PlacedPart[], memos: readonly PlacedMemo[]): string {
   const fields = new Map<string, PlacedPart[]>();
   for (const placed of shownParts(parts)) {
@@ -106,7 +109,7 @@ export function fold(parts: readonly PlacedPart[], memos: readonly PlacedMemo[])
   return `{${members.join(",")}}`;
 }
 
-/** All of one kind. */
+/** All `parts` have the same type. */
 function foldField(parts: readonly PlacedPart[], settled: SettledTotals): string {
   const { part } = parts[0]!;
   if (part.type === "count") return String(countOf(parts, settled));
@@ -122,6 +125,6 @@ export function countOf(parts: readonly PlacedPart[], settled: SettledTotals): n
   let sum = 0;
   for (const { actor, part } of parts)
     if (part.type === "count") sum += part.total - settled.of(actor, part).settled;
-  // Only sides that counted apart from each other can come to more than a number holds.
+  // The sum can leave the safe range only through concurrent increments, so it is clamped.
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(sum, Number.MAX_SAFE_INTEGER));
 }

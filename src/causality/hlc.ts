@@ -3,17 +3,18 @@
  *
  *   hlc = (Unix ms - 2024-01-01) * 2^11 + logical        an exact integer below 2^53 until the year 2163
  *
- * Every tick is greater than all before it on this node, across restarts (a persisted ceiling is handed in) and across
- * a wall clock that was set back. When the 2,048 logical steps of one millisecond are used up, the clock moves on into
- * the next millisecond by itself. The same number serves as dot counter: node-wide, strictly increasing.
+ * Every tick is greater than all earlier ticks on this node, even after a restart (the caller passes a persisted
+ * ceiling) or after the wall clock was set back. When the 2,048 logical steps of one millisecond are used up, the clock
+ * advances to the next millisecond. A tick also serves as the counter of a dot, because it is node-wide and strictly
+ * increasing.
  */
 import { assert } from "../base/assert.ts";
 
 export const HLC_EPOCH_MS = 1_704_067_200_000;
 export const HLC_STEPS_PER_MS = 2048;
-/** A remote timestamp further ahead than this is not adopted, unless the node is told otherwise (`drift-max`). */
+/** The default of `drift-max`: a remote timestamp further ahead than this is not adopted. */
 export const DRIFT_REJECT_MS = 10_000;
-/** A remote timestamp further ahead than this is worth a warning. */
+/** A remote timestamp further ahead than this causes a warning. */
 export const DRIFT_WARN_MS = 500;
 
 /** The smallest timestamp of the millisecond `wallMs`; 0 before 2024. */
@@ -27,7 +28,7 @@ export function wallMsOfHlc(hlc: number): number {
   return Math.floor(hlc / HLC_STEPS_PER_MS) + HLC_EPOCH_MS;
 }
 
-/** Unix milliseconds and the logical part, `1770091506789.0017`; a later one is the greater text. */
+/** Formats Unix milliseconds and the logical part, as in `1770091506789.0017`. The strings sort in time order. */
 export function hlcText(hlc: number): string {
   return `${wallMsOfHlc(hlc)}.${String(hlc % HLC_STEPS_PER_MS).padStart(4, "0")}`;
 }
@@ -35,16 +36,16 @@ export function hlcText(hlc: number): string {
 export type Observation = "adopted" | "adopted-with-drift" | "rejected";
 
 export class HybridClock {
-  /** The greatest timestamp given out or adopted. */
+  /** The greatest timestamp that was issued or adopted. */
   last: number;
 
-  /** `ceiling`: no timestamp given out before the last stop was greater. */
+  /** `ceiling` is an upper bound of all timestamps that were issued before the last stop. */
   constructor(ceiling: number) {
     assert(Number.isSafeInteger(ceiling) && ceiling >= 0, "a clock ceiling is an HLC");
     this.last = ceiling;
   }
 
-  /** A timestamp greater than all before, and greater than `known`. */
+  /** Returns a timestamp greater than all earlier ones and greater than `known`. */
   tick(wallMs: number, known = 0): number {
     if (known > this.last) this.last = known;
     const wall = hlcOfWallMs(wallMs);
@@ -53,13 +54,13 @@ export class HybridClock {
     return this.last;
   }
 
-  /** Milliseconds until this clock comes to `remote` by itself; 0 where it has, within the present millisecond. */
+  /** Milliseconds until this clock reaches `remote` by itself; 0 if it does so within the current millisecond. */
   msUntil(remote: number, wallMs: number): number {
     if (remote <= this.last) return 0;
     return Math.max(0, Math.floor((remote - hlcOfWallMs(wallMs)) / HLC_STEPS_PER_MS));
   }
 
-  /** Takes note of a timestamp from elsewhere, unless it is too far ahead of our own wall clock. */
+  /** Adopts a remote timestamp, unless it is too far ahead of the local wall clock. */
   observe(remote: number, wallMs: number, driftMaxMs = DRIFT_REJECT_MS): Observation {
     const aheadMs = (remote - hlcOfWallMs(wallMs)) / HLC_STEPS_PER_MS;
     if (aheadMs > driftMaxMs) return "rejected";

@@ -1,14 +1,14 @@
 /**
- * A value that is too large to be one record: it lies in *chunks*, and its key holds a manifest of them.
+ * A value that is too large for one record is stored in *chunks*, and its key holds a manifest of them.
  *
- * What keeps, merges and compares records sees an ordinary short value, and in its metadata a pair that no client can
- * name. So siblings, conditions, expiry and ETags need to know nothing of it.
+ * The code that stores, merges and compares records sees an ordinary short value, with one metadata pair that no client
+ * can set. Siblings, conditions, expiry and ETags therefore need no special case.
  *
  *   value           u8 1 | length varint | bytes of a chunk varint | digest 16, of all digests of chunks in order
  *   last metadata   ":chunks" -> base64url of the upload id 16
  *
- * Two uploads of the same bytes have the same value, whatever they are called: they are one sibling, and the second is
- * a repetition of the first.
+ * Two uploads of the same bytes have the same value, whatever their upload ids. They count as one sibling, and the
+ * second counts as a retry of the first.
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import { base64url, fromBase64url, hex } from "../base/bytes.ts";
@@ -30,17 +30,17 @@ const MANIFEST = message(
 
 export interface LargeValue {
   readonly sizeBytes: number;
-  /** Of each chunk but the last. */
+  /** The size of each chunk except the last. */
   readonly chunkBytes: number;
   readonly digest: Uint8Array;
-  /** Of the upload that brought it, which its chunks have in their names. */
+  /** The id of the upload, which is part of the key of each chunk. */
   readonly uploadId: Uint8Array;
 }
 
-/** What stands for it in a record. */
+/** The part of a payload that represents a large value. */
 export type Manifest = Pick<Payload, "value" | "meta">;
 
-/** @param meta what the client has set */
+/** @param meta the metadata that the client has set */
 export function manifestOf(large: LargeValue, meta: PayloadMetadata): Manifest {
   const mark = [MARK_NAME, base64url(large.uploadId)] as const;
   return { value: MANIFEST.encode(large), meta: [...meta, mark] };
@@ -50,7 +50,7 @@ export function isManifest({ meta }: Pick<Manifest, "meta">): boolean {
   return meta.length > 0 && meta.at(-1)![0] === MARK_NAME;
 }
 
-/** `undefined` for a value that is all there; throws `DecodeError` for a manifest that is none of ours. */
+/** Returns `undefined` for an inline value. Throws `DecodeError` for a malformed manifest. */
 export function largeValueIn({ value, meta }: Manifest): LargeValue | undefined {
   if (!isManifest({ meta })) return undefined;
   const uploadId = fromBase64url(meta.at(-1)![1]);
@@ -60,12 +60,12 @@ export function largeValueIn({ value, meta }: Manifest): LargeValue | undefined 
   return { ...sizes, digest: digest.slice(), uploadId };
 }
 
-/** Is anything in the state a value whose chunks lie elsewhere? */
+/** True if any value in the state is a manifest. */
 export function hasManifest(record: Siblings<Payload>): boolean {
   return record.some(({ values }) => values.some(({ payload }) => isManifest(payload)));
 }
 
-/** What the client has set. */
+/** The metadata that the client has set. */
 export function shownMetadata(meta: PayloadMetadata): PayloadMetadata {
   if (!isManifest({ meta })) return meta;
   return meta.length === 1 ? NO_METADATA : meta.slice(0, -1);

@@ -1,7 +1,7 @@
 /**
- * The last-writer-wins order: (hlc, actor bytes, counter). Dots are unique, so it is total, the same everywhere, and no
- * value byte ever decides. It agrees with causality because a write takes an hlc above all that its state and its
- * context hold.
+ * The last-writer-wins order: (hlc, actor bytes, counter). Dots are unique, so the order is total, is the same on all
+ * nodes, and never depends on value bytes. It agrees with causality, because a write gets an HLC above all HLCs in its
+ * state and its context.
  */
 import type { Payload } from "./payload.ts";
 import type { Dotted, Record } from "./record.ts";
@@ -23,9 +23,9 @@ export function newestFirst(record: Record): Dotted[] {
 }
 
 /**
- * The state with only its latest write; every vector entry stays, so that the others are superseded (still a join).
- * Pieces of a merged value stay: none of them is a write of the whole, and a changed property of the bucket must not
- * eat sets.
+ * Reduces the state to its latest write. Every vector entry stays, so the other values are superseded and merging is
+ * still a join. CRDT parts also stay: none of them is a write of the whole value, and switching a bucket to `lww` must
+ * not destroy its sets.
  */
 export function collapse(record: Record): Record {
   const winner = newestFirst(record).find(({ payload }) => payload.piece === undefined);

@@ -1,6 +1,6 @@
 /**
- * The seal on tokens that clients hand back: SipHash-2-4 (Aumasson and Bernstein, 2012) under the cluster's secret,
- * eight bytes at the end. A token that fails it was not made by this cluster, or was changed on its way.
+ * The signature of tokens that clients send back: eight trailing bytes of SipHash-2-4 (Aumasson and Bernstein, 2012)
+ * under the cluster's secret. A token that fails the check was not issued by this cluster, or was modified.
  */
 import { readU32 } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
@@ -20,7 +20,10 @@ export function seal(writer: ByteWriter, secret: Uint8Array): void {
   writer.u32(words[1]!);
 }
 
-/** Do the last eight bytes seal the rest? One comparison of words, so its time says nothing about where they differ. */
+/**
+ * Verifies the MAC in the last eight bytes. The comparison takes constant time, so it does not reveal where the bytes
+ * differ.
+ */
 export function isSealed(bytes: Uint8Array, secret: Uint8Array): boolean {
   const end = bytes.length - MAC_BYTES;
   if (end < 0) return false;

@@ -1,11 +1,11 @@
 /**
- * What removals have seen of counts.
+ * Memos make counters observed-remove: they record the totals that a removal has seen.
  *
- * A removal takes a count's part away. A node that counts on at the same moment, and has not heard of it, goes on with
- * the old total, and its new part comes back with all that was removed. So a removal leaves a memo: "of this node's
- * count I have seen so much, up to that dot". What a part counts for is its total less the amount at the newest dot
- * that any memo, or the part's own note, names of it, if the part is as old as that dot. Totals only ever go on, so the
- * newest one speaks for all before.
+ * A removal deletes the parts of a counter. A node that increments concurrently continues from its old total, so its
+ * new part would bring back the removed amount. The removal therefore leaves a memo with the total and the dot that it
+ * saw for each actor. The value of a part is its total minus the amount at the newest dot that a memo, or the part's
+ * own `settledTo`, records for it. A memo whose dot precedes the part's `since` does not apply. Totals are cumulative,
+ * so the newest record includes all earlier ones.
  */
 import { type Actor, dotText } from "./actor.ts";
 import {
@@ -27,7 +27,7 @@ export class SettledTotals {
         for (const count of counts) keepNewest(this.#newest, count.actor + field, count);
   }
 
-  /** What does not count of the part of `actor`, as the part's own note would say it. */
+  /** The removed amount of the part of `actor`, in the form in which the part itself stores it. */
   of(actor: Actor, part: CountPart): Pick<CountPart, "settledTo" | "settled"> {
     const { field, since, settledTo, settled } = part;
     const seen = this.#newest.get(actor + field);
@@ -41,7 +41,7 @@ function keepNewest(counts: Map<string, SettledCount>, name: string, count: Sett
   if (count.counter > (counts.get(name)?.counter ?? 0)) counts.set(name, count);
 }
 
-/** All that `memos` say, and what a removal at the time `hlc` has seen of `lost`. */
+/** Joins `memos` with the totals of the parts `lost`, which are removed at the time `hlc`. */
 export function joinMemos(
   memos: readonly PlacedMemo[],
   lost: readonly PlacedPart[],
@@ -65,8 +65,8 @@ export function joinMemos(
 }
 
 /**
- * Without what nobody can need any more: removals before `settledHlc`, which all have heard of, of parts that are not
- * in `left`, or have taken a note of them.
+ * Drops the entries that are no longer needed. An entry is obsolete if its removal precedes `settledHlc`, so that all
+ * replicas know it, and its part either is not in `left` or has stored the amount itself.
  */
 export function forgetSettled(memo: Memo, left: readonly PlacedPart[], settledHlc: number): Memo {
   if (memo.length === 0) return memo;
@@ -84,7 +84,7 @@ export function forgetSettled(memo: Memo, left: readonly PlacedPart[], settledHl
 
 const dotOf = ({ actor, counter }: Dotted): string => dotText(actor, counter);
 
-/** What has to be remembered of the counts that a write of a whole value, or a deletion, has replaced. */
+/** The memo for the counter parts that a PUT or a DELETE has replaced. */
 export function memoOfReplaced(
   before: Record,
   kept: Record,

@@ -1,7 +1,7 @@
 /**
  * The parts of a CRDT value, which PATCH writes: a PN-counter, an add-wins observed-remove set, and a map of these and
- * of last-writer-wins registers. Each part has a dot of its own, so that `merge` treats it as it treats any value;
- * `fold.ts` makes JSON of them, `change-parts.ts` changes them.
+ * of last-writer-wins registers. Each part has its own dot, so `merge` treats it like any value. `fold.ts` turns the
+ * parts into JSON, and `change-parts.ts` changes them.
  *
  *   part    type u8 | field (bytes, "" for the key itself) | body
  *     1 count       since varint | total whole | settled up to varint | settled whole
@@ -11,17 +11,17 @@
  *             node id 8 | incarnation varint | counter varint | amount whole
  *   whole   1 where it is negative u8 | magnitude varint
  *
- * - A count is the running total of one life of one node, since the dot `since`; nobody else changes it. The count that
- *   people see is the sum.
- * - A memo says which totals a removal has seen. A node that had not heard of the removal goes on with the old total,
- *   and that much less counts.
+ * - A count part is the running total of one incarnation of one node since the dot `since`. No other actor changes it.
+ *   The visible counter is the sum of these parts.
+ * - A memo records the totals that a removal has seen. If a node has missed the removal and continues from its old
+ *   total, the recorded amount is subtracted.
  */
 import { ByteReader, DecodeError } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
 import { compareBytes, isAscii, utf8, utf8Text } from "../base/bytes.ts";
 import { type Actor, readActor, writeActor } from "./actor.ts";
 
-/** The field of what is about the key itself. */
+/** The field name of parts that belong to the key itself. */
 export const WHOLE_KEY = "";
 
 export interface CountPart {
@@ -29,7 +29,7 @@ export interface CountPart {
   readonly field: string;
   readonly since: number;
   readonly total: number;
-  /** The newest dot of this count that a removal has seen; 0 for none. */
+  /** The newest dot of this part that a removal has seen; 0 for none. */
   readonly settledTo: number;
   /** The total at that dot. */
   readonly settled: number;
@@ -43,17 +43,17 @@ export interface TextPart {
 
 export type Part = CountPart | TextPart;
 
-/** The total that a removal has seen of one count. */
+/** The total of one counter part, as a removal has seen it. */
 export interface SettledCount {
   readonly actor: Actor;
   readonly counter: number;
   readonly amount: number;
 }
 
-/** What removals have seen of one field. */
+/** The totals that removals have seen in one field. */
 export interface SettledField {
   readonly field: string;
-  /** The hybrid clock of the last of them. */
+  /** The HLC of the latest removal. */
   readonly at: number;
   readonly counts: readonly SettledCount[];
 }
@@ -77,11 +77,11 @@ export function encodePart(part: Part): Uint8Array {
 }
 
 /**
- * Throws `DecodeError` unless `bytes` is exactly one part. A set may have thousands, so texts are made only where they
- * must be.
+ * Throws `DecodeError` unless `bytes` is exactly one part. A set may have thousands of parts, so strings are decoded
+ * only if necessary.
  */
 export function expectPart(bytes: Uint8Array): void {
-  // By index: taken apart as a list, they cost as much as all the rest.
+  // Indexed access, because destructuring would double the cost of this function.
   const type = TYPES[bytes[0] ?? 0];
   const fieldBytes = bytes[1] ?? 0;
   const isText = type === "member" || (type === "latest" && fieldBytes > 0);
@@ -176,10 +176,10 @@ function damaged(what: string): DecodeError {
   return new DecodeError(`Cannot read a piece of a merged value: ${what} is not possible`);
 }
 
-/** Of which a text in memory has two halves, that sort before some of the characters below. */
+/** Matches UTF-16 surrogates, which sort differently from the UTF-8 bytes of their characters. */
 const BEYOND_U_FFFF = /[\ud800-\udfff]/;
 
-/** In the order of their UTF-8 bytes. */
+/** Sorts strings by their UTF-8 bytes. */
 export function inByteOrder(texts: Iterable<string>): readonly string[] {
   const sorted = [...texts].sort();
   if (!BEYOND_U_FFFF.test(sorted.join(""))) return sorted;

@@ -1,15 +1,15 @@
 /**
- * One value of a key, or one deletion of it, as a record stores it.
+ * One value or tombstone of a key, as a record stores it.
  *
- *   flags u8          bits 0-1 kind (0 value, 1 tombstone, 2 part and 3 memo of a value that merges: `parts.ts`)
+ *   flags u8          bits 0-1 kind (0 value, 1 tombstone, 2 part and 3 memo of a CRDT: `parts.ts`)
  *                     bit 2 hlc present · bit 3 expiry present · bit 4 content type present
  *                     bit 5 content encoding present · bit 6 metadata present · bit 7 is 0
- *   hlc varint        only where it is not equal to the dot's counter (it nearly always is)
+ *   hlc varint        only if it differs from the dot's counter, which is rare
  *   expiry varint     Unix ms, at least 1
  *   type              u8 code of the table below, or 255 and a string
  *   encoding          string
  *   metadata          count varint, then name and value strings
- *   value             to be read by the caller, who knows where it ends
+ *   value             read by the caller, which knows its length
  *
  * Strings are a varint length and UTF-8. A payload has exactly one encoding.
  */
@@ -23,11 +23,11 @@ export type PayloadMetadata = readonly (readonly [name: string, value: string])[
 export const NO_METADATA: PayloadMetadata = [];
 
 export interface Payload {
-  /** There is nothing to show; so it is with a memo, too. */
+  /** True if the payload has no visible value, which includes memos. */
   readonly isTombstone: boolean;
-  /** Only where it is a piece of a value that merges by itself; `value` holds that. */
+  /** Set only for a piece of a CRDT, whose encoding is in `value`. */
   readonly piece?: "part" | "memo";
-  /** Only in what is shown: made of such pieces. Never stored. */
+  /** Marks a value that was folded from CRDT parts for a client. It is never stored. */
   readonly isMerged?: true;
   readonly hlc: number;
   /** Unix milliseconds; 0 for never. */
@@ -36,7 +36,7 @@ export interface Payload {
   readonly contentType: string;
   readonly contentEncoding: string;
   readonly meta: PayloadMetadata;
-  /** Empty for a tombstone that is no memo. */
+  /** Empty for a tombstone that is not a memo. */
   readonly value: Uint8Array;
 }
 
@@ -69,7 +69,7 @@ const CODE_OF_CONTENT_TYPE = new Map<string, number>(
 );
 const SPELLED_OUT = 255;
 
-/** Its value is still to be read. */
+/** A payload whose value has not been read yet. */
 export type NewPayload = { -readonly [Name in keyof Payload]: Payload[Name] };
 
 const KIND_MASK = 0b11;
@@ -83,10 +83,10 @@ const HAS_CONTENT_ENCODING = 1 << 5;
 const HAS_METADATA = 1 << 6;
 const RESERVED = 1 << 7;
 
-/** Pairs of metadata in one payload; the REST face allows 4 KiB in all, so this cannot bind before that does. */
+/** The maximum number of metadata pairs in a payload. The REST API's limit of 4 KiB in total applies first. */
 const METADATA_PAIRS_MAX = 4096;
 
-/** Without anything that belongs to it. */
+/** A value without expiry, content type or metadata. */
 export function plainValue(hlc: number, value: Uint8Array): Payload {
   return {
     isTombstone: false,
@@ -111,7 +111,7 @@ export function tombstone(hlc: number): Payload {
   };
 }
 
-/** Everything but the value. */
+/** Writes everything except the value. */
 export function writePayloadHead(writer: ByteWriter, payload: Payload, counter: number): void {
   writer.u8(flagsOf(payload, counter));
   if (payload.hlc !== counter) writer.varint(payload.hlc);

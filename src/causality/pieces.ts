@@ -1,4 +1,4 @@
-/** A state taken apart: what merges by itself (`parts.ts`), and what does not. */
+/** Splits a state into its CRDT pieces (`parts.ts`) and its plain values. */
 import { type Memo, type Part, decodeMemo, decodePart } from "./parts.ts";
 import type { Dotted, Record } from "./record.ts";
 
@@ -11,13 +11,13 @@ export interface PlacedMemo extends Dotted {
 }
 
 export interface Pieces {
-  /** Values that were written whole, and deletions. */
+  /** Values that were written whole, and tombstones. */
   readonly plain: readonly Dotted[];
   readonly parts: readonly PlacedPart[];
   readonly memos: readonly PlacedMemo[];
 }
 
-/** Is there anything in the state that merges by itself? */
+/** True if the state has any CRDT part or memo. */
 export function hasPieces(record: Record): boolean {
   for (const { values } of record)
     for (const { payload } of values) if (payload.piece !== undefined) return true;
@@ -38,7 +38,9 @@ export function piecesOf(record: Record): Pieces {
   return { plain, parts, memos };
 }
 
-/** How many values people see, deletions included: all parts together are one, and memos none. */
+/**
+ * The number of siblings that clients see, including tombstones. All CRDT parts count as one, and memos do not count.
+ */
 export function siblingCount(record: Record): number {
   let plain = 0;
   let merged = 0;

@@ -1,7 +1,7 @@
 /**
- * What a PATCH makes of a plain JSON value, where one leader decides on all changes of a key, so that nothing has to
- * merge. The words are those of `change.ts`; a set is a list in which each member stands once, and a field or a key is
- * gone when its last member is taken out. A number that the change does not name keeps its digits.
+ * Applies a PATCH to a plain JSON value. This is used where one leader decides all changes of a key, so no CRDT is
+ * needed. The operations are those of `change.ts`. A set is a list without duplicates, and a field or key is deleted
+ * when its last member is removed. A number that the change does not name keeps its digits.
  */
 import { utf8, utf8Text } from "../base/bytes.ts";
 import type { HutchError } from "../base/errors.ts";
@@ -16,7 +16,7 @@ interface RawNumber {
   readonly rawJSON: string;
 }
 
-/** The runtime has access to the source text of JSON; the types of ES2024 do not. */
+/** The runtime supports JSON source text access, but the types of ES2024 do not declare it. */
 const SOURCE_JSON = JSON as unknown as {
   parse(
     text: string,
@@ -26,7 +26,7 @@ const SOURCE_JSON = JSON as unknown as {
   isRawJSON(value: unknown): value is RawNumber;
 };
 
-/** `undefined` stands for no value, before and after. Throws `wrong-type` for what the change does not fit. */
+/** `undefined` means no value, as input and as result. Throws `wrong-type` if the change does not fit the value. */
 export function changedJson(
   before: Uint8Array | undefined,
   change: Change,
@@ -47,7 +47,7 @@ function parsed(bytes: Uint8Array): unknown {
   }
 }
 
-/** For counting and comparing, in which `1.0` is 1. */
+/** Converts a raw number for arithmetic and comparisons, in which `1.0` equals 1. */
 function plain(value: unknown): unknown {
   return SOURCE_JSON.isRawJSON(value) ? Number(value.rawJSON) : value;
 }
@@ -63,9 +63,9 @@ function withField(whole: unknown, step: ChangeStep): unknown {
   const fields: Fields = whole === undefined ? {} : fieldsOf(whole, step);
   const own = Object.hasOwn(fields, field) ? fields[field] : undefined;
   const value = step.word === "delete" ? undefined : changed(own, step);
-  // Where nothing is taken out, an object that was empty before stays.
+  // An object that was already empty stays if the step removes nothing.
   if (value === own) return whole;
-  // Not by assignment: a field may be called `__proto__`.
+  // An assignment would be wrong for a field called `__proto__`.
   if (value !== undefined) return Object.fromEntries([...Object.entries(fields), [field, value]]);
   const { [field]: _before, ...others } = fields;
   return Object.keys(others).length === 0 ? undefined : others;

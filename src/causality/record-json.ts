@@ -1,7 +1,7 @@
 /**
- * A key's whole causal state as JSON, the lines of `export` and `import?mode=merge`. Exact: decode(encode(state))
- * equals the state, so importing twice changes nothing. Of strong keys the mark is left out (`timeline.ts`): they take
- * no states, and as plain writes they begin anew.
+ * The whole causal state of a key as JSON, as in the lines of `export` and `import?mode=merge`. The encoding is
+ * lossless: decode(encode(state)) equals the state, so importing twice changes nothing. The mark of a strong key is
+ * omitted (`timeline.ts`), because a strong bucket imports plain writes and not states.
  *
  *   {"v":1,"entries":[{"actor":"<24 hex digits>","counterMax":9,"values":[
  *     {"counter":9,"value":"text"}                                 as text where the bytes are UTF-8, else "valueB64"
@@ -12,13 +12,14 @@
  *     ... "hlc" (where not the counter), "expiresAtMs", "contentType", "contentEncoding", "meta":[["name","value"]]
  *   ]}]}
  *
- *   part   {"field":"tea","since":5,"total":3,"settledTo":6,"settled":1}     a piece of a merged value (`parts.ts`); no
- *          {"field":"tags","member":"new"}                                 "field" for the key itself
+ *   part   {"field":"tea","since":5,"total":3,"settledTo":6,"settled":1}     a part of a CRDT (`parts.ts`); no
+ *          {"field":"tags","member":"new"}                                   "field" for the key itself
  *          {"field":"name","latest":"Ann"}
  *   memo   [{"field":"tea","at":7,"counts":[{"actor":"<24 hex digits>","counter":6,"amount":1}]}]
  *
- * Unknown members are refused: they may carry what this version cannot keep. So are texts and instants that no client
- * could have written: they come back as headers, and one that is none would make its key unreadable.
+ * Unknown members are rejected, because they may carry data that this version cannot store. Strings and timestamps that
+ * no client could have written are rejected too: they are returned as headers, and an invalid header would make the key
+ * unreadable.
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import { EMPTY_BYTES, base64url, fromBase64url, utf8, utf8Text } from "../base/bytes.ts";
@@ -40,10 +41,13 @@ import type { DottedValue, Entry } from "./siblings.ts";
 import { unmarked } from "./timeline.ts";
 
 const VERSION = 1;
-/** Entries of an imported record: twice what a cluster makes, and a context of so many still fits its 8 KiB. */
+/**
+ * The maximum number of entries in an imported record. It is twice the cluster's own bound, and such a context still
+ * fits into 8 KiB.
+ */
 const ENTRIES_MAX = 256;
 
-/** As writes have them. */
+/** The same limits as for writes. */
 const CONTENT_TYPE_LENGTH_MAX = 256;
 const CONTENT_ENCODING_LENGTH_MAX = 64;
 const METADATA_BYTES_MAX = 4096;
@@ -87,7 +91,7 @@ function contentToJson({ piece, isTombstone, value, meta }: Payload): Members {
   return text === undefined ? { valueB64: base64url(value) } : { value: text };
 }
 
-/** Stands for a large value of which the JSON has only the size. */
+/** Returns the large value for a JSON entry, which has only its size. */
 type LargeOf = (sizeBytes: number) => LargeValue;
 
 /**
@@ -172,7 +176,7 @@ function expiryFromJson(json: unknown, isSaved: boolean): number {
   return expiresAtMs;
 }
 
-/** "" where it is left out. */
+/** Returns "" if the member is absent. */
 function headerFromJson(json: unknown, name: string, lengthMax: number): string {
   const value = json === undefined ? "" : text(json, name);
   if (value.length > lengthMax || !PRINTABLE.test(value))
@@ -197,7 +201,7 @@ function pairFromJson(pair: unknown): readonly [string, string] {
   return [nameText, valueText];
 }
 
-// Pieces of merged values.
+// CRDT parts and memos.
 
 const COUNTS_MAX = 10_000;
 
@@ -238,7 +242,7 @@ function readPart(json: unknown): Part {
 
 const PART_MEMBERS = ["field", "since", "total", "settledTo", "settled", "member", "latest"];
 
-/** Throws `DecodeError` for anything that is no memo. */
+/** Throws `DecodeError` for anything that is not a memo. */
 function memoFromJson(json: unknown): Uint8Array {
   const memo = encodeMemo(list(json, "memo", COUNTS_MAX).map(settledFieldFromJson));
   decodeMemo(memo);
@@ -265,7 +269,7 @@ function whole(json: unknown, name: string): number {
   return json as number; // just checked
 }
 
-// What all of it is made of; all throw `DecodeError` for what is no such thing.
+// Primitive readers. Each throws `DecodeError` for a value of the wrong type.
 
 type Members = { readonly [name: string]: unknown };
 

@@ -1,6 +1,6 @@
 /**
- * The stored bytes of one key: its whole causal state (drawn in FORMATS.md). The newest record of a key is the merge of
- * all before it, and equal states have equal bytes.
+ * The stored encoding of the whole causal state of one key (drawn in FORMATS.md). The newest record of a key is the
+ * merge of all earlier ones, and equal states have equal bytes.
  *
  *   version 2, one value      the commonest: one entry, one value, its dot the newest
  *     u8 2 | node id 8 | incarnation u32 | counter u64 | payload head | value up to the end
@@ -43,7 +43,7 @@ export type Record = Siblings<Payload>;
 
 const ANY_STATE = 1;
 const ONE_VALUE = 2;
-/** Before a plain value in a record of version 2: version, node id, incarnation, counter, flags. */
+/** The bytes before a plain value in a record of version 2: version, node id, incarnation, counter, flags. */
 export const PLAIN_HEAD_BYTES = 1 + NODE_ID_BYTES + 4 + 8 + 1;
 const INCARNATION_AT = 1 + NODE_ID_BYTES;
 const COUNTER_AT = INCARNATION_AT + 4;
@@ -58,14 +58,14 @@ export interface Dotted {
   readonly payload: Payload;
 }
 
-/** The state that is one value, or nothing. */
+/** The state that consists of one value, or the empty state. */
 export function recordOf(single: Dotted | undefined): Record {
   if (single === undefined) return [];
   const { actor, counter, payload } = single;
   return [{ actor, counterMax: counter, values: [{ counter, payload }] }];
 }
 
-/** The commonest state: one entry, one value, nothing superseded behind it. */
+/** Returns the value of the most common state: one entry with one value, whose dot is the newest. */
 export function singleOf(record: Record): Dotted | undefined {
   const only = record.length === 1 ? record[0]! : undefined;
   const value = only?.values.length === 1 ? only.values[0]! : undefined;
@@ -97,7 +97,10 @@ export function encodeSingle(
   writer.raw(payload.value);
 }
 
-/** Makes `record` the record of the value that lies in it behind `PLAIN_HEAD_BYTES`: large ones are not copied. */
+/**
+ * Writes the record head in front of a value that already lies at `PLAIN_HEAD_BYTES`, so that a large value is not
+ * copied.
+ */
 export function completePlainValue(record: Uint8Array, actor: Actor, counter: number): void {
   const head = new ByteWriter(PLAIN_HEAD_BYTES);
   encodeSingle(head, actor, counter, plainValue(counter, EMPTY_BYTES));
@@ -133,8 +136,8 @@ export function decodeRecord(bytes: Uint8Array): Record {
 }
 
 /**
- * The fast path of a read: the only value of a record of version 2, `undefined` for a record of another version. Throws
- * `DecodeError` where version 2 is promised and not kept.
+ * The fast path of a read. Returns the only value of a record of version 2, and `undefined` for another version. Throws
+ * `DecodeError` for a malformed record of version 2.
  */
 export function decodeSingle(bytes: Uint8Array): Dotted | undefined {
   if (bytes[0] !== ONE_VALUE) return undefined;
@@ -162,7 +165,7 @@ function readTail(bytes: Uint8Array, counter: number): Payload {
   return withValue(head, reader.raw(reader.remaining));
 }
 
-/** A piece of a merged value is looked at now, so that `fold.ts` has no bad ones to expect. */
+/** Validates a CRDT piece now, so that `fold.ts` never meets a malformed one. */
 function withValue(payload: NewPayload, value: Uint8Array): Payload {
   if (payload.piece === "part") expectPart(value);
   else if (payload.piece === "memo") decodeMemo(value);
@@ -211,7 +214,7 @@ function readValues(reader: ByteReader, counterMax: number): DottedValue<Payload
   return values;
 }
 
-/** Entries in order, and not a state that version 2 would have encoded. */
+/** Checks that the entries are sorted, and that version 2 could not have encoded the state. */
 function expectCanonical(entries: Record): void {
   for (let i = 1; i < entries.length; i++)
     if (entries[i - 1]!.actor >= entries[i]!.actor)
@@ -221,12 +224,12 @@ function expectCanonical(entries: Record): void {
   if (entries.length === 0) throw new DecodeError("Cannot read record: no entries");
 }
 
-/** Is this a record of version 2 with one value that never expires? Reads nothing but the flags. */
+/** True for a record of version 2 whose value never expires. Reads only the flags. */
 export function isPlainValue(bytes: Uint8Array): boolean {
   return bytes[0] === ONE_VALUE && bytes[FLAGS_AT] === 0;
 }
 
-/** Is the first value of a record of version 1 one that lives and never expires? Reads nothing behind it. */
+/** True for a record of version 1 whose first value is live and never expires. Reads no further. */
 export function beginsForever(bytes: Uint8Array): boolean {
   if (bytes[0] !== ANY_STATE) return false;
   const reader = new ByteReader(bytes, 1);
@@ -243,7 +246,7 @@ export function beginsForever(bytes: Uint8Array): boolean {
   return false;
 }
 
-/** Is the only thing in this record of version 2 a tombstone? Reads nothing but the flags. */
+/** True for a record of version 2 that holds a tombstone. Reads only the flags. */
 export function isSingleTombstone(bytes: Uint8Array): boolean {
   return bytes[0] === ONE_VALUE && (bytes[FLAGS_AT]! & 0b11) === TOMBSTONE_KIND;
 }

@@ -1,5 +1,5 @@
 /**
- * What a restore does with one key, as a pure function of the state that the cluster holds and the saved state.
+ * Decides how to restore one key, as a pure function of the cluster's state and the saved state.
  *
  * A saved state keeps its version vector, so the usual merge decides most cases: a restore is idempotent, a later write
  * or tombstone in the cluster wins, and a later backup wins over an earlier one. Three cases need more:
@@ -19,8 +19,8 @@ import type { Dotted, Record } from "./record.ts";
 import { entryOf, knowsAll, merge } from "./siblings.ts";
 
 /**
- * The actor of saved values that have no version: large ones in the first format of backups. Nothing tells whether a
- * live value of the cluster has replaced them, so they never become its siblings.
+ * The actor of saved values that have no version, which are the large values in the first backup format. A restore
+ * cannot tell whether a live value has replaced them, so they never become its siblings.
  */
 export const UNVERSIONED: Actor = parseActor("0".repeat(24));
 
@@ -30,7 +30,7 @@ export type RestoreMode = "merge" | "undelete" | "overwrite";
 export type RestoreOutcome =
   /** The key was absent or older, and has the saved value now. */
   | "restored"
-  /** The saved value stands beside a concurrent value of the cluster. */
+  /** The saved value is a sibling of a concurrent value in the cluster. */
   | "siblings"
   /** The saved value has replaced a live one. */
   | "overwritten"
@@ -117,9 +117,9 @@ function join(held: Record, saved: Record, setting: RestoreSetting): Record {
 }
 
 /**
- * The vector that supersedes what an earlier backup has brought and this one no longer has: values of other clusters,
- * and tombstones, that are older than the backup and than its value. A restored large value has a version of its own
- * (`rewritten-state.ts`), and is recognised by its time.
+ * The vector that supersedes the entries which an earlier backup restored and this backup no longer has. These are
+ * values of other clusters, and tombstones, that are older than the backup and than its value. A restored large value
+ * has its own version (`rewritten-state.ts`), and is recognised by its timestamp.
  */
 function staleEntries(held: Record, saved: Record, setting: RestoreSetting): Record {
   const { nowMs, savedFromHlc, isOwnWrite } = setting;

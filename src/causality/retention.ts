@@ -1,14 +1,13 @@
 /**
- * Which stored entries may go, and when: the meaning that storage itself does not know.
+ * The retention rules of stored entries, which the storage engine itself does not know.
  *
- *   record        compaction never drops one. When nothing in it is live it may be collected: by all its owners
- *                 together, some time after the last of it has died (`cluster/tombstones/tombstone-collector.ts`)
- *   idempotency   compaction drops it when its window is over
- *   system        stays
- *   hint          stays: the hint store deletes it itself, when it is delivered or too old
+ *   record        Compaction never drops one. A record without a live value may be garbage-collected by all its
+ *                 replicas together, some time after its last value died (`cluster/tombstones/tombstone-collector.ts`).
+ *   idempotency   Compaction drops it when its window is over.
+ *   system        It stays.
+ *   hint          It stays. The hint store deletes it when it is delivered or too old.
  *
- * What cannot be decoded stays: a damaged record must be found by a reader, not vanish. `retainEntries` runs in
- * workers.
+ * An entry that cannot be decoded stays, so that a reader detects the damage. `retainEntries` runs in workers.
  */
 import { DecodeError, readU32 } from "../base/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
@@ -16,13 +15,13 @@ import { wallMsOfHlc } from "./hlc.ts";
 import type { Payload } from "./payload.ts";
 import { type Record, beginsForever, decodeRecord, isPlainValue } from "./record.ts";
 
-/** The byte behind the partition of an internal key; bucket names start with a letter or digit. Frozen. */
+/** The byte after the partition in an internal key; bucket names start with a letter or digit. Frozen. */
 export const SYSTEM_KEY_MARK = 0x01;
 export const IDEMPOTENCY_KEY_MARK = 0x02;
 export const HINT_KEY_MARK = 0x03;
 const MARK_AT = 2;
 
-/** An idempotency entry starts with a version byte and, as u64, the Unix ms at which it may go. */
+/** An idempotency entry starts with a version byte and its expiry in Unix ms, as u64. */
 export const IDEMPOTENCY_EXPIRY_AT = 1;
 
 type RetainEntry = (
@@ -34,7 +33,10 @@ type RetainEntry = (
   valueEnd: number,
 ) => boolean;
 
-/** The retention of one compaction; of `parameters` it reads `nowMs`, Unix ms. Without that everything stays. */
+/**
+ * The retention filter of one compaction. It reads `nowMs` (Unix ms) from `parameters`, and keeps everything if that is
+ * absent.
+ */
 export function retainEntries(
   parameters: Readonly<globalThis.Record<string, number>>,
 ): RetainEntry {
@@ -59,27 +61,30 @@ export function dueOfEntry(
   return isRecord ? deathOf(valueBytes.subarray(valueStart, valueEnd)) : Infinity;
 }
 
-/** The window in which a repetition is one has ended. */
+/** True if the window in which a retry is recognised has ended. */
 export function isIdempotencyOver(value: Uint8Array, nowMs: number): boolean {
   if (value.length < IDEMPOTENCY_EXPIRY_AT + 8) return false;
   const high = readU32(value, IDEMPOTENCY_EXPIRY_AT + 4);
   return high * 4294967296 + readU32(value, IDEMPOTENCY_EXPIRY_AT) <= nowMs;
 }
 
-/** Nothing in the record is live, and the last of it died before `collectBeforeMs`. */
+/** True if the record has no live value, and its last value died before `collectBeforeMs`. */
 export function mayCollect(bytes: Uint8Array, collectBeforeMs: number): boolean {
   return deathOf(bytes) < collectBeforeMs;
 }
 
-/** Unix ms at which the last value of a stored record died or expires; Infinity for one that lives, or is none. */
+/**
+ * The Unix ms at which the last value of a record died or expires; Infinity if one never expires, or the record is
+ * unreadable.
+ */
 export function deathOf(bytes: Uint8Array): number {
   if (isPlainValue(bytes)) return Infinity;
-  // Asked of every write; a set may have thousands of members.
+  // This runs for every write, so it avoids decoding a set that may have thousands of members.
   const read = (): number => (beginsForever(bytes) ? Infinity : deathOfRecord(decodeRecord(bytes)));
   return attempt(DecodeError, read) ?? Infinity;
 }
 
-/** What is superseded in it died with the write that superseded it, of which the counters tell. */
+/** A superseded value died with the write that superseded it, whose time the counters give. */
 function deathOfRecord(record: Record): number {
   let deathMs = 0;
   for (const { counterMax, values } of record) {
@@ -90,8 +95,8 @@ function deathOfRecord(record: Record): number {
 }
 
 /**
- * A tombstone died when it was written; a value when it expired, or was written already expired. A memo may say how
- * long the parts beside it live (`fold.ts`).
+ * A tombstone dies when it is written. A value dies when it expires, but not before it is written. A memo may carry the
+ * expiry of the parts beside it (`fold.ts`).
  */
 function diedAtMs(payload: Payload): number {
   const writtenMs = wallMsOfHlc(payload.hlc);

@@ -1,6 +1,6 @@
 /**
- * Saved values under new versions. Each function takes an actor that no state has yet, so its versions cannot collide
- * with those of a replica, and any node may make them.
+ * Writes saved values under new versions. Each function takes an actor that no state has yet, so its versions cannot
+ * collide with those of a replica, and any node may create them.
  */
 import type { Actor } from "./actor.ts";
 import { boundEntries } from "./bound-entries.ts";
@@ -70,10 +70,10 @@ function distinctMembers(members: readonly PlacedPart[]): readonly Part[] {
 }
 
 /**
- * `state` with other payloads in place of some. These get new versions and keep their times: one version must never
- * have two payloads, and the manifest of a large value differs with every upload.
+ * Replaces some payloads of `state`. These get new versions and keep their timestamps: one version must never have two
+ * payloads, and the manifest of a large value differs with every upload.
  *
- * @param replacementOf `undefined` for a payload that stays
+ * @param replacementOf returns `undefined` for a payload that stays
  */
 export function withReplacedPayloads(
   state: Record,

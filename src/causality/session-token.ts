@@ -1,6 +1,6 @@
 /**
- * What one client has seen so far, carried by the client itself, `X-Session`: read-your-writes and monotonic reads on
- * any node.
+ * The session token, `X-Session`, records the versions that one client has seen. The client carries it, so it provides
+ * read-your-writes and monotonic reads on any node.
  *
  * In base64url:
  *
@@ -10,10 +10,10 @@
  *     varint
  *   | marker u8 = 0x53 | SipHash-2-4, 8 bytes
  *
- * Of each key it keeps the newest dot per actor among the values seen. A replica whose vector covers these has merged
- * the states that held them, and with that everything they had superseded, so the list need not name the past. Beyond
- * 64 keys the oldest is forgotten and the floor raised to what was seen of it: reads of keys that are not listed then
- * need a quorum of owners.
+ * For each key, the token keeps the newest dot of each actor among the values seen. A replica whose vector covers these
+ * dots has merged the states that held them, and thus everything that they superseded, so older dots are not needed.
+ * Beyond 64 keys, the oldest key is dropped and the floor is raised to its newest dot. Reads of unlisted keys then need
+ * a quorum of primary replicas.
  */
 import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
@@ -25,12 +25,15 @@ import { MAC_BYTES, isSealed, seal } from "./mac.ts";
 import type { Siblings } from "./siblings.ts";
 
 export const SESSION_KEYS_MAX = 64;
-/** Dots kept of one key; with more concurrent actors the key counts as forgotten and the floor speaks for it. */
+/** The maximum number of dots for one key. A key with more concurrent actors is dropped, and raises the floor. */
 export const SESSION_DOTS_MAX = 16;
 const SESSION_TOKEN_CHARACTERS_MAX = 64 * 1024;
 const VERSION = 1;
 const NEW_SESSION = "new";
-/** Last byte before the seal: keeps a context token, sealed with the same secret, from passing for a session. */
+/**
+ * The last byte before the MAC. It keeps a context token, which is signed with the same secret, from passing as a
+ * session.
+ */
 const SESSION_MARKER = 0x53;
 
 /** Two words that identify bucket and key. */
@@ -46,22 +49,22 @@ export interface SessionKey extends KeyHash {
 }
 
 export interface Session {
-  /** 0 while no key was forgotten. */
+  /** 0 as long as no key was dropped. */
   readonly floorHlc: number;
   readonly keys: readonly SessionKey[];
 }
 
 export const EMPTY_SESSION: Session = { floorHlc: 0, keys: [] };
 
-/** What a session has seen of a key, or `undefined`. */
+/** The dots that a session has seen of a key, or `undefined`. */
 export function seenOf(session: Session, key: KeyHash): SessionKey | undefined {
   return session.keys.find((seen) => isSameKey(seen, key));
 }
 
 /**
- * Does a state with this vector contain all of `dots`, such as a session saw of the key?
+ * True if the vector of `state` covers all `dots` that a session has seen of the key.
  *
- * @param outlivedHlc what is older may have been deleted and collected since, and nobody need know of it any more
+ * @param outlivedHlc older dots are ignored, because the key may since have been deleted and garbage-collected
  */
 export function satisfies<P>(state: Siblings<P>, dots: Dots, outlivedHlc = 0): boolean {
   return dots.every((dot) => dot.counter < outlivedHlc || isKnown(state, dot));
@@ -72,8 +75,8 @@ function isKnown<P>(state: Siblings<P>, { actor, counter }: ContextEntry): boole
 }
 
 /**
- * The session after it has seen `state` of `key`. What it had seen before and is not in there stays: a write may have
- * been minted where that was not known, on the other side of a partition.
+ * The session after it has seen `state` of `key`. Earlier dots that `state` does not cover stay, because a coordinator
+ * on the other side of a network partition may not have known them.
  */
 export function remember<P>(session: Session, key: KeyHash, state: Siblings<P>): Session {
   const before = seenOf(session, key)?.dots ?? [];
@@ -84,7 +87,7 @@ export function remember<P>(session: Session, key: KeyHash, state: Siblings<P>):
   const keys = dots.length > SESSION_DOTS_MAX ? others : [{ hashLow, hashHigh, dots }, ...others];
   const forgotten = keys.slice(SESSION_KEYS_MAX).flatMap((seen) => seen.dots);
   if (dots.length > SESSION_DOTS_MAX) forgotten.push(...dots);
-  // Counters are clock readings, so the greatest one stands for the time when the key was seen.
+  // Counters are clock readings, so the greatest one approximates the time at which the key was seen.
   const floorHlc = forgotten.reduce((floor, dot) => Math.max(floor, dot.counter), session.floorHlc);
   return { floorHlc, keys: keys.slice(0, SESSION_KEYS_MAX) };
 }
@@ -126,7 +129,7 @@ export class SessionTokens {
     return base64url(writer.view());
   }
 
-  /** `new` is the empty session. Throws `bad-session` for everything that this cluster has not made. */
+  /** `new` is the empty session. Throws `bad-session` for any token that this cluster has not issued. */
   decode(token: string): Session {
     if (token === NEW_SESSION) return EMPTY_SESSION;
     const bytes = token.length <= SESSION_TOKEN_CHARACTERS_MAX ? fromBase64url(token) : undefined;

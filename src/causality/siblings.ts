@@ -5,14 +5,14 @@
  *   state = for each actor: counterMax, the values it wrote that are still current, each with its counter
  *
  * A value is current if its dot is listed. A dot (a, c) with c <= counterMax of `a` that is not listed is known and
- * superseded: so the vector alone says which values a replica has *forgotten on purpose*, and merging needs no
+ * superseded. The vector alone thus shows which values a replica has dropped deliberately, and merging needs no
  * tombstone per value.
  *
  * - `merge` is a join: commutative, associative, idempotent. Replicas that saw the same updates are equal.
  * - `discard` drops what a context covers; `append` adds one new dot. A put is discard + append.
  * - Entries sorted by actor, values by counter, all distinct; every counter is in 1..counterMax. States are immutable.
  *
- * Nothing here knows what a payload is.
+ * This module is generic in the payload.
  */
 import { assert } from "../base/assert.ts";
 import type { Actor } from "./actor.ts";
@@ -31,7 +31,7 @@ export interface Entry<P> {
 
 export type Siblings<P> = readonly Entry<P>[];
 
-/** The join of what two replicas know. */
+/** The join of the states of two replicas. */
 export function merge<P>(a: Siblings<P>, b: Siblings<P>): Siblings<P> {
   const merged: Entry<P>[] = [];
   let i = 0;
@@ -56,7 +56,7 @@ export function merge<P>(a: Siblings<P>, b: Siblings<P>): Siblings<P> {
   return merged;
 }
 
-/** A value stays if both list it, or if the side that does not list it never knew it. */
+/** A value stays if both sides list it, or if the side that does not list it has never seen it. */
 function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
   const values: DottedValue<P>[] = [];
   let i = 0;
@@ -78,7 +78,7 @@ function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
   return { actor: x.actor, counterMax: Math.max(x.counterMax, y.counterMax), values };
 }
 
-/** Without the values that `context` covers. The vector does not move. */
+/** Removes the values that `context` covers. The vector does not change. */
 export function discard<P>(state: Siblings<P>, context: CausalContext): Siblings<P> {
   return state.map((entry) => {
     const values = entry.values.filter((value) => !covers(context, entry.actor, value.counter));
@@ -87,9 +87,9 @@ export function discard<P>(state: Siblings<P>, context: CausalContext): Siblings
 }
 
 /**
- * The state after everything in the vector of `context` was seen and replaced, also what never came here: when it comes
- * later it is known to be superseded. Only for a context that this cluster has sealed: a client that could claim
- * counters could shadow future writes.
+ * Supersedes everything in the vector of `context`, including versions that have not arrived yet and are dropped when
+ * they do. The context must be signed by this cluster, because a client that could claim counters could hide future
+ * writes.
  */
 export function supersede<P>(state: Siblings<P>, context: CausalContext): Siblings<P> {
   const vector = context.entries.map(({ actor, counter }) => ({
@@ -100,7 +100,7 @@ export function supersede<P>(state: Siblings<P>, context: CausalContext): Siblin
   return merge(discard(state, context), vector);
 }
 
-/** With one new value. `counter` must be above all that the state knows of `actor`. */
+/** Adds one new value. `counter` must be above the state's counter for `actor`. */
 export function append<P>(
   state: Siblings<P>,
   actor: Actor,
@@ -124,7 +124,7 @@ export function contextOf<P>(state: Siblings<P>): CausalContext {
   return { entries, dots: [] };
 }
 
-/** What is left of `context` when it claims no more than `state` knows: counters lowered, unknown actors left out. */
+/** Restricts `context` to the versions that `state` covers: counters are lowered, and unknown actors are omitted. */
 export function clampContext<P>(context: CausalContext, state: Siblings<P>): CausalContext {
   const entries: ContextEntry[] = [];
   const dots: ContextEntry[] = [];
@@ -137,7 +137,7 @@ export function clampContext<P>(context: CausalContext, state: Siblings<P>): Cau
   return { entries, dots };
 }
 
-/** Does `a` know of every write that `b` knows of? */
+/** True if the vector of `a` covers the vector of `b`. */
 export function knowsAll<P>(a: Siblings<P>, b: Siblings<P>): boolean {
   return b.every(({ actor, counterMax }) => (entryOf(a, actor)?.counterMax ?? 0) >= counterMax);
 }

@@ -1,6 +1,6 @@
 /**
- * The ETag of a state: a 64-bit hash of its whole causal context and of the dots of its values, so it changes whenever
- * the siblings change and never says anything about value bytes.
+ * The ETag of a state is a 64-bit hash of its whole causal context and of the dots of its values. It changes whenever
+ * the siblings change, and reveals nothing about the value bytes.
  *
  *   input: for each entry: node id 8, incarnation u32 | counterMax u64 | value count u32 | counters u64 ...
  *   ETag: 16 hex digits of the first half of the key hash (MurmurHash3 x64 128)

@@ -1,18 +1,18 @@
 /**
- * Versions of keys that have one order: those of strong buckets.
+ * The versions of linearizable keys, which are the keys of strong buckets.
  *
- * All keys of a partition whose bucket has as many copies share a *timeline*, an actor of its own. Only its leader
- * gives out counters, and a leader has a *term*, which a majority of the owners has promised it:
+ * All keys with the same partition and replication factor share one actor, the *timeline*. Only its leader assigns
+ * counters. A leader has a *term*, which a majority of the replicas has promised to it:
  *
- *   counter = term x 2^21 + number within the term        a later one is greater, so merging keeps the later copy
+ *   counter = term x 2^21 + number within the term        a later write has a greater counter, and wins every merge
  *
- * The *edition* of a value is the counter with which it was written first. A leader may write the same value once more
- * to make sure of it; that changes the counter, never the edition, of which ETag, context and fencing token are made.
+ * The *edition* of a value is the counter of its first write. A leader may write the same value again to commit it.
+ * That changes the counter but never the edition, from which the ETag, the context and the fencing token derive.
  *
- * What a record needs besides its value lies in one pair of metadata that no client can name:
+ * The additional state of a record is its *mark*, one metadata pair that no client can set:
  *
  *   ":" -> base64url of  u8 1 | edition varint, 0 for the counter itself | retries, each:
- *                        digest of the Idempotency-Key 8 | digest of the body u32 | edition varint | answer, a string
+ *                        digest of the Idempotency-Key 8 | digest of the body u32 | edition varint | response, a string
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import { ByteReader } from "../base/byte-reader.ts";
@@ -23,22 +23,22 @@ import { NODE_ID_BYTES } from "./actor.ts";
 import { type Payload, type PayloadMetadata, NO_METADATA } from "./payload.ts";
 import type { Dotted } from "./record.ts";
 
-/** Counters of one term; as ticks of the hybrid clock, a second and a little. */
+/** The number of counters in one term. As HLC ticks, they span slightly more than a second. */
 export const TERM_STEPS = 2 ** 21;
-/** Copies of a partition are numbered below this. */
+/** An exclusive upper bound of the replication factor. */
 const COPIES_END = 32;
 const MARK_NAME = ":";
 const FORMAT = 1;
 export const KEY_DIGEST_BYTES = 8;
-/** A record keeps at least so many of its last writes that had an `Idempotency-Key`. */
+/** A record keeps at least this many of its latest writes that had an `Idempotency-Key`. */
 export const RETRIES_MIN = 8;
-/** It keeps older ones until they are archived. At this number a further such write waits for that. */
+/** A record keeps older entries until they are archived. At this limit, the next such write waits for the archive. */
 export const RETRIES_MAX = 48;
-/** A number that nobody else gets fits in: so much of each answer is always remembered. */
+/** A response of up to this size is always kept. Any counter value fits, so a unique number is never lost. */
 const SHORT_ANSWER_BYTES_MAX = 64;
-/** Of all longer answers together, the newest first: each write of the key stores them once more. */
+/** The total size of the longer responses that are kept, newest first. Each write of the key stores them again. */
 export const LONG_ANSWERS_BYTES_MAX = 1024;
-/** The answer to a change that took the last away; no JSON. */
+/** The response to a PATCH that removed the last member. It is not valid JSON. */
 export const NOTHING_LEFT = "-";
 
 export const termOf = (counter: number): number => Math.floor(counter / TERM_STEPS);
@@ -47,7 +47,7 @@ export const termOf = (counter: number): number => Math.floor(counter / TERM_STE
 export const groupOf = (partition: number, copies: number): number =>
   partition * COPIES_END + copies;
 
-/** The node id that `what` has in place of a node's: `timeline`, or `chunks` of large values. */
+/** The cluster-wide pseudo node id for `what`, which is `timeline` or the `chunks` of large values. */
 export function clusterWideNode(what: string, clusterId: Uint8Array): string {
   const writer = new ByteWriter(32);
   writer.bytes(utf8(what));
@@ -61,7 +61,9 @@ export interface Retry {
   readonly key: string;
   readonly body: number;
   readonly edition: number;
-  /** What a change came to, as JSON, or `NOTHING_LEFT`; "" for other writes, and where there is no room for it. */
+  /**
+   * The result of a PATCH as JSON, or `NOTHING_LEFT`; "" for other writes, and for a result that is too large to keep.
+   */
   readonly answer: string;
 }
 
@@ -77,7 +79,7 @@ export function digestOfKey(idempotencyKey: string): string {
   return hex(stateDigest(utf8(idempotencyKey)).subarray(0, KEY_DIGEST_BYTES));
 }
 
-/** What a key remembers after one more of them, the oldest first. */
+/** The retries that a key keeps after `newest` is added, oldest first. */
 export function withRetry(retries: readonly Retry[], newest: Retry): readonly Retry[] {
   let leftBytes = LONG_ANSWERS_BYTES_MAX;
   const kept = [...retries, newest].toReversed();
@@ -90,7 +92,7 @@ export function withRetry(retries: readonly Retry[], newest: Retry): readonly Re
   return fitting.reverse();
 }
 
-/** Throws `DecodeError` for a pair that is none of ours. */
+/** Throws `DecodeError` for a malformed mark. */
 export function markOf({ counter, payload }: Dotted): Mark {
   const [name, text] = payload.meta[0] ?? ["", ""];
   return name === MARK_NAME ? decodeMark(text, counter) : { edition: counter, retries: NO_RETRIES };
@@ -112,7 +114,7 @@ function decodeMark(text: string, counter: number): Mark {
   return { edition, retries };
 }
 
-/** `payload`, which has no mark, as the record with `counter` is to hold it. */
+/** Adds the mark to an unmarked `payload`, for the record with `counter`. */
 export function marked(payload: Payload, counter: number, { edition, retries }: Mark): Payload {
   if (edition === counter && retries.length === 0) return payload;
   const writer = new ByteWriter(64);
@@ -131,14 +133,14 @@ export function isMarked({ meta }: Payload): boolean {
   return meta.length > 0 && meta[0]![0] === MARK_NAME;
 }
 
-/** What clients have set. */
+/** The payload with only the metadata that the client has set. */
 export function unmarked(payload: Payload): Payload {
   if (!isMarked(payload)) return payload;
   const meta: PayloadMetadata = payload.meta.length === 1 ? NO_METADATA : payload.meta.slice(1);
   return { ...payload, meta };
 }
 
-/** As clients see it: by its edition, and without the mark. */
+/** The value as clients see it: with its edition as the counter, and without the mark. */
 export function shownEdition(single: Dotted): Dotted {
   const { edition } = markOf(single);
   return { actor: single.actor, counter: edition, payload: unmarked(single.payload) };

@@ -1,13 +1,13 @@
 /**
- * The vocabulary of administration: what people are told of a cluster, and what they may change of it. Nodes go by the
- * names that people gave them.
+ * The types of administration: the reports that operators get about a cluster, and the changes that they may request.
+ * Nodes are identified by their configured names.
  *
- * As in `operation.ts`, the REST face and the cluster share it; neither imports the other. What is JSON in docs/rest.md
- * has the same members here.
+ * As with `operation.ts`, the REST API and the cluster share this file, and neither imports the other. The JSON objects
+ * in docs/rest.md have the same members as these types.
  */
 import type { RestCode } from "../base/errors.ts";
 
-/** A request that another node has let in, as it came to that one. */
+/** A request that another node has admitted, in the form in which that node received it. */
 export interface PassedRequest {
   readonly method: string;
   /** Path and query. */
@@ -33,7 +33,7 @@ export type BackupKind = (typeof BACKUP_KINDS)[number];
 
 export interface SnapshotSummary {
   readonly name: string;
-  /** Unix ms; 0 where that cannot be read any more. */
+  /** Unix ms; 0 if the time is no longer readable. */
   readonly createdMs: number;
   readonly tables: number;
   readonly bytes: number;
@@ -47,36 +47,36 @@ export interface ClusterSummary {
   readonly n: number;
   readonly nodes: { readonly up: number; readonly suspect: number; readonly down: number };
   readonly partitions: { readonly serving: number; readonly syncing: number };
-  /** Why the node that answers takes no writes just now (507); left out where it takes them. */
+  /** The reason why the responding node currently rejects writes (HTTP 507); absent if it accepts them. */
   readonly closedToWrites?: string;
 }
 
-/** A bucket and another cluster that has it, as one node sees it. */
+/** The link of a bucket to another cluster, as one node sees it. */
 export interface LinkSummary {
   readonly bucket: string;
-  /** Its name; its addresses until it was met. */
+  /** The name of the cluster, or its addresses until the first contact. */
   readonly cluster: string;
   readonly addresses: readonly string[];
   /**
-   * `waiting`: it does not name this cluster in turn. `copying`: the first check has not come to its end.
-   * `incomplete`: it is up, and refuses some keys.
+   * `waiting`: the other cluster does not name this one. `copying`: the first check has not finished. `incomplete`: the
+   * link is up, but the other cluster rejects some keys.
    */
   readonly state: "waiting" | "copying" | "up" | "incomplete" | "down" | "refused" | "restored";
-  /** What is wrong; "" for nothing. */
+  /** A description of the problem; "" if there is none. */
   readonly why: string;
-  /** Since when something that this node has may be missing there; 0 where nothing is. */
+  /** The age of the oldest local write that the other cluster may lack; 0 if it lacks none. */
   readonly lagSeconds: number;
-  /** Since all that this node is to check was found there; null for never. */
+  /** The time since a check last found all of this node's keys in the other cluster; null for never. */
   readonly checkedSeconds: number | null;
-  /** States that the other cluster can never take. */
+  /** The number of states that the other cluster rejects permanently. */
   readonly refused: number;
 }
 
-/** Each member is left out for a node that is well. */
+/** All members are absent for a healthy node. */
 export interface NodeStrain {
-  /** The node stands aside: others mint its writes and lead its strong keys. */
+  /** The node stands aside: other replicas coordinate its writes and lead its strong keys. */
   readonly slow?: true;
-  /** How long a slow node keeps work waiting; left out where it does not answer, or has just recovered. */
+  /** The queueing delay of a slow node; absent if it does not respond, or has just recovered. */
   readonly delayMs?: number;
   /** Requests that its admission control has refused. */
   readonly refusedLastMinute?: number;
@@ -92,7 +92,7 @@ export interface NodeSummary extends NodeStrain {
   readonly phi: number;
   readonly incarnation: number;
   readonly partitions: number;
-  /** That a GET would show; in a store with many an estimate of two digits. */
+  /** The number of live keys. For a large store, it is an estimate with two significant digits. */
   readonly keys: number;
   readonly bytes: number;
   readonly hintsFor: number;
@@ -106,28 +106,28 @@ export interface HeldForNode {
   readonly oldestMs: number;
 }
 
-/** What a cache holds on all nodes together; the counts are from when it became what it is. */
+/** The contents of a cache on all nodes together. The counts start when the bucket became this cache. */
 export interface CacheSummary {
   readonly bucket: string;
   readonly policy: string;
   readonly keys: number;
-  /** In use, of `roomBytes`. */
+  /** The bytes in use, out of `roomBytes`. */
   readonly bytes: number;
   readonly roomBytes: number;
   /** Reads that found their key. */
   readonly hits: number;
   readonly misses: number;
-  /** Keys that had to go before their time. */
+  /** Keys that were evicted before they expired. */
   readonly evictions: number;
 }
 
 export interface CacheReport {
   readonly caches: readonly CacheSummary[];
-  /** Nodes that did not answer, whose share is missing. */
+  /** Nodes that did not respond, and are missing from the sums. */
   readonly silent: readonly string[];
 }
 
-/** The owners of all partitions. */
+/** The replicas of all partitions. */
 export interface RingSummary {
   readonly layoutVersion: number;
   readonly q: number;
@@ -147,7 +147,7 @@ export interface RingPartition {
   readonly state: string;
 }
 
-/** Long work of one node that people start. */
+/** A long-running maintenance job that an operator starts on one node. */
 export type UpkeepKind = "repair" | "flush" | "compact" | "scrub" | "drain";
 
 export interface Job {
@@ -160,7 +160,7 @@ export interface Job {
 }
 
 export interface ChangeOptions {
-  /** Where it would be refused for being unwise. */
+  /** Applies the change even if it would be refused as unsafe. */
   readonly isForced: boolean;
 }
 
@@ -174,7 +174,7 @@ export interface Zone {
 export interface ChangeRequest {
   readonly id: string;
   readonly weight?: number | undefined;
-  /** What is left out stays. */
+  /** Omitted parts keep their value. */
   readonly zone?: { readonly [Part in keyof Zone]?: string | undefined } | undefined;
   readonly action?: "join" | "leave" | "remove" | "replace" | "none" | undefined;
   /** The node that takes the place of `id`, in a `replace`. */
@@ -189,18 +189,18 @@ export interface NodeChange {
 
 export interface LayoutSummary {
   readonly version: number;
-  /** Partitions. */
+  /** The number of partitions. */
   readonly q: number;
-  /** Copies of each. */
+  /** The replication factor. */
   readonly n: number;
   readonly nodes: readonly LayoutNode[];
   readonly staged: readonly StagedChange[];
-  /** Versions that were made twice, differently. */
+  /** Layout versions that exist with two different contents. */
   readonly conflicts: readonly Readonly<Record<string, unknown>>[];
-  /** How far the nodes are on their way to a version; `null` where all is settled. */
+  /** The progress of the current layout change; `null` if there is none. */
   readonly change: ChangeSummary | null;
   readonly spread: SpreadSummary;
-  /** What the staged changes would do; only where something is staged. */
+  /** The effect of the staged changes; present only if changes are staged. */
   readonly preview?: PreviewSummary;
 }
 
@@ -213,7 +213,7 @@ export interface LayoutNode {
 
 export interface StagedChange {
   readonly id: string;
-  /** `unknown`: a later version has staged it. */
+  /** `unknown`: a newer version of hutch has staged the change. */
   readonly action: "join" | "leave" | "remove" | "update" | "unknown";
   readonly weight?: number;
   readonly zone?: Zone;
@@ -222,23 +222,23 @@ export interface StagedChange {
 }
 
 export interface ChangeSummary {
-  /** The version that nodes are on their way to. */
+  /** The version to which the nodes are moving. */
   readonly version: number;
   /** The version that reads still use. */
   readonly readVersion: number;
   readonly nodes: number;
-  /** How many have no operation under way that ignores the version. */
+  /** The number of nodes that have no operation in flight that ignores the version. */
   readonly acknowledged: number;
-  /** How many have handed over all that they hold. */
+  /** The number of nodes that have handed over all their data. */
   readonly synced: number;
-  /** Of the node that answers: copies of partitions handed over. */
+  /** The partition replicas that the responding node has handed over. */
   readonly transfers: { readonly done: number; readonly total: number };
   readonly bytesSent: number;
   /** Nodes that are not up and hold the change back. */
   readonly waitingFor: readonly string[];
 }
 
-/** Of so many data centres, racks and hosts are the copies of a partition. */
+/** The number of data centres, racks and hosts that the replicas of a partition span. */
 export interface SpreadCounts {
   readonly dcs: number;
   readonly racks: number;
@@ -246,28 +246,28 @@ export interface SpreadCounts {
 }
 
 export interface SpreadSummary {
-  /** What could be, with these nodes. */
+  /** The widest spread that these nodes allow. */
   readonly widest: SpreadCounts;
-  /** Of the worst partition, level by level. */
+  /** The spread of the worst partition, for each level. */
   readonly least: SpreadCounts;
-  /** Partitions whose spread is not what it could be. */
+  /** Partitions whose spread is below the widest one. */
   readonly below: readonly number[];
-  /** What is there while a data centre is not; left out where there is only one. */
+  /** The effect of losing each data centre; absent if there is only one. */
   readonly without?: readonly DcLoss[];
 }
 
 export interface DcLoss {
   readonly dc: string;
-  /** Of the partition that has fewest left. */
+  /** The number of remaining replicas of the worst partition. */
   readonly copies: number;
-  /** 0..1: partitions of which a quorum is left. */
+  /** The fraction of partitions that keep a quorum, 0..1. */
   readonly quorums: number;
 }
 
 export interface PreviewSummary {
   /** The version to apply. */
   readonly version: number;
-  /** Copies of partitions that move, and about how many bytes. */
+  /** The number of partition replicas that move, and an estimate of their bytes. */
   readonly moves: { readonly partitions: number; readonly bytes: number };
   readonly nodes: readonly {
     readonly id: string;
@@ -278,7 +278,7 @@ export interface PreviewSummary {
     readonly bytesIn: number;
   }[];
   readonly spread: { readonly before: SpreadSummary; readonly after: SpreadSummary };
-  /** Why it would be refused unless forced. */
+  /** The reasons why the change would be refused unless it is forced. */
   readonly objections: readonly Objection[];
 }
 
@@ -287,14 +287,11 @@ export interface Objection {
   readonly detail: string;
 }
 
-/**
- * What a node has compared and repaired since its start. A node alone has nobody to compare with: it tells of its jobs
- * only.
- */
+/** The anti-entropy work of a node since its start. A standalone node has no peers, and reports only its jobs. */
 export interface RepairSummary {
   readonly totals?: Readonly<RepairTotals>;
   readonly partitions?: readonly PartitionRepair[];
-  /** The round that is under way. */
+  /** The round that is in progress. */
   readonly running?: { readonly total: number; readonly done: number } | undefined;
   readonly jobs: readonly Job[];
 }
@@ -319,17 +316,17 @@ export interface PartitionRepair {
   /** Unix ms. */
   readonly lastVerifiedMs: number;
   readonly lastPeer: string;
-  /** Keys had to be moved. */
+  /** True if keys had to be transferred. */
   readonly differed: boolean;
 }
 
-/** What each owner of a key holds, and whether that is the same. */
+/** The state of a key at each replica, and whether these states are equal. */
 export interface ExplainAnswer {
   readonly partition: number;
   readonly owners: readonly ExplainedReplica[];
   readonly fallbacks: readonly ExplainedReplica[];
   readonly equal: boolean;
-  /** Of a strong key: who decides on it, and since which term; left out where nobody has yet. */
+  /** The leader of a strong key and its term; absent if the key has had no leader yet. */
   readonly lead?: { readonly node: string; readonly term: number };
 }
 

@@ -1,10 +1,10 @@
 /**
- * What the owners of a strong key agree on. While the ring changes there are several sets of owners, and a majority is
- * one in each of them. A node that does not serve, stands in for another one, or may have forgotten what it promised is
- * not among those who are counted.
+ * Finds the state on which the replicas of a strong key agree. During a layout change there are several replica sets,
+ * and agreement needs a majority in each. Nodes that are not serving, fallback nodes, and nodes that may have lost
+ * their promises do not count.
  */
 
-/** The owners in each active layout. */
+/** The replicas in each active layout. */
 export type OwnerSets = readonly (readonly string[])[];
 
 export function isMajority(sets: OwnerSets, counted: (owner: string) => boolean): boolean {
@@ -15,16 +15,16 @@ export function isMajority(sets: OwnerSets, counted: (owner: string) => boolean)
   });
 }
 
-/** One owner's copy of a key. */
+/** The state of a key at one replica. */
 export interface Told {
   readonly from: string;
-  /** 0 where it has none. */
+  /** 0 if the replica has no value. */
   readonly counter: number;
-  /** It has promised no term that is later than the copy's. */
+  /** True if the replica has promised no term later than that of its state. */
   readonly vouches: boolean;
 }
 
-/** The copy that a majority has and vouches for; `undefined` where there is none. */
+/** The state that a majority holds without having promised a later term; `undefined` if there is none. */
 export function agreedOn<Answer extends Told>(
   sets: OwnerSets,
   answers: readonly Answer[],

@@ -1,6 +1,6 @@
 /**
- * The kinds of bucket, and what each means for a request. Code asks `kindOf` instead of looking at `strong` and
- * `cache`; the cluster has one `KeyProtocol` for each kind. Links and large values only add to a kind.
+ * The kinds of bucket, and their effect on a request. Code calls `kindOf` instead of testing `strong` and `cache`, and
+ * the cluster has one `KeyProtocol` for each kind. Links and large values are additions to a kind.
  */
 import type { BucketProperties } from "./operation.ts";
 

@@ -17,7 +17,7 @@ export function preconditionFailed(current: KeyState, message = WRITE_REFUSED): 
   return new HutchError("precondition-failed", message, { data });
 }
 
-/** When the last live value expires; 0 where one never does, or none is live. */
+/** The expiry of the longest-lived live value; 0 if one never expires, or none is live. */
 function expiryOf({ siblings }: KeyState): number {
   const expiries = siblings.filter((each) => !each.isDeleted).map((each) => each.expiresAtMs);
   return expiries.includes(0) ? 0 : Math.max(0, ...expiries);

@@ -1,9 +1,9 @@
 /**
- * The vocabulary of one client operation: what is asked of a coordinator and what it answers.
+ * The types of one client operation: the requests to a coordinator, and its results.
  *
- * Shared by the REST face (which knows headers) and the cluster (which knows replicas); neither imports the other.
- * Bytes that come in belong to the callee from then on; bytes that go out may be views on storage and are valid only
- * until the receiver's next `await`: copy or send them at once.
+ * The REST API (which knows headers) and the cluster (which knows replicas) share this file, and neither imports the
+ * other. The callee takes ownership of the bytes that it receives. Returned bytes may be views on storage, and are
+ * valid only until the receiver's next `await`, so the receiver must copy or send them at once.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { TraceContext } from "../base/trace-context.ts";
@@ -14,18 +14,18 @@ import type { Consistency } from "./consistency.ts";
 /** `X-Meta-*`: names in lower case without the prefix, in the order given. */
 export type Metadata = readonly (readonly [name: string, value: string])[];
 
-/** One value of a key, or one deletion of it. */
+/** One value or tombstone of a key. */
 export interface Sibling {
   /** `actor.counter` in text form; names this value in `?dot=`. */
   readonly dot: string;
   /** Hybrid logical clock of the write (`causality/hlc.ts`). */
   readonly hlc: number;
   readonly isDeleted: boolean;
-  /** Many may change it, a part each (`PATCH`). */
+  /** True for a CRDT, which `PATCH` changes. */
   readonly isMerged?: boolean;
-  /** Empty when deleted, and where it is `large`. */
+  /** Empty for a tombstone and for a `large` value. */
   readonly value: Uint8Array;
-  /** Where the value is, if it is not here (`KvApi.readLarge`). */
+  /** The location of a value that is stored in chunks (`KvApi.readLarge`). */
   readonly large?: LargeValue | undefined;
   /** "" when none was given. */
   readonly contentType: string;
@@ -36,7 +36,9 @@ export interface Sibling {
   readonly expiresAtMs: number;
 }
 
-/** `r` or `w`: how many of `n` replicas were asked for, answered, were owners, stand in, and have it on disk. */
+/**
+ * Out of `n` replicas: how many responded, were primary replicas, are covered by a hint, and have the write on disk.
+ */
 export interface ReplyCounts {
   readonly n: number;
   readonly ok: number;
@@ -47,39 +49,42 @@ export interface AckCounts extends ReplyCounts {
   readonly durable: number;
 }
 
-/** What is known of a key after a read, or of what a write left behind. */
+/** The state of a key after a read or a write. */
 export interface KeyState {
   /**
-   * Distinct values in descending LWW order, equal ones shown once; deletions included when a live value is there too;
-   * an expired value appears as deleted. Empty when nothing is stored; all deleted = the key is absent.
+   * The distinct values in descending LWW order. Tombstones are included if there is also a live value, and an expired
+   * value appears as a tombstone. The list is empty if nothing is stored. If all entries are tombstones, the key is
+   * absent.
    */
   readonly siblings: readonly Sibling[];
   /** True when the key is absent because of a deletion or expiry. */
   readonly isTombstone: boolean;
-  /** The opaque causal context covering all of it, base64url; "" when the key was never seen. */
+  /** The opaque causal context that covers the whole state, in base64url; "" if the key was never seen. */
   readonly context: string;
   /** Hash of the full context, without quotes; "" when the key was never seen. */
   readonly etag: string;
   readonly conflictMode: "siblings" | "lww";
   /** Concurrent values that this operation's LWW merge dropped. */
   readonly conflictDropped: number;
-  /** Of a strong key: grows with each write. Left out, or 0, for all others. */
+  /** The fencing token of a strong key, which grows with each write. It is absent or 0 for all other keys. */
   readonly fencingToken?: number;
 }
 
-/** What an operation may wait for: back-pressure of the own storage, other nodes, the own disk. */
+/**
+ * The phases in which an operation may wait: for back-pressure of the local storage, other nodes, or the local disk.
+ */
 export type WaitPhase = "admission" | "forward" | "replicas" | "sync" | "repair";
 
-/** Hears what an operation waited for, when it was slow. */
+/** Observes the waits of a slow operation. */
 export interface WaitObserver {
-  /** Shorter waits need not be told, ms. */
+  /** Waits shorter than this many ms need not be reported. */
   readonly tellingMs: number;
-  /** @param node whose answer was waited for longest, "" where that is nobody's */
+  /** @param node the node whose response took longest; "" if the wait was not for a node */
   waited(phase: WaitPhase, durationMs: number, node: string): void;
 }
 
 export interface ReadRequest {
-  /** Of the span that asks, where the operation is traced. It changes nothing, nor does `waits`. */
+  /** The context of the calling span, if the operation is traced. Neither it nor `waits` affects the result. */
   trace?: TraceContext | undefined;
   waits?: WaitObserver | undefined;
   readonly consistency: Consistency;
@@ -95,7 +100,9 @@ export interface ReadResult extends KeyState {
   readonly session: string;
   /** "" when the replies were equal. */
   readonly readRepair: "" | "done" | "incomplete";
-  /** While `KvApi.isFresh(freshness)`, the same read gives the same answer; -1 for an answer that holds only once. */
+  /**
+   * The same read gives the same result as long as `KvApi.isFresh(freshness)` holds; -1 if the result cannot be cached.
+   */
   readonly freshness: number;
 }
 
@@ -109,7 +116,7 @@ export type Expiry =
 
 export const DEFAULT_EXPIRY: Expiry = { kind: "default" };
 
-/** `*` or a list of ETags without quotes. Never both (the REST face refuses that). */
+/** `*` or a list of ETags without quotes. The REST API rejects a request with both kinds of condition. */
 export type EtagCondition =
   | { readonly kind: "if-match"; readonly etags: "*" | readonly string[] }
   | { readonly kind: "if-none-match"; readonly etags: "*" | readonly string[] };
@@ -117,7 +124,7 @@ export type EtagCondition =
 export type Condition =
   | { readonly kind: "none" }
   | EtagCondition
-  /** The value is a command (`redis/minted-call.ts`): it sees what is stored, and makes of it what is written. */
+  /** The value is a Redis command (`redis/minted-call.ts`), which computes the new value from the stored one. */
   | { readonly kind: "command" };
 
 export const NO_CONDITION: Condition = { kind: "none" };
@@ -127,11 +134,11 @@ export function dependsOnStored({ condition }: WriteRequest): boolean {
   return condition.kind !== "none";
 }
 
-/** With what a read says, too. */
+/** A write also has all options of a read. */
 export interface WriteRequest extends ReadRequest {
-  /** `patch`: a change of a value that merges by itself. */
+  /** `patch` is an update of a CRDT. */
   readonly kind: "put" | "delete" | "patch";
-  /** Empty for a delete; of a patch the change as JSON (`causality/change.ts`). */
+  /** Empty for a delete. For a patch, it is the change as JSON (`causality/change.ts`). */
   readonly value: Uint8Array;
   readonly contentType: string;
   readonly contentEncoding: string;
@@ -147,7 +154,9 @@ export interface WriteRequest extends ReadRequest {
 /** A write whose value or options are still to come. */
 export type WriteDraft = { -readonly [Member in keyof WriteRequest]: WriteRequest[Member] };
 
-/** A write of nothing, without options. All have one shape, which is quickest for those who take them. */
+/**
+ * An empty write with default options. All writes have the same object shape, which keeps their consumers monomorphic.
+ */
 export function emptyWrite(
   kind: WriteRequest["kind"],
   consistency: Consistency,
@@ -170,17 +179,17 @@ export function emptyWrite(
 }
 
 /**
- * `state` is what the minter holds after the write (for `Prefer: return=representation`); `context` covers what the
- * request's context covered plus this write and nothing else, so it can be less than `state.context`.
+ * `state` is the coordinator's state after the write (for `Prefer: return=representation`). `context` covers only the
+ * request's context plus this write, so it can be less than `state.context`.
  */
 export interface WriteResult {
   readonly context: string;
   readonly state: KeyState;
   readonly acks: AckCounts;
   readonly session: string;
-  /** True when an earlier request with the same `Idempotency-Key` did the write and this is its answer. */
+  /** True if an earlier request with the same `Idempotency-Key` did the write, and this is its response. */
   readonly isReplay: boolean;
-  /** What a command came to, whether it wrote something or not; empty for every other write. */
+  /** The result of a Redis command, whether or not it wrote; empty for every other write. */
   readonly result: Uint8Array;
 }
 
@@ -192,7 +201,7 @@ export interface ListRequest {
   readonly end: Uint8Array;
   /** 1..10,000 entries of `keys` and `prefixes` together. */
   readonly limit: number;
-  /** From the page before, or "". */
+  /** The cursor of the previous page, or "". */
   readonly cursor: string;
   /** Empty for none. */
   readonly delimiter: Uint8Array;
@@ -233,25 +242,25 @@ export interface ListPage {
 }
 
 export interface WatchRequest {
-  /** Only keys that start with it. */
+  /** Only keys with this prefix are watched. */
   readonly prefix: Uint8Array;
-  /** A marker, or the Unix ms of a time; "0" for all that is there, "" for what comes from now on. */
+  /** A marker or a time in Unix ms; "0" includes all existing keys, and "" only future changes. */
   readonly since: string;
   /** Fill `state` of each key. */
   readonly withValues: boolean;
 }
 
 export type WatchEvent =
-  /** What the key is now; `listed` is left out where it is deleted. */
+  /** The current state of the key; `listed` is `undefined` if the key is deleted. */
   | { readonly kind: "change"; readonly key: Uint8Array; readonly listed: ListedKey | undefined }
-  /** What had changed before is told. */
+  /** All changes from before the start of the watch have been reported. */
   | { readonly kind: "ready" }
-  /** A watcher that goes on with it, at any node, misses nothing; it covers what was told before. */
+  /** Covers all events reported so far. A watcher that resumes from it, at any node, misses nothing. */
   | { readonly kind: "marker"; readonly marker: string };
 
 /**
- * What there is to tell at a time comes together, for as long as somebody listens. `return` ends it at once, also where
- * nothing was read yet.
+ * Yields the pending events in batches, for as long as the consumer listens. `return` ends the watch at once, even
+ * before the first read.
  */
 export interface WatchEvents extends AsyncIterableIterator<readonly WatchEvent[], void> {
   return(): Promise<IteratorResult<readonly WatchEvent[], void>>;
@@ -264,16 +273,19 @@ export interface ExportedKey {
   readonly record: unknown;
 }
 
-/** Whose turn it is to go when a cache needs room. */
+/** The eviction policies of a cache. */
 export const CACHE_POLICIES = ["lru", "lfu", "fifo", "volatile-ttl", "no-eviction"] as const;
 export type CachePolicy = (typeof CACHE_POLICIES)[number];
 
-/** Of a bucket that is a cache: one copy of each key, in memory. */
+/** The properties of a cache, which has one replica of each key, in memory. */
 export interface CacheProperties {
-  /** On each node, all that it takes included. */
+  /** The memory limit on each node, including all overhead. */
   readonly bytesMax: number;
   readonly policy: CachePolicy;
-  /** Hybrid clock of its beginning, for nodes: what was in an earlier one of this name is not in this one. */
+  /**
+   * Internal: the HLC at which the cache was created. Entries of an earlier cache with the same name are not part of
+   * it.
+   */
   readonly since?: number;
 }
 
@@ -285,17 +297,17 @@ export interface BucketProperties {
   /** Default `X-Consistency`, in its text form. */
   readonly consistency: string;
   readonly strict: boolean;
-  /** All writes, conditions and reads of a key have one order. */
+  /** All reads, writes and conditional writes of a key are linearizable. */
   readonly strong: boolean;
-  /** `null` for a bucket that keeps what it is given. */
+  /** `null` for a durable bucket. */
   readonly cache: CacheProperties | null;
   /** Default TTL in seconds; 0 for none. */
   readonly ttl: number;
   readonly siblingsMax: number;
   readonly valueBytesMax: number;
-  /** Other clusters that have the bucket too; of each the addresses of some nodes, with commas between them. */
+  /** The linked clusters. Each entry is a comma-separated list of node addresses of one cluster. */
   readonly links: readonly string[];
-  /** Only linked clusters write to it, no client does. */
+  /** Only linked clusters may write to the bucket, and clients may not. */
   readonly readOnly: boolean;
 }
 
@@ -314,7 +326,7 @@ export const DEFAULT_BUCKET_PROPERTIES: BucketProperties = {
   readOnly: false,
 };
 
-/** A bucket in the complete list. `problem` replaces properties that the answering node cannot interpret. */
+/** A bucket in the complete list. `problem` replaces properties that the responding node cannot interpret. */
 export type InventoryBucket = { readonly name: string } & (
   BucketProperties | { readonly problem: string }
 );

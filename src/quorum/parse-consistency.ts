@@ -1,15 +1,15 @@
 /**
- * `X-Consistency`, from its text to the counts of one operation.
+ * Turns the text of `X-Consistency` into the counts of one operation.
  *
- * 1. Parse: a level word in any case, or an RFC 9651 dictionary of counts. Nothing is guessed: an unknown word or key,
- *    a key given twice, a number that is not a plain integer are refused.
- * 2. Resolve against the bucket and the effective N. A count outside 1..N is refused, counts that contradict each
- *    other too. What a dictionary leaves out comes from the bucket's default level.
+ * 1. Parse a level word in any case, or an RFC 9651 dictionary of counts. An unknown word or key, a duplicate key, and
+ *    a number that is not a plain integer are rejected.
+ * 2. Resolve against the bucket and the effective N. Counts outside 1..N and contradictory counts are rejected. Counts
+ *    that a dictionary omits come from the bucket's default level.
  *
- * Two headers of the same name arrive here joined by ", ", which no level word and no dictionary survives unless the
- * two together are one dictionary; RFC 9651 wants exactly that.
+ * Two headers of the same name arrive here joined by ", ". The result is valid only if the two form one dictionary, as
+ * RFC 9651 requires.
  *
- * The bucket's own default is resolved by clamping instead: a bucket with n = 3 and `r=2` is legal in a cluster of one.
+ * The bucket's own default is clamped instead of rejected: a bucket with n = 3 and `r=2` is valid on a single node.
  */
 import { HutchError } from "../base/errors.ts";
 import type { Consistency } from "./consistency.ts";
@@ -24,7 +24,7 @@ export const LEVELS: ReadonlyMap<string, Level> = new Map([
   ["ALL", "ALL"],
   ["STRONG", "STRONG"],
   ["EACH_QUORUM", "EACH_QUORUM"],
-  // Other clusters are asked at EACH_QUORUM alone, so these say nothing more.
+  // Only EACH_QUORUM asks other clusters, so these are plain synonyms.
   ["LOCAL_ONE", "ONE"],
   ["LOCAL_QUORUM", "QUORUM"],
 ]);
@@ -34,7 +34,7 @@ export interface ConsistencyCounts extends Omit<Consistency, "isSloppy" | "level
   readonly sloppy: boolean | undefined;
 }
 
-/** What the text says, before it meets a bucket. */
+/** The parsed header, before it is resolved against a bucket. */
 export type ConsistencyRequest =
   | { readonly kind: "level"; readonly level: Level }
   | { readonly kind: "counts"; readonly counts: ConsistencyCounts };
@@ -43,7 +43,7 @@ const NO_COUNTS: ConsistencyCounts = { n: 0, r: 0, w: 0, pr: 0, pw: 0, dw: 0, sl
 const COUNT_KEYS: readonly string[] = ["n", "r", "w", "pr", "pw", "dw"];
 /** All but `n`. */
 const ANSWER_KEYS = ["r", "w", "pr", "pw", "dw"] as const;
-/** Longer texts are no dictionary of seven members. */
+/** No valid dictionary of seven members is longer. */
 const TEXT_LENGTH_MAX = 256;
 const COUNT = /^[1-9][0-9]{0,3}$/;
 
@@ -137,7 +137,7 @@ function defaultConsistency(properties: BucketProperties, n: number): Consistenc
   const { defaultLevel } = kindOf(properties);
   if (defaultLevel !== undefined)
     return levelConsistency(defaultLevel, n, defaultLevel === "STRONG");
-  // The word that nearly every bucket has, without a parse.
+  // Nearly every bucket has this level, so it skips the parser.
   if (properties.consistency === "QUORUM") return levelConsistency("QUORUM", n, properties.strict);
   const request = parseConsistency(properties.consistency);
   if (request.kind === "level") return levelConsistency(request.level, n, properties.strict);
@@ -179,7 +179,7 @@ function countsAgree(
   if (strict && counts.sloppy === true) throw refused(text, "the bucket is strict, want sloppy=?0");
 }
 
-/** Nobody can want two owners among one reply. */
+/** A partial count cannot exceed its total, as in two primary replicas among one response. */
 function relationsHold(text: string, r: number, w: number, counts: ConsistencyCounts): void {
   const { pr, pw, dw } = counts;
   if (pr > r) throw refused(text, `"pr" is ${pr}, want at most r = ${r}`);
@@ -187,7 +187,7 @@ function relationsHold(text: string, r: number, w: number, counts: ConsistencyCo
   if (dw > w) throw refused(text, `"dw" is ${dw}, want at most w = ${w}`);
 }
 
-/** Fills what `counts` leaves out; a part that is asked for raises the whole that was left out. */
+/** Fills in the counts that are omitted. A given `pr`, `pw` or `dw` raises an omitted `r` or `w`. */
 function complete(
   n: number,
   counts: ConsistencyCounts,
@@ -200,7 +200,7 @@ function complete(
     n,
     r,
     w,
-    // Without fallbacks every reply is an owner's.
+    // Without fallback nodes, every response comes from a primary replica.
     pr: isSloppy ? counts.pr : r,
     pw: isSloppy ? counts.pw : w,
     dw: counts.dw,
@@ -210,8 +210,8 @@ function complete(
 }
 
 /**
- * A named level; all but `ONE` and `QUORUM` count owners only, whatever the bucket says. One object per meaning, made
- * once.
+ * A named level. All levels except `ONE` and `QUORUM` count only primary replicas, whatever the bucket says. The
+ * objects are cached.
  */
 export function levelConsistency(level: Level, n: number, isStrict: boolean): Consistency {
   const slot = n * SLOTS_OF_N + SLOTS[level] + (isStrict ? 1 : 0);
@@ -219,18 +219,18 @@ export function levelConsistency(level: Level, n: number, isStrict: boolean): Co
 }
 
 /**
- * What is needed among so many owners.
+ * The counts that an operation needs in a replica set of `count` nodes.
  *
- * @param isRead they are the owners that reads ask: what was promised of them is never made less
+ * @param isRead the set is the one that reads use, whose required counts are never lowered
  */
 export function neededOf(consistency: Consistency, count: number, isRead: boolean): Consistency {
   return isRead && count < consistency.n ? consistency : consistencyAmong(consistency, count);
 }
 
 /**
- * The same wish among another number of owners: while the ring or a bucket's n changes, those of one layout may be
- * fewer or more than those of another. What was raised above its level to a quorum stays one, and reads and writes that
- * met still meet.
+ * Translates the counts to a replica set of another size. During a change of the layout or of a bucket's n, the active
+ * layouts may have sets of different sizes. A count that was raised above its level to a quorum stays a quorum, and
+ * read and write quorums that overlapped still overlap.
  */
 export function consistencyAmong(consistency: Consistency, n: number): Consistency {
   if (consistency.n === n) return consistency;

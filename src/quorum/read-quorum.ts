@@ -1,12 +1,12 @@
 /**
- * When a read has heard enough: a pure accumulator of replies. The coordinator asks replicas and feeds it; it never
- * waits or sends.
+ * Decides when a read has enough responses. It is a pure accumulator that never waits or sends; the coordinator asks
+ * the replicas and feeds it their responses.
  *
- *   pending       more replies are needed and may still come
- *   reached       r replies, pr of them from owners
- *   unreachable   too few replicas are left to get there
+ *   pending       more responses are needed and may still come
+ *   reached       r responses, pr of them from primary replicas
+ *   unreachable   too few replicas are left to reach the quorum
  *
- * An absence counts only from an owner that is serving: the coordinator reports any other one as `fail`.
+ * An absence counts only from a primary replica that is serving. The coordinator reports any other absence as `fail`.
  */
 import type { Consistency } from "./consistency.ts";
 import type { ReplyCounts } from "./operation.ts";

@@ -1,4 +1,4 @@
-/** The vocabulary of a restore, shared by the REST API, the coordinator and the command line. */
+/** The types of a restore, shared by the REST API, the coordinator and the command line. */
 import type { RestoreMode, RestoreOutcome } from "../causality/restore-plan.ts";
 
 export type { RestoreMode, RestoreOutcome };

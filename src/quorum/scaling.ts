@@ -1,41 +1,41 @@
-/** How many nodes a cluster should have: what may be asked, and what is advised. */
+/** The types of scaling advice: the operator's query, and the recommended number of nodes. */
 
-/** What can be high of a node. */
+/** The load signals of a node. */
 export type ScaleSignal = "busy" | "requests" | "memory" | "disk";
 
 export interface ScaleLimits {
   readonly min: number;
   readonly max: number;
-  /** Requests a second that a node should have, however busy that keeps it; 0: as many as it can do. */
+  /** The target requests per second of a node, whatever its utilization; 0 for as many as it can serve. */
   readonly perNode: number;
 }
 
 export interface ScaleQuestion extends ScaleLimits {
-  /** So much of the past counts. */
+  /** The length of the period that is evaluated. */
   readonly windowMs: number;
 }
 
 export interface ScaleAdvice {
-  /** Members of the ring. */
+  /** The number of members in the layout. */
   readonly nodes: number;
-  /** As many as there should be now; while something has to wait as many as there are. */
+  /** The recommended number of nodes. During a hold, it equals the current number. */
   readonly wanted: number;
-  /** Its target is 1. */
+  /** The load relative to its target, which is 1. */
   readonly load: number;
-  /** The signal that is highest; `limits` where there are fewer nodes than `min`, or more than `max`. */
+  /** The highest signal; `limits` if there are fewer nodes than `min`, or more than `max`. */
   readonly because: ScaleSignal | "limits";
-  /** Why another number that would be right has to wait; "" where nothing waits. */
+  /** The reason why a change of the number has to wait; "" if there is no hold. */
   readonly hold: string;
-  /** What the change to that number moves, and about how long it takes. */
+  /** Estimates of the data that the change would move, and of its duration. */
   readonly moves: { readonly bytes: number; readonly seconds: number };
 }
 
 export interface ScaleSummary extends ScaleAdvice {
-  /** Members that say how busy they are. */
+  /** The members that report their load. */
   readonly of: readonly {
     readonly node: string;
     readonly load: number;
-    /** What it should weigh in the ring beside these others, by its disk and memory. */
+    /** The node's recommended weight relative to the other members, based on its disk and memory. */
     readonly weight: number;
   }[];
 }

@@ -1,20 +1,23 @@
-/** Values that are taken and given whole. A larger one lies in chunks, and only a GET and a PUT of its own know it. */
+/**
+ * Limits for values that are read and written in one piece. A larger value is stored in chunks, and only a GET or PUT
+ * of its own key can transfer it.
+ */
 import { HutchError } from "../base/errors.ts";
 import type { BucketProperties, Sibling } from "./operation.ts";
 
-/** Whatever a bucket allows: a batch, an import, a command or a change takes no more. */
+/** The limit for a batch, an import, a command or a PATCH, whatever the bucket allows. */
 export const WHOLE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
 
 export function wholeBytesMax({ valueBytesMax }: Pick<BucketProperties, "valueBytesMax">): number {
   return Math.min(valueBytesMax, WHOLE_VALUE_BYTES_MAX);
 }
 
-/** How long a value is, wherever it is. */
+/** The size of a value, whether it is inline or in chunks. */
 export function sizeOf({ large, value }: Pick<Sibling, "large" | "value">): number {
   return large?.sizeBytes ?? value.length;
 }
 
-/** Throws `value-too-large` where the value is not here. */
+/** Throws `value-too-large` for a value that is stored in chunks. */
 export function expectWhole({ large }: Pick<Sibling, "large">): void {
   if (large === undefined) return;
   throw new HutchError(
@@ -24,7 +27,7 @@ export function expectWhole({ large }: Pick<Sibling, "large">): void {
   );
 }
 
-/** Throws `value-too-large` where the bucket takes less. @param why more is known of it, for the message */
+/** Throws `value-too-large` above the bucket's limit. @param why additional detail for the message */
 export function expectRoomFor(
   bytes: number,
   { valueBytesMax }: Pick<BucketProperties, "valueBytesMax">,

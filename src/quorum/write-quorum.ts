@@ -1,8 +1,9 @@
 /**
- * When a write is acknowledged: a pure accumulator of acknowledgements, the twin of `read-quorum.ts`.
+ * Decides when a write is acknowledged. Like `read-quorum.ts`, it is a pure accumulator.
  *
- * Reached: w acknowledgements, pw of them from owners, dw with the write on disk. A fallback counts only where the
- * level is sloppy. It also keeps who said what, because a write whose outcome is unknown must name them.
+ * The quorum is reached with w acknowledgements, of which pw come from primary replicas and dw are durable. A fallback
+ * node counts only if the level is sloppy. The response of each node is kept, because the error of a write with an
+ * unknown outcome lists them.
  */
 import type { Consistency } from "./consistency.ts";
 import type { AckCounts } from "./operation.ts";
@@ -30,14 +31,14 @@ export class WriteQuorum implements AckCounts {
   private pendingPrimaries = 0;
   private pendingFallbacks = 0;
 
-  /** @param owners of one layout, whose shares count; left out where nobody asks */
+  /** @param owners the replicas of one layout whose acknowledgements count; only `WriteQuorums` needs them */
   constructor(needed: Consistency, owners: readonly string[] = []) {
     this.owners = owners;
     this.needed = needed;
     this.n = needed.n;
   }
 
-  /** The write goes to one more replica. */
+  /** Records that the write is sent to one more replica. */
   send(node: string, role: ReplicaRole): void {
     this.asked.push({ node, role, result: "pending" });
     if (role === "primary") this.pendingPrimaries++;
@@ -53,7 +54,7 @@ export class WriteQuorum implements AckCounts {
     if (isDurable) this.durable++;
   }
 
-  /** Shares of owners, kept for them by a replica that acknowledges in its own name: no further acknowledgements. */
+  /** Records hints that a replica stores beside its own copy. They are not additional acknowledgements. */
   keepHints(count: number): void {
     this.hinted += count;
   }
@@ -62,7 +63,7 @@ export class WriteQuorum implements AckCounts {
     this.settle(node, result);
   }
 
-  /** A second answer of one replica changes nothing. */
+  /** A second response of the same replica changes nothing. */
   private settle(node: string, result: AckResult): ReplicaRole | undefined {
     for (const ack of this.asked) {
       if (ack.node !== node || ack.result !== "pending") continue;
@@ -85,7 +86,7 @@ export class WriteQuorum implements AckCounts {
     return canReach ? "pending" : "unreachable";
   }
 
-  /** The replicas that were asked, and what came of it; what is still pending counts as timed out. */
+  /** The replicas that were asked, with their results. A pending request counts as timed out. */
   acks(): readonly Ack[] {
     return this.asked.map(({ node, role, result }) => ({
       node,
@@ -96,17 +97,17 @@ export class WriteQuorum implements AckCounts {
 }
 
 /**
- * While ownership changes there is one for the owners in each active layout, and the write needs all of them. An
- * acknowledgement counts in each set that has the owner whose share it is. Nearly always there is one set.
+ * One write quorum for each active layout. During a layout change, a write needs all of them; otherwise there is only
+ * one. An acknowledgement counts in each replica set that contains the replica for which it was given.
  *
- * What is told to the client (`acks`, counts) is of the set that has fewest, the owners that reads ask where they are
- * equal: some of the other sets may be about to let go of their copies.
+ * The client is told the `acks` and counts of the set with the fewest acknowledgements, because some replicas of the
+ * other sets may be about to drop their data. On a tie, the set that reads use is reported.
  */
 export class WriteQuorums {
-  /** The first is that of the owners that reads ask. */
+  /** The first quorum belongs to the replica set that reads use. */
   private readonly sets: WriteQuorum[] = [];
 
-  /** @param ownerSets ids, of each active layout, those that reads ask first */
+  /** @param ownerSets the replica ids of each active layout, starting with the set that reads use */
   constructor(consistency: Consistency, ownerSets: readonly (readonly string[])[]) {
     for (const owners of ownerSets) {
       const needed = neededOf(consistency, owners.length, this.sets.length === 0);
@@ -114,7 +115,7 @@ export class WriteQuorums {
     }
   }
 
-  /** That of the set that is still short, else of the one with the fewest acknowledgements. */
+  /** The quorum that is not reached yet, or else the one with the fewest acknowledgements. */
   get reported(): WriteQuorum {
     let fewest = this.sets[0]!;
     for (const quorum of this.sets) {
@@ -124,13 +125,13 @@ export class WriteQuorums {
     return fewest;
   }
 
-  /** A copy of what is told as they are now. Hints are kept for owners of whatever set. */
+  /** A snapshot of the counts that the client is told. Hints count whichever set their replica is in. */
   counts(): AckCounts {
     const { n, ok, primary, hinted, durable } = this.reported;
     return { n, ok, primary, hinted: Math.max(hinted, this.sets[0]!.hinted), durable };
   }
 
-  /** The share of `owner`, an id, goes to `node`, a name. */
+  /** Records that the write for the replica `owner` (an id) is sent to `node` (a name). */
   send(node: string, role: ReplicaRole, owner: string): void {
     for (const quorum of this.sets) if (quorum.owners.includes(owner)) quorum.send(node, role);
   }
