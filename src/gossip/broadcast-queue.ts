@@ -1,10 +1,10 @@
 /**
- * News that rides on datagrams that are sent anyway. Each piece goes out about 3 log10(n + 1) times, which reaches
- * everybody with near certainty (SWIM 4.1); what was sent least goes first, and of that the newest. One piece per
- * subject: a newer one takes the place of an older one.
+ * The updates that piggyback on outgoing datagrams. Each update is sent about 3 log10(n + 1) times, which reaches every
+ * node with near certainty (SWIM 4.1). The least often sent update goes first, and among equals the newest. There is
+ * one update per subject, and a newer one replaces an older one.
  */
 
-/** Beyond it, what was sent most is forgotten first: every change is also found by full exchange. */
+/** Beyond this limit, the most often sent updates are dropped. The full exchange also finds every change. */
 export const BROADCASTS_MAX = 1024;
 const TIMES_PER_DECADE = 3;
 
@@ -13,7 +13,7 @@ interface Broadcast {
   readonly bytes: Uint8Array;
   /** How often it was sent. */
   times: number;
-  /** Higher for what was pushed or sent later. */
+  /** Higher for an update that was pushed or sent later. */
   turn: number;
 }
 
@@ -25,7 +25,7 @@ export class BroadcastQueue {
     return this.#pieces.size;
   }
 
-  /** `bytes` are kept: they must not change. */
+  /** `bytes` is not copied, and must not change. */
   push(subject: string, bytes: Uint8Array): void {
     this.#pieces.set(subject, { subject, bytes, times: 0, turn: ++this.#turn });
     if (this.size > BROADCASTS_MAX)
@@ -36,7 +36,7 @@ export class BroadcastQueue {
     this.#pieces.delete(subject);
   }
 
-  /** Hands out pieces that fit into `bytesMax` together, to one of `nodeCount` nodes. */
+  /** Hands out updates that fit into `bytesMax` together, for one of `nodeCount` nodes. */
   take(bytesMax: number, nodeCount: number, use: (bytes: Uint8Array) => void): void {
     if (this.size === 0) return;
     const taken: Broadcast[] = [];
@@ -47,7 +47,7 @@ export class BroadcastQueue {
       taken.push(piece);
       use(piece.bytes);
     }
-    // The last one first, so that they stay in order among themselves.
+    // In reverse, so that they keep their relative order.
     for (const piece of taken.toReversed()) {
       piece.times++;
       piece.turn = ++this.#turn;
@@ -60,7 +60,7 @@ export class BroadcastQueue {
   }
 }
 
-/** How often one piece is sent among `nodeCount` nodes. */
+/** The number of times that one update is sent among `nodeCount` nodes. */
 export function transmissions(nodeCount: number): number {
   return TIMES_PER_DECADE * Math.ceil(Math.log10(nodeCount + 1));
 }

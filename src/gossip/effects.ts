@@ -1,7 +1,6 @@
 /**
- * What `Membership` wants done: it sends nothing and calls nobody, it hands back a list. The driver
- * (`cluster/membership/gossip-service.ts`) carries it out in this order: datagrams, then the view, then everything
- * else.
+ * The effects that `Membership` requests. It sends nothing itself, and returns this list instead. The driver
+ * (`cluster/membership/gossip-service.ts`) executes it in this order: datagrams, then the view, then everything else.
  */
 import type { Member, MemberRecord, NodeId } from "./member.ts";
 import type { Entry } from "./member-table.ts";
@@ -12,56 +11,62 @@ export interface Outgoing {
   readonly bytes: Uint8Array;
 }
 
-/** A member whose record or liveness is another one now. */
+/** A member whose record or liveness has changed. */
 export interface MemberChange {
   readonly id: NodeId;
-  /** `undefined` for one that the layout has just named. */
+  /** `undefined` for a member that the layout has just added. */
   readonly before: Member | undefined;
-  /** `undefined` for one that has left. */
+  /** `undefined` for a member that has left. */
   readonly after: Member | undefined;
 }
 
 /**
- * `node` holds another state than this node; exchange it over HTTP/2. Said again, with pauses, for as long as it is so.
+ * `node` holds a different state, which has to be exchanged over HTTP/2. This is repeated at intervals while the
+ * difference lasts.
  */
 export interface Stale {
   readonly node: NodeId;
   readonly topic: "members" | "layout" | "buckets";
 }
 
-/** Somebody speaks under a node id in a way that gossip alone does not believe. */
+/** A claim under a node id that gossip alone cannot verify. */
 export interface Doubt {
   readonly id: NodeId;
   readonly address: string;
   readonly incarnation: number;
   /**
-   * - `far-future`: its generation is more than a day ahead; connect, and call `markAlive` with what its hello says.
-   * - `superseded`: a later start of this very node is running; connect there, and stop this process if the hello says
-   *   so.
-   * - `duplicate`: two processes say different things under one incarnation.
+   * - `far-future`: its generation is more than a day ahead. Connect, and call `markAlive` with the incarnation of its
+   *   handshake.
+   * - `superseded`: a later generation of this node is running. Connect, and stop this process if the handshake agrees.
+   * - `duplicate`: two processes announce different records under one incarnation.
    */
   readonly kind: "far-future" | "superseded" | "duplicate";
 }
 
-/** What one call of `Membership` comes to: first what is to be done outside, then what it sends before it ends. */
+/**
+ * The result of one call of `Membership`: first the effects for the driver, then the datagrams that the call still has
+ * to build.
+ */
 export class Effects {
   readonly datagrams: Outgoing[] = [];
   readonly changes: MemberChange[] = [];
   readonly stale: Stale[] = [];
   readonly doubts: Doubt[] = [];
-  /** Others had taken this node for down, so they hold hints for it: it must go `syncing`. It has refuted already. */
+  /**
+   * Other nodes had declared this node down and hold hints for it, so it must enter `syncing`. It has already refuted.
+   */
   wasDeclaredDown = false;
-  /** The own record has changed by refutation; it is the one to show in hellos. */
+  /** This node's record after a refutation. Handshakes must show it from now on. */
   refutedAs: MemberRecord | undefined = undefined;
 
   readonly nowMs: number;
-  /** Members that have to hear what is said of them. */
+  /** Members that have to learn of the accusations against them. */
   readonly toTell = new Set<Entry>();
   /** Members that others could not reach. */
   readonly toProbe = new Set<Entry>();
-  /** The own record has changed: some members hear it now, not with the next probe. */
+  /** This node's record has changed, and some members get it at once instead of with the next probe. */
   hasOwnNews = false;
-  /** The node whose datagram is at hand has to get the own record. */
+  /** The sender of the current datagram has to get this node's record. */
   owesRecord = false;
 
   constructor(nowMs: number) {

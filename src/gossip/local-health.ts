@@ -1,12 +1,12 @@
 /**
- * Is it them or is it me? (Lifeguard, "local health multiplier".) A node whose probes fail without even the helpers
- * answering, or whose own timers come late, is itself the likelier cause. It then gives the others more time: its
- * timeouts are multiplied by 1 + score.
+ * Lifeguard's "local health multiplier". If a node's probes fail without even the helpers responding, or its own timers
+ * are late, the node itself is the likelier cause. It then gives the others more time: its timeouts are multiplied by 1
+ * + score.
  */
 export const HEALTH_SCORE_MAX = 8;
 
 export class LocalHealth {
-  /** 0: well. */
+  /** 0 means healthy. */
   score = 0;
 
   get factor(): number {

@@ -1,16 +1,16 @@
 /**
- * What this node takes for true of the others, and why: the rules by which records, opinions and heartbeats change it.
+ * This node's view of the other members, and the rules by which records, opinions and heartbeats change it.
  *
- *   a later record            replaces the earlier one; a new generation is a new process and alive
- *   "suspect", same inc.      alive -> suspect; the suspect is told; another accuser brings the verdict nearer
- *   "down", same inc.         one more accuser; a verdict only where two nodes have come to it: no single word convicts
- *   time out                  suspect -> down
+ *   a later record            replaces the earlier one; a new generation is a new process, and is alive
+ *   "suspect", same inc.      alive -> suspect; the suspect is told; each further accuser shortens the timeout
+ *   "down", same inc.         one more accuser; the node is declared down only if two nodes have concluded that
+ *   timeout                   suspect -> down
  *   incarnation + 1           suspect -> alive; down -> alive after three further heartbeats, so that a flapping node
  *                             stays down
- *   any of it about me        incarnation + 1, at once
+ *   any of it about myself    incarnation + 1, at once
  *
- * Opinions about another incarnation than the one held are about the past, or about what is not known here yet: they
- * change nothing.
+ * An opinion about a different incarnation is either outdated or about a state that is not known here yet, and changes
+ * nothing.
  */
 import type { Doubt, Effects } from "./effects.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
@@ -30,33 +30,37 @@ import { UnknownNodes } from "./unknown-nodes.ts";
 import { confirmationsNeeded, Suspicion, suspicionMaxMs } from "./suspicion.ts";
 import { encodeUpdate, type Opinion } from "./update.ts";
 
-/** A generation further ahead of our clock is believed only when the node itself says it, seconds. */
+/** A generation that is more than this many seconds ahead of the local clock is accepted only from the node itself. */
 const GENERATION_AHEAD_MAX = 86_400;
 /**
- * Heartbeats until a node that was down is up again; doubled for each time that it went down again within
- * `FLAP_INTERVALS`, twice at most.
+ * The number of heartbeats until a node that was down is up again. It doubles, at most twice, each time the node goes
+ * down again within `FLAP_INTERVALS`.
  */
 const RETURN_HEARTBEATS = 3;
 const FLAP_INTERVALS = 50;
 const FLAPS_MAX = 2;
 /**
- * Heartbeats of about so many members reach a node in one interval; the more members, the longer between two of one.
+ * A node receives the heartbeats of about this many members per interval. In a larger cluster, the heartbeats of one
+ * member are further apart.
  */
 const HEARTBEATS_PER_INTERVAL = 40;
-/** The same doubt is told again after so many intervals. */
+/** The same doubt is reported again after this many intervals. */
 const DOUBT_INTERVALS = 5;
 const DOUBTS_REMEMBERED_MAX = 1024;
-/** About so many nodes see for themselves when they hear of a suspect, which tells it, too: in a small cluster all. */
+/**
+ * About this many nodes probe a suspect when they hear of it, which also informs the suspect. In a small cluster, all
+ * nodes do.
+ */
 const CHECKERS = 8;
 
 export interface MembershipOptions {
-  /** As it starts: its incarnation is `generation * REFUTATIONS`, its version at least 1. */
+  /** The node's initial record: its incarnation is `generation * REFUTATIONS`, and its version is at least 1. */
   readonly self: MemberRecord;
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
   readonly intervalMs: number;
   readonly prng: Prng;
-  /** Ids that have left for ever. */
+  /** Ids that have left permanently. */
   readonly left: Iterable<NodeId>;
   /** Monotonic. */
   readonly nowMs: number;
@@ -69,7 +73,7 @@ export class MembershipCounters {
   received = 0;
   malformed = 0;
   wrongCluster = 0;
-  /** For another node id, from a node that has left or that is no member, or from an older start of a node. */
+  /** Datagrams for another node id, from a node that has left or is not a member, or from an older generation. */
   ignored = 0;
   pauses = 0;
   probes = 0;
@@ -78,13 +82,13 @@ export class MembershipCounters {
   suspicions = 0;
   convictions = 0;
   refutations = 0;
-  /** Nodes that would have been candidates but for the cap: somebody floods the cluster. */
+  /** Candidates that were dropped at the limit, which indicates a flood. */
   candidatesDropped = 0;
 }
 
 export class MemberStates {
   self: MemberRecord;
-  /** `self` in bytes. */
+  /** The encoding of `self`. */
   ownUpdate: Uint8Array;
   readonly table: MemberTable;
   readonly unknownNodes: UnknownNodes;
@@ -95,9 +99,9 @@ export class MemberStates {
   readonly #prng: Prng;
   /** Unix ms, as of the last tick. */
   wallMs: number;
-  /** This process stood still until then. */
+  /** The time at which the last pause of this process ended. */
   resumedMs = -1;
-  /** Up to this incarnation it is known that the others had this node for down. */
+  /** This node knows that others have declared it down up to this incarnation. */
   #downUpTo: number;
   readonly #doubtsMs = new Map<string, number>();
 
@@ -114,12 +118,12 @@ export class MemberStates {
     this.queue.push(self.id, this.ownUpdate);
   }
 
-  /** This node included. */
+  /** Includes this node. */
   get nodeCount(): number {
     return this.table.size + 1;
   }
 
-  /** What is expected between two advances of one member's heartbeat. */
+  /** The expected time between two advances of one member's heartbeat. */
   get heartbeatMs(): number {
     return this.intervalMs * Math.max(1, this.nodeCount / HEARTBEATS_PER_INTERVAL);
   }
@@ -135,7 +139,7 @@ export class MemberStates {
     for (const member of named) this.#name(member, effects);
   }
 
-  /** Replaces the own record; nobody else raises its numbers. */
+  /** Replaces this node's own record. No other node raises its incarnation or version. */
   setSelf(record: MemberRecord, effects: Effects): void {
     const [before, after] = [this.self, record].map(
       (of) => ({ record: of, liveness: "alive" }) as const,
@@ -148,7 +152,7 @@ export class MemberStates {
     effects.hasOwnNews = true;
   }
 
-  /** True when it was news. `isSpread`: it is passed on. */
+  /** Returns true if the record is new. With `isSpread`, it is gossiped on. */
   hearRecord(record: MemberRecord, isSpread: boolean, effects: Effects): boolean {
     if (record.id === this.self.id) return this.#hearOfSelf(record, effects);
     if (this.unknownNodes.hasLeft(record.id)) return false;
@@ -193,7 +197,7 @@ export class MemberStates {
     }
   }
 
-  /** `by` could not reach it. */
+  /** Suspects `entry`, because `by` could not reach it. */
   suspect(entry: Entry, by: NodeId, effects: Effects): void {
     if (entry.liveness === "down") return;
     if (entry.suspicion === undefined) {
@@ -206,7 +210,7 @@ export class MemberStates {
     else if (this.#prng.chance(CHECKERS / this.nodeCount)) effects.toProbe.add(entry);
   }
 
-  /** What `entry` has to hear of itself with every datagram, so that it can refute. */
+  /** The accusation that every datagram to `entry` carries, so that it can refute it. */
   accusationOf(entry: Entry): Uint8Array | undefined {
     if (entry.liveness === "alive" || entry.incarnation === 0) return undefined;
     const isDown = entry.liveness === "down";
@@ -215,18 +219,18 @@ export class MemberStates {
     return encodeUpdate({ kind, id: entry.id, incarnation, by: this.self.id });
   }
 
-  /** Convicts the suspects whose time is over. */
+  /** Declares the suspects down whose timeout has expired. */
   convictOverdue(effects: Effects): void {
     for (const entry of this.table.suspects)
       if (entry.suspicion !== undefined && entry.suspicion.deadlineMs <= effects.nowMs)
         this.#convict(entry, effects);
   }
 
-  /** The transport talks with a process that says it is this incarnation of `entry`. */
+  /** Records that the transport is connected to a process with this incarnation of `entry`. */
   markAlive(entry: Entry, incarnation: number, effects: Effects): void {
     entry.confirmedGeneration = Math.max(entry.confirmedGeneration, generationOf(incarnation));
     if (incarnation > entry.incarnation) {
-      // Its record follows by gossip; a process that has just started is still finding out what it missed.
+      // Its record follows by gossip. A process that has just started is still catching up.
       const isNew = generationOf(incarnation) !== entry.generation;
       const phase = isNew ? "syncing" : entry.record.phase;
       this.#accept(entry, { ...entry.record, phase, incarnation, version: 0 }, effects);
@@ -234,11 +238,11 @@ export class MemberStates {
     } else if (incarnation === entry.incarnation && entry.liveness === "suspect") {
       this.#setLiveness(entry, "alive", effects);
     } else if (incarnation === entry.incarnation && entry.liveness === "down") {
-      effects.toTell.add(entry); // it has to refute: hints were kept for it
+      effects.toTell.add(entry); // it must refute: hints were stored for it
     }
   }
 
-  /** Told once in a while, however often it is provoked. */
+  /** Reports a doubt, with a rate limit. */
   doubt(
     kind: Doubt["kind"],
     about: Pick<MemberRecord, "id" | "peerAddress" | "incarnation">,
@@ -253,7 +257,7 @@ export class MemberStates {
     effects.doubts.push({ kind, id, address, incarnation });
   }
 
-  /** Of a member never heard of only the layout says where it was; what it says itself counts for more than this. */
+  /** Sets the address of a member that has not been heard from. The member's own record takes precedence. */
   expectAt(entry: Entry, peerAddress: string, effects: Effects): void {
     const { member: before, record, liveness } = entry;
     if (record.incarnation > 0 || record.peerAddress === peerAddress) return;
@@ -283,7 +287,10 @@ export class MemberStates {
     effects.changes.push({ id: entry.id, before: entry.member, after: undefined });
   }
 
-  /** Nobody knows better than this process what it is: what goes beyond it is passed, or comes from a later start. */
+  /**
+   * This process is the authority on its own record. A later record is refuted, unless it comes from a later
+   * generation.
+   */
   #hearOfSelf(record: MemberRecord, effects: Effects): boolean {
     const { self } = this;
     if (generationOf(record.incarnation) > generationOf(self.incarnation))
@@ -305,7 +312,8 @@ export class MemberStates {
   }
 
   #refute(incarnation: number, effects: Effects): void {
-    // A claim at the very end of the generation would push the refutation into the next one: only a liar gets there.
+    // Refuting a claim at the very end of the generation would overflow into the next one. Only a forged claim gets
+    // there.
     if ((incarnation + 1) % REFUTATIONS === 0) return;
     this.counters.refutations++;
     this.setSelf({ ...this.self, incarnation: incarnation + 1 }, effects);
@@ -328,7 +336,7 @@ export class MemberStates {
     else if (hasRefuted && before.liveness === "down") {
       entry.returnsAtHeartbeat =
         Math.max(0, entry.heartbeat) + RETURN_HEARTBEATS * 2 ** entry.flapCount;
-      effects.toTell.add(entry); // it may have refuted a mere suspicion, and must know that hints were kept for it
+      effects.toTell.add(entry); // it may have refuted only a suspicion, and must learn of its hints
     }
     const isUp = isNewProcess || (hasRefuted && before.liveness === "suspect");
     if (isUp) this.#enterLiveness(entry, "alive");
@@ -367,20 +375,20 @@ export class MemberStates {
     else if (wasDown && entry.heartbeat >= 0) this.table.touch(entry);
   }
 
-  /** A node that has said that it is leaving and then falls silent needs no defence. */
+  /** A node that has announced its leave and then falls silent gets a short timeout. */
   #newSuspicion(entry: Entry, by: NodeId, nowMs: number): Suspicion {
     const isLeaving = entry.record.phase === "leaving" || entry.record.phase === "left";
     const maxMs = isLeaving ? this.intervalMs : this.suspicionMs * this.health.factor;
     return new Suspicion(nowMs, maxMs, confirmationsNeeded(this.nodeCount), by);
   }
 
-  /** An opinion about a node that nobody has heard of is nobody else's business. */
+  /** An opinion about a node that has never been heard from is not gossiped. */
   #spread(opinion: Opinion): void {
     if (opinion.incarnation > 0) this.queue.push(opinion.id, encodeUpdate(opinion));
   }
 }
 
-/** Two processes that speak under one incarnation. */
+/** True if two processes use the same incarnation. */
 function isContradiction(a: MemberRecord, b: MemberRecord): boolean {
   const isSame = a.incarnation === b.incarnation && a.version === b.version;
   return isSame && a.peerAddress !== b.peerAddress && a.version > 0;

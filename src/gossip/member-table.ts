@@ -1,11 +1,11 @@
 /**
- * The members of the cluster besides this node, and what is remembered of each.
+ * The other members of the cluster, with the state that this node keeps for each.
  *
- *   by id        Map
- *   by news      a list through the entries, the one whose heartbeat advanced last in front: its head is worth passing
- *                on, its tail is silent
- *   digest       xor over all of hash(id, incarnation, version): equal tables have equal digests, and one change costs
- *                one operation
+ *   by id        a Map
+ *   by recency   a linked list, ordered by the last advance of the heartbeat: its head is worth gossiping, and its tail
+ *                has been silent for longest
+ *   digest       the XOR of hash(id, incarnation, version) over all members: equal tables have equal digests, and a
+ *                change costs one operation
  */
 import { assert } from "../base/assert.ts";
 import type { Prng } from "../base/prng.ts";
@@ -23,25 +23,28 @@ import type { Suspicion } from "./suspicion.ts";
 /** One other node. Written by `member-states.ts` only. */
 export class Entry {
   readonly id: NodeId;
-  /** Immutable; replaced as a whole. Incarnation 0: named by the layout, never heard of. */
+  /**
+   * Immutable, and replaced as a whole. Incarnation 0 means that the layout names the node, but it was never heard
+   * from.
+   */
   member: Member;
   readonly phi: PhiAccrual;
   /** Set while `suspect`. */
   suspicion: Suspicion | undefined = undefined;
-  /** The greatest that was heard in its present generation; -1 for none. */
+  /** The greatest heartbeat received in its current generation; -1 for none. */
   heartbeat = -1;
-  /** It was down and has refuted: it is up again from this heartbeat on. -1: not so. */
+  /** A node that was down and has refuted is up again from this heartbeat on; -1 otherwise. */
   returnsAtHeartbeat = -1;
-  /** When it was up again last, and how often it went down soon after; a new process starts from nothing. */
+  /** The time of its last return, and how often it went down soon after one. A new process resets both. */
   returnedMs = -Infinity;
   flapCount = 0;
-  /** Its incarnation when it was last convicted. */
+  /** Its incarnation when it was last declared down. */
   downIncarnation = 0;
   /** The transport has seen a process of this generation. */
   confirmedGeneration = 0;
-  /** Its datagrams speak of a later record of itself than the one held here. */
+  /** Its datagrams mention a later record than the one in this table. */
   isBehind = false;
-  /** A probe is under way. */
+  /** A probe is in flight. */
   isProbed = false;
   probedMs = -Infinity;
   staleMs = -Infinity;
@@ -73,25 +76,25 @@ export class Entry {
   }
 }
 
-/** Its fields are written here only. */
+/** Only this class writes its fields. */
 export class MemberTable {
   readonly #byId = new Map<NodeId, Entry>();
   readonly schedule: ProbeSchedule<Entry>;
   readonly suspects = new Set<Entry>();
   readonly downs = new Set<Entry>();
-  /** Its heartbeat advanced last. */
+  /** The member whose heartbeat advanced last. */
   newest: Entry | undefined = undefined;
-  /** It has been silent for longest. */
+  /** The member that has been silent for longest. */
   oldest: Entry | undefined = undefined;
   digest = 0;
-  /** Members never heard of. */
+  /** The number of members that were never heard from. */
   unheardCount = 0;
 
   constructor(prng: Prng) {
     this.schedule = new ProbeSchedule<Entry>(prng);
   }
 
-  /** This node not counted. */
+  /** Excludes this node. */
   get size(): number {
     return this.#byId.size;
   }
@@ -124,13 +127,13 @@ export class MemberTable {
     this.#enter(entry);
   }
 
-  /** Takes the change of this node's own record into the digest. */
+  /** Updates the digest for a change of this node's own record. */
   noteSelf(before: MemberRecord | undefined, after: MemberRecord): void {
     if (before !== undefined) this.digest = (this.digest ^ recordHash(before)) >>> 0;
     this.digest = (this.digest ^ recordHash(after)) >>> 0;
   }
 
-  /** Its heartbeat has advanced just now. */
+  /** Records that the heartbeat of `entry` has just advanced. */
   touch(entry: Entry): void {
     if (this.newest === entry) return;
     this.unlink(entry);
@@ -140,7 +143,7 @@ export class MemberTable {
     this.oldest ??= entry;
   }
 
-  /** Takes it out of the list by news; harmless when it is not in it. */
+  /** Removes `entry` from the recency list, if it is there. */
   unlink(entry: Entry): void {
     const { newer, older } = entry;
     if (newer !== undefined) newer.older = older;
@@ -165,7 +168,7 @@ export class MemberTable {
   }
 }
 
-/** 0 for a node never heard of: what nobody knows anything about makes no difference. */
+/** 0 for a node that was never heard from, so that it does not affect the digest. */
 function recordHash({ id, incarnation, version }: MemberRecord): number {
   if (incarnation === 0) return 0;
   let hash = 0x811c9dc5;

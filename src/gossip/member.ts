@@ -1,10 +1,9 @@
 /**
- * A node as gossip knows it. Identity is the node id; an address is only where it was last seen.
+ * A node as gossip knows it. The node id is its identity, and the address only says where it was last seen.
  *
- *   alive -> suspect -> down        one observer's opinion: routing, hints and read order follow it, ownership never
- *                                   does
- *   left                            a durable fact: the node is no longer in the layout and never comes back under this
- *                                   id
+ *   alive -> suspect -> down     one observer's opinion, which affects routing, hints and read order, but never the
+ *                                assignment of replicas
+ *   left                         a durable fact: the node is no longer in the layout, and never returns with this id
  */
 
 /** Eight bytes as 16 lower-case hex digits, as in `causality/actor.ts`. */
@@ -17,15 +16,15 @@ export interface Zone {
 }
 
 /**
- * `syncing`: it may miss writes, hints for it are out, its absences prove nothing. `later-7` and the like are phases of
- * later versions: the node is there, and does not serve as far as this version can tell.
+ * A `syncing` node is catching up: it may lack writes that are still in hints, so its absences prove nothing. `later-7`
+ * and the like are phases of later versions, and count as up but not serving.
  */
 export type Phase = "syncing" | "serving" | "leaving" | "left" | `later-${number}`;
 
-/** What a node says of itself. Replaced as a whole by whatever has the greater (incarnation, version). */
+/** A node's description of itself. A record with a greater (incarnation, version) replaces it as a whole. */
 export interface MemberRecord {
   readonly id: NodeId;
-  /** As people know it, `n1`. */
+  /** The configured name, such as `n1`. */
   readonly name: string;
   /** Where peers reach it, `host:port`, TCP and UDP. */
   readonly peerAddress: string;
@@ -35,7 +34,7 @@ export interface MemberRecord {
   readonly weight: number;
   /** Grows with every start and refutation: generation x 2^16 + refutations, exact. Only the node itself raises it. */
   readonly incarnation: number;
-  /** Grows with every change of what follows, within one incarnation. */
+  /** Grows with every change of the following fields, within one incarnation. */
   readonly version: number;
   readonly phase: Phase;
   readonly layoutVersion: number;
@@ -50,24 +49,27 @@ export const NO_ADDRESS = "";
 
 export type Liveness = "alive" | "suspect" | "down";
 
-/** What one observer thinks of a node. */
+/** One observer's view of a node. */
 export interface Member {
   readonly record: MemberRecord;
   readonly liveness: Liveness;
 }
 
-/** The start of a process: what stays the same under refutations. */
+/** The generation identifies one start of a process, and stays the same across refutations. */
 export function generationOf(incarnation: number): number {
   return Math.floor(incarnation / REFUTATIONS);
 }
 
 export const REFUTATIONS = 65_536;
 
-/** The order of a node's records: what it said later wins. */
+/** The order of a node's records: the later record wins. */
 export function isLater(record: MemberRecord, than: MemberRecord): boolean {
   if (record.incarnation !== than.incarnation) return record.incarnation > than.incarnation;
   return record.version > than.version;
 }
 
-/** A member as the layout names it; `LayoutMember` of `ring/layout.ts` fits. The address is where it was then. */
+/**
+ * A member as the layout describes it, with its address at that time. `LayoutMember` of `ring/layout.ts` fits this
+ * type.
+ */
 export type NamedMember = Pick<MemberRecord, "id" | "name" | "zone" | "weight" | "peerAddress">;

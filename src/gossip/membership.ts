@@ -1,16 +1,15 @@
 /**
- * SWIM membership with Lifeguard's extensions and phi accrual, as a value: it takes ticks and datagrams and hands back
- * effects. No promises, no clock, no chance but the generator it is given; the same calls give the same effects.
+ * SWIM membership with Lifeguard's extensions and phi accrual, as a state machine that takes ticks and datagrams and
+ * returns effects. It uses no promises, no clock and only the given random generator, so it is deterministic.
  *
- *   every interval (+-20 %)    probe the next of a shuffled round; probe the most silent early if phi says so; talk to
- *                              the suspects and to one of the down now and then, so that one that is back hears of it
- *   every datagram             carries news (`broadcast-queue.ts`), heartbeats (the newest, and some by chance) and
- *                              what the receiver must hear of itself
- *   no ack                     k others try; then it is suspect (`member-states.ts`), and after the suspicion's time
- *                              down
+ *   every interval (+-20 %)    Probe the next node of a shuffled round, and probe the most silent node early if phi is
+ *                              high. Contact the suspects, and occasionally a node that is down, so that it can refute.
+ *   every datagram             It carries updates (`broadcast-queue.ts`), heartbeats (the newest, and a random sample)
+ *                              and any accusation against the receiver.
+ *   no ack                     k other nodes try. The target then becomes suspect (`member-states.ts`), and is declared
+ *                              down after the suspicion timeout.
  *
- * The work of a tick and of a datagram does not depend on the number of members, but for the suspects and the
- * news among them.
+ * The work for a tick or a datagram depends on the number of suspects and updates, but not on the number of members.
  *
  * Das, Gupta, Motivala: "SWIM"; Dadgar, Phillips, Currey: "Lifeguard"; Hayashibara et al.: "The phi accrual failure
  * detector".
@@ -33,19 +32,22 @@ import { Prober } from "./prober.ts";
 import { fitsRecord } from "./update.ts";
 
 const JITTER = 0.2;
-/** A node that is down is greeted every so many intervals. */
+/** One node that is down is pinged after this many intervals. */
 const GREETING_INTERVALS = 3;
 const TELLS_MAX = 3;
-/** Own news go at once to so many others, the rest hears them with the probes. */
+/** A change of this node's record goes to this many nodes at once. The others learn it from the probes. */
 const NEWS_FANOUT = 3;
 const NEWS_FANOUT_SMALL = 8;
-/** Lateness of the own calls: a worse health, and a pause after which nobody is convicted for a while. */
+/**
+ * Late calls worsen the local health. Longer lateness counts as a pause, after which no node is declared down for a
+ * while.
+ */
 const LATE_MS = 250;
 const PAUSE_MS = 500;
-/** A difference is told again after so many intervals. */
+/** A difference is reported again after this many intervals. */
 const STALE_INTERVALS = 2;
 
-/** What a node may change about itself while it runs. */
+/** The fields of its own record that a node may change while it runs. */
 export type SelfChanges = Partial<
   Pick<MemberRecord, "phase" | "layoutVersion" | "layoutHash" | "bucketsHash" | "clientAddress">
 >;
@@ -59,7 +61,7 @@ export class Membership {
   readonly #prober: Prober;
   readonly #builder: MessageBuilder;
   #nextPeriodMs: number;
-  /** Since when all tables that were heard of differ from this one; -1 while they do not. */
+  /** The time since which all received digests have differed from the local one; -1 if they do not. */
   #differsSinceMs = -1;
   #hasHeard = false;
 
@@ -83,12 +85,12 @@ export class Membership {
     return this.#states.self;
   }
 
-  /** Lifeguard: 0 (well) to 8. */
+  /** Lifeguard's local health score, from 0 (healthy) to 8. */
   get health(): number {
     return this.#states.health.score;
   }
 
-  /** Has any other member been heard since the start, by datagram, exchange or link? */
+  /** True if any other member has been heard since the start, by datagram, exchange or link. */
   get hasHeard(): boolean {
     return this.#hasHeard;
   }
@@ -97,7 +99,7 @@ export class Membership {
     return this.#states.counters;
   }
 
-  /** `tick` is due then; any call may move it forward. */
+  /** The time at which `tick` is due. Any call may make it earlier. */
   get nextTickMs(): number {
     let dueMs = Math.min(this.#nextPeriodMs, this.#prober.dueMs);
     for (const { suspicion } of this.#table.suspects)
@@ -105,7 +107,7 @@ export class Membership {
     return dueMs;
   }
 
-  /** Does what is due. Harmless when nothing is. */
+  /** Runs the work that is due, if any. */
   tick(nowMs: number, wallMs: number): Effects {
     this.#noticeLateness(nowMs, true);
     this.#states.wallMs = wallMs;
@@ -116,7 +118,9 @@ export class Membership {
     return this.#finish(effects);
   }
 
-  /** Takes a datagram; never throws for what it holds. `from` is where the network says it came from. */
+  /**
+   * Handles a datagram, and never throws because of its content. `from` is the source address that the network reports.
+   */
   receive(bytes: Uint8Array, from: string, nowMs: number): Effects {
     this.#noticeLateness(nowMs, false);
     this.#states.counters.received++;
@@ -128,7 +132,7 @@ export class Membership {
     return this.#finish(effects);
   }
 
-  /** The nodes that the layout names: nobody else is a member, and a node that it names no longer has left for ever. */
+  /** Sets the members to the nodes that the layout names. A node that it no longer names has left permanently. */
   setNamed(named: readonly NamedMember[], nowMs: number): Effects {
     const effects = new Effects(nowMs);
     this.#states.setNamed(named, effects);
@@ -144,7 +148,7 @@ export class Membership {
     return this.#finish(effects);
   }
 
-  /** First-hand evidence from the transport: its hello or reply carried this incarnation. */
+  /** Records direct evidence from the transport: a handshake or response carried this incarnation. */
   markAlive(id: NodeId, incarnation: number, nowMs: number): Effects {
     const effects = new Effects(nowMs);
     const entry = this.#table.get(id);
@@ -155,7 +159,7 @@ export class Membership {
     return this.#finish(effects);
   }
 
-  /** Shows the own record to a member that may be at `address` now; what it answers tells whether it is there. */
+  /** Sends this node's record to a member that may now be at `address`. The response shows whether it is there. */
   greet(id: NodeId, address: string, nowMs: number): Effects {
     const effects = new Effects(nowMs);
     const entry = this.#table.get(id);
@@ -167,7 +171,7 @@ export class Membership {
     return this.#finish(effects);
   }
 
-  /** Takes what `by` sent of its `snapshot`. Not passed on: the others have their own exchanges. */
+  /** Merges the `snapshot` of the node `by`. It is not gossiped on, because the other nodes do their own exchanges. */
   learn(members: readonly Member[], by: NodeId, nowMs: number): Effects {
     const effects = new Effects(nowMs);
     this.#hasHeard = true;
@@ -175,14 +179,14 @@ export class Membership {
       const wasUnheard = this.#table.get(record.id)?.incarnation === 0;
       const isNews = this.#states.hearRecord(record, false, effects);
       const entry = this.#table.get(record.id);
-      // Of a node that is new to us, the opinion of a node that knows it counts as one voice.
+      // For a node that is new to this one, the sender's opinion counts as one accusation.
       if (isNews && wasUnheard && liveness !== "alive" && entry !== undefined && by !== record.id)
         this.#states.suspect(entry, by, effects);
     }
     return this.#finish(effects);
   }
 
-  /** Every member that was heard of, this node included: what `learn` takes. */
+  /** Every member that was heard from, including this node. This is the input of `learn`. */
   snapshot(): readonly Member[] {
     return [...this.members().values()].filter(({ record }) => record.incarnation > 0);
   }
@@ -200,7 +204,10 @@ export class Membership {
     return this.#table.get(id)?.member;
   }
 
-  /** This process stood still: what was not heard proves nothing, and nobody is convicted for one window. */
+  /**
+   * Records a pause of this process. Silence during the pause proves nothing, so no node is declared down for one
+   * window.
+   */
   notePause(nowMs: number): void {
     this.#states.counters.pauses++;
     this.#states.health.worsen();
@@ -211,12 +218,14 @@ export class Membership {
     this.#nextPeriodMs = Math.max(nowMs, this.#nextPeriodMs);
   }
 
-  /** How suspicious its silence is: 1 is nothing, 8 is a lot. 0 for a node never heard of. */
+  /**
+   * The suspicion level of a node's silence: 1 is normal, and 8 is high. It is 0 for a node that was never heard from.
+   */
   phiOf(id: NodeId, nowMs: number): number {
     return this.#table.get(id)?.phi.phi(nowMs, this.#states.resumedMs) ?? 0;
   }
 
-  /** Nodes that speak for this cluster and that the layout does not name; at most 1,024. */
+  /** Nodes that use this cluster's id but are not in the layout; at most 1,024. */
   candidates(): readonly MemberRecord[] {
     return this.#states.unknownNodes.candidates();
   }
@@ -227,7 +236,7 @@ export class Membership {
 
   // Time
 
-  /** A tick that is late, or a datagram that is looked at while a tick is overdue, was kept waiting by this process. */
+  /** A late tick, or a datagram that is handled while a tick is overdue, shows that this process was delayed. */
   #noticeLateness(nowMs: number, isTick: boolean): void {
     const lateMs = nowMs - this.nextTickMs;
     if (lateMs > PAUSE_MS) this.notePause(nowMs);
@@ -244,7 +253,7 @@ export class Membership {
     if (this.#builder.heartbeat % GREETING_INTERVALS === 0) this.#greetDown(effects);
   }
 
-  /** A node that this one accuses hears it again in each interval: its refutation must not hang on one datagram. */
+  /** Repeats this node's accusations in each interval, so that a refutation does not depend on one datagram. */
   #remindSuspects(effects: Effects): void {
     let told = 0;
     for (const entry of this.#table.suspects) {
@@ -255,7 +264,7 @@ export class Membership {
     }
   }
 
-  /** One after the other: a node that is back hears from somebody that it was given up. */
+  /** Pings the nodes that are down in turn, so that a returning node learns that it was declared down. */
   #greetDown(effects: Effects): void {
     const { downs } = this.#table;
     const [entry] = downs;
@@ -283,7 +292,7 @@ export class Membership {
     else this.#hearMember(message, entry, from, effects);
   }
 
-  /** Another process under this node's id. Which of the two is in the right shows where they meet by transport. */
+  /** Another process uses this node's id. The transport decides which of the two continues. */
   #hearNamesake({ incarnation }: Message, from: string, effects: Effects): void {
     this.#states.counters.ignored++;
     const { id } = this.self;
@@ -292,7 +301,7 @@ export class Membership {
     this.#states.doubt(kind, { id, peerAddress: from, incarnation }, effects);
   }
 
-  /** Speaks for this cluster, but no layout names it: it is remembered, and answered so that it knows we live. */
+  /** The sender uses this cluster's id but is in no layout. It is remembered, and gets a response as a sign of life. */
   #hearStranger(
     { kind, sender, sequence, updates }: Message,
     from: string,
@@ -345,7 +354,7 @@ export class Membership {
 
   #reply(message: Message, entry: Entry, from: string, effects: Effects): void {
     const { kind, sequence, target } = message;
-    // The address may be news that got lost.
+    // The update with its new address may have been lost.
     const to = entry.isBehind ? from : entry.record.peerAddress;
     if (kind === "ping") return this.#builder.sendTo(entry, "ack", effects, sequence, to);
     if (kind === "ping-request") this.#prober.help(entry, target, sequence, effects);
@@ -358,8 +367,8 @@ export class Membership {
   }
 
   /**
-   * Once in an interval, unless there is a new record to show: two nodes that each have the other for down would answer
-   * accusation with accusation without end, and each copy that the network makes would start another such chain.
+   * Allows one refutation per interval, unless there is a new record. Two nodes that each consider the other down would
+   * otherwise exchange accusations endlessly, and each duplicated datagram would start another such chain.
    */
   #mayDefend(entry: Entry, { nowMs, refutedAs }: Effects): boolean {
     if (refutedAs === undefined && nowMs - entry.defendedMs < this.#intervalMs) return false;
@@ -367,7 +376,7 @@ export class Membership {
     return true;
   }
 
-  /** Differences are normal while news spread; what lasts longer is mended by an exchange. */
+  /** Differences are normal while updates spread. A longer difference triggers a full exchange. */
   #compareTables(entry: Entry, digest: number, effects: Effects): void {
     if (digest === this.#table.digest) this.#differsSinceMs = -1;
     else if (this.#differsSinceMs < 0) this.#differsSinceMs = effects.nowMs;
@@ -382,7 +391,7 @@ export class Membership {
     return this.#intervalMs * (4 + 4 * Math.log10(this.#states.nodeCount));
   }
 
-  /** Said of those only that this node talks with: a new layout spreads like all news, and not all ask its author. */
+  /** Only direct contacts are compared, so a new layout spreads epidemically and not all nodes ask its author. */
   #compareTopics(entry: Entry, effects: Effects): void {
     const { self } = this;
     const { record } = entry;

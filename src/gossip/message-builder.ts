@@ -1,11 +1,11 @@
 /**
- * Fills datagrams: besides what it is for, each carries, in this order and as far as there is room,
+ * Builds datagrams. After its own purpose, each datagram carries the following, in this order and as far as they fit:
  *
- *   what the receiver has to hear of itself    so that it can refute
- *   this node's record, if it is owed
- *   news                                       `broadcast-queue.ts`
- *   heartbeats                                 the newest, which the receiver is least likely to have, and some by
- *                                              chance, so that none starves
+ *   an accusation against the receiver    so that it can refute it
+ *   this node's record, if it is due
+ *   updates                               `broadcast-queue.ts`
+ *   heartbeats                            the newest, which the receiver is least likely to have, and a random sample,
+ *                                         so that none starves
  */
 import type { Effects } from "./effects.ts";
 import type { MemberStates } from "./member-states.ts";
@@ -14,7 +14,7 @@ import type { Entry } from "./member-table.ts";
 import { type Heartbeat, HEARTBEATS_MAX, type MessageKind, MessageWriter } from "./message.ts";
 import { encodeUpdate } from "./update.ts";
 
-/** Of the heartbeats of a datagram, as long as not all fit. */
+/** The number of heartbeats that are chosen by recency, when not all fit into a datagram. */
 const NEWEST_MAX = HEARTBEATS_MAX / 2;
 const NO_HEARTBEATS: readonly Heartbeat[] = [];
 
@@ -24,7 +24,7 @@ export interface Letter {
   readonly to: string;
   readonly target: NodeId;
   readonly sequence: number;
-  /** The receiver, where that is a member; only members get news. */
+  /** The receiver, if it is a member. Only members get updates. */
   readonly receiver: Entry | undefined;
   readonly isReached?: boolean;
 }
@@ -32,7 +32,7 @@ export interface Letter {
 export class MessageBuilder {
   readonly #states: MemberStates;
   readonly #writer: MessageWriter;
-  /** Counts the intervals since the start: what others tell a live process by. */
+  /** Counts the intervals since the start. Other nodes recognise a live process by its advance. */
   heartbeat = 0;
 
   constructor(states: MemberStates, clusterId: Uint8Array) {
@@ -58,7 +58,7 @@ export class MessageBuilder {
     this.send({ kind, to, target: receiver.id, sequence, receiver }, effects);
   }
 
-  /** Tells an earlier start of a member that it is history: it hears of its successor and nothing else. */
+  /** Tells an earlier generation of a member that it is superseded. It gets only the record of its successor. */
   sendSuccessor(to: string, successor: Entry, effects: Effects): void {
     const { id, record } = successor;
     this.#begin({ kind: "news", to, target: id, sequence: 0, receiver: undefined });

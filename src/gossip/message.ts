@@ -1,5 +1,5 @@
 /**
- * One datagram.
+ * The format of a gossip datagram.
  *
  *   version u8 = 1 | crc32 of all that follows u32 | cluster id 16 | kind u8 | flags u8 | sender id 8 | target id 8 |
  *     sequence u32
@@ -7,16 +7,16 @@
  *   | updates: count u8, each as in `update.ts` | heartbeats: count u8, each id 8 + generation varint + heartbeat
  *     varint
  *
- *   ping            are you there?                             target: the node meant, whatever the address says
- *   ack             yes; same sequence                         target: the asker
- *   ping-request    ping `target` for me, I could not          (SWIM: k helpers, so that one bad path convicts nobody)
- *   indirect-ack    the answer to it: flag `reached` or not    target: the node to be pinged. Not reached tells that
- *                                                              at least the helper hears us
- *   news            no answer wanted                           target: the receiver
+ *   ping            a probe                                    target: the intended node, whatever the address
+ *   ack             its response, with the same sequence       target: the sender of the ping
+ *   ping-request    asks a helper to ping `target`             (SWIM: k helpers, so one bad path declares no node down)
+ *   indirect-ack    its response, with the flag `reached`      target: the pinged node. Even "not reached" shows that
+ *                                                              the helper hears the requester
+ *   news            updates, without a response                target: the receiver
  *
- * The checksum is against damage, the cluster id against a neighbour, neither against an attacker: that is what the
- * seal is for, in which a datagram travels where the cluster has a key (the format is drawn in
- * `cluster/peers/sealed/sealed-datagrams.ts`). Numbers are frozen.
+ * The checksum detects corruption, and the cluster id detects another cluster. Neither protects against an attacker.
+ * For that, a cluster with a key encrypts and authenticates each datagram (`cluster/peers/sealed/sealed-datagrams.ts`
+ * has the format). The numeric codes are frozen.
  */
 import { assert } from "../base/assert.ts";
 import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
@@ -27,10 +27,10 @@ import { crc32 } from "../kernels/kernels.ts";
 import type { NodeId } from "./member.ts";
 import { readUpdate, type Update } from "./update.ts";
 
-/** As `DATAGRAM_BYTES_MAX` of the port: an Ethernet frame less the headers, with room for tunnels. */
+/** Equals `DATAGRAM_BYTES_MAX` of the port: an Ethernet frame without the headers, with a margin for tunnels. */
 export const MESSAGE_BYTES_MAX = 1400;
 export const CLUSTER_ID_BYTES = 16;
-/** Updates of a datagram together; a record always fits, and so do heartbeats beside it. */
+/** The limit for all updates of a datagram. A record always fits, and so do the heartbeats beside it. */
 export const UPDATE_BYTES_MAX = 1000;
 /** A constant, so that the bytes of a datagram do not grow with the cluster. */
 export const HEARTBEATS_MAX = 12;
@@ -48,7 +48,7 @@ export type MessageKind = (typeof KINDS)[number];
 
 const HEARTBEAT = struct({
   id: node,
-  /** Start of its process; heartbeats of two generations do not compare. */
+  /** Identifies the start of the process. Heartbeats of two generations are not comparable. */
   generation: varint,
   heartbeat: varint,
 });
@@ -56,9 +56,9 @@ export type Heartbeat = ValueOf<typeof HEARTBEAT>;
 
 export interface MessageHead {
   readonly kind: MessageKind;
-  /** The sender holds an older record of the receiver than the receiver's datagrams speak of. */
+  /** The sender holds an older record of the receiver than the receiver's datagrams mention. */
   readonly wantsRecord: boolean;
-  /** Of an `indirect-ack`: the target has answered the helper. */
+  /** In an `indirect-ack`: the target has responded to the helper. */
   readonly isReached: boolean;
   readonly sender: NodeId;
   readonly target: NodeId;
@@ -110,13 +110,13 @@ export class MessageWriter {
     writer.u8(0);
   }
 
-  /** Room for further updates. */
+  /** The bytes that remain for further updates. */
   get updateBytesLeft(): number {
     if (this.#updateCount === 0xff) return 0;
     return Math.max(0, UPDATE_BYTES_MAX - (this.#writer.length - this.#updatesOffset - 1));
   }
 
-  /** `update` as `encodeUpdate` gives it; false and nothing written where it does not fit. */
+  /** Adds the output of `encodeUpdate`. Returns false, and writes nothing, if it does not fit. */
   addUpdate(update: Uint8Array): boolean {
     if (update.length > this.updateBytesLeft) return false;
     this.#writer.raw(update);
@@ -136,7 +136,7 @@ export class MessageWriter {
   }
 }
 
-/** Never throws for what `bytes` hold. */
+/** Never throws because of the content of `bytes`. */
 export function decodeMessage(bytes: Uint8Array, clusterId: Uint8Array): Message | Rejected {
   if (bytes.length < MESSAGE_BYTES_MIN || bytes.length > MESSAGE_BYTES_MAX) return "malformed";
   if (bytes[0] !== FORMAT_VERSION) return "malformed";
@@ -173,7 +173,7 @@ function readBody(reader: ByteReader): Message {
   return message;
 }
 
-/** What is read is bounded by the datagram, so a lying count costs nothing. */
+/** The datagram bounds the reading, so a false count costs nothing. */
 function readMany<T>(reader: ByteReader, countMax: number, read: (reader: ByteReader) => T): T[] {
   const count = reader.u8();
   if (count > countMax) throw new DecodeError(`Cannot read ${count} items: at most ${countMax}`);

@@ -1,34 +1,34 @@
 /**
- * How suspicious the silence of one node is, on a scale without a threshold: phi = -log10(chance that a heartbeat comes
- * even later than now). phi 1: one such silence in ten is harmless; phi 8: one in a hundred million. (Hayashibara et
- * al., "The phi accrual failure detector".)
+ * The phi accrual failure detector rates the silence of one node on a continuous scale: phi = -log10(probability that a
+ * heartbeat comes even later than now). At phi 1, one such silence in ten is harmless, and at phi 8, one in a hundred
+ * million. (Hayashibara et al., "The phi accrual failure detector".)
  *
  *   intervals between heartbeats -> mean, deviation of the last 200 -> normal distribution -> chance of a longer one
  *
- * Only an *advance* of (generation, heartbeat) is a sample. Intervals far above what was seen are outages, not jitter,
- * and would teach the detector patience with dead nodes: they are not taken, unless they keep coming.
+ * Only an *advance* of (generation, heartbeat) is a sample. Intervals far above the observed ones are outages, not
+ * jitter, and would slow the detection of dead nodes. They are ignored, unless they keep occurring.
  */
 import { assert } from "../base/assert.ts";
 
-/** Samples that are remembered. */
+/** The number of samples that are kept. */
 export const PHI_WINDOW = 200;
 /** Below it the distribution is so narrow that one late timer looks like death. */
 const DEVIATION_MS_MIN = 100;
-/** Heartbeats come by gossip, whose paths vary: below this part of the mean the deviation is not believed. */
+/** Heartbeats arrive by gossip over varying paths, so the deviation is at least this fraction of the mean. */
 const DEVIATION_SHARE_MIN = 0.5;
 /** An interval above this many times (mean + 4 deviations) is an outage. */
 const OUTAGE_FACTOR = 2;
 const DEVIATIONS_EXPECTED = 4;
-/** So many outages in a row are how things are now: the window starts anew. */
+/** After this many outages in a row, they count as normal and the window restarts. */
 const OUTAGES_MAX = 8;
-/** 1 of 10^30: further digits mean nothing. */
+/** A probability of 1 in 10^30. Higher values add no information. */
 const PHI_MAX = 30;
 const SAMPLES_FIRST = 8;
 const NO_SAMPLES = new Float32Array(0);
 
 export class PhiAccrual {
   #seedMs: number;
-  /** A ring that grows up to the window: most nodes of a large cluster are heard of rarely. */
+  /** A ring buffer that grows up to the window, because most nodes of a large cluster are heard from rarely. */
   #samples = NO_SAMPLES;
   #count = 0;
   #next = 0;
@@ -51,7 +51,7 @@ export class PhiAccrual {
     return this.#count;
   }
 
-  /** A heartbeat has advanced. Time before `resumedMs`, when this process stood still, proves nothing. */
+  /** Records an advance of the heartbeat. Time before `resumedMs`, when this process was paused, is ignored. */
   advance(nowMs: number, resumedMs = -1): void {
     const lastMs = this.#lastMs;
     this.#lastMs = nowMs;
@@ -68,7 +68,7 @@ export class PhiAccrual {
     return phiOf((silenceMs - this.meanMs) / this.#deviationMs());
   }
 
-  /** Another generation is another process: nothing of the old one holds for it. */
+  /** Discards the samples, because a new generation is a different process. */
   reset(seedMs: number): void {
     this.#lastMs = -1;
     this.#startAnew(seedMs);
@@ -84,7 +84,7 @@ export class PhiAccrual {
     return this.meanMs + DEVIATIONS_EXPECTED * this.#deviationMs();
   }
 
-  /** With few samples half of the mean stands in for what is not known yet. */
+  /** With few samples, the lower bound of half of the mean replaces the unknown deviation. */
   #deviationMs(): number {
     const mean = this.meanMs;
     const variance =
@@ -118,7 +118,7 @@ export class PhiAccrual {
 
 /**
  * -log10 of the upper tail of the standard normal distribution at `y`, by its logistic approximation (Bowling et al.
- * 2009), which is off by less than 0.00014 in the chance and costs one `exp`.
+ * 2009). The error of the probability is below 0.00014, and the cost is one `exp`.
  */
 export function phiOf(y: number): number {
   const exponent = y * (1.5976 + 0.070566 * y * y);

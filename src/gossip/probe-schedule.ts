@@ -1,7 +1,6 @@
 /**
- * Whom to probe next: all in turn, in an order that is shuffled anew for each round (SWIM 4.3). Unlike a random pick it
- * bounds the time until a given node is probed: two rounds. A node that joins is put at a random place of the present
- * round.
+ * The probe order: round-robin over all nodes, reshuffled for each round (SWIM 4.3). Unlike a random pick, this bounds
+ * the time until a given node is probed to two rounds. A joining node gets a random position in the current round.
  */
 import type { Prng } from "../base/prng.ts";
 
@@ -30,7 +29,7 @@ export class ProbeSchedule<T> {
     if (at < this.#next) this.#next--;
   }
 
-  /** The next in turn that `isWanted`; each is looked at once at most. `undefined`: none. */
+  /** The next item that `isWanted`, or `undefined`. Each item is tested at most once. */
   next(isWanted: (item: T) => boolean): T | undefined {
     for (let looked = 0; looked < this.#order.length; looked++) {
       if (this.#next >= this.#order.length) this.#shuffle();
@@ -41,8 +40,8 @@ export class ProbeSchedule<T> {
   }
 
   /**
-   * Up to `count` different ones that `isWanted`, by chance; gives up after a few tries each, so few wanted among many
-   * may be missed.
+   * A random sample of up to `count` distinct items that pass `isWanted`. The number of tries is limited, so it may
+   * miss rare items in a long list.
    */
   sample(count: number, isWanted: (item: T) => boolean): T[] {
     const order = this.#order;

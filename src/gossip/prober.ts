@@ -1,11 +1,12 @@
 /**
- * Asks the others whether they are there (SWIM 4.1), and asks for others who ask.
+ * Probes other nodes (SWIM 4.1), and relays the indirect probes of other nodes.
  *
  *   0        0.4                       0.7                       1 interval
- *   ping --- ping, k helpers ping ---- ping, k helpers ping ---- failed: suspect     any ack, direct or brought by a
- *                                                                                    helper, ends it well
+ *   ping --- ping, k helpers ping ---- ping, k helpers ping ---- failed: suspect     any direct or indirect ack ends
+ *                                                                                    the probe successfully
  *
- * A helper that does not reach the target says so, which tells a lonely prober from a dead target (Lifeguard).
+ * A helper that cannot reach the target reports that, which distinguishes an isolated prober from a dead target
+ * (Lifeguard).
  */
 import type { Effects } from "./effects.ts";
 import type { MemberStates } from "./member-states.ts";
@@ -14,37 +15,38 @@ import type { NodeId } from "./member.ts";
 import type { Entry } from "./member-table.ts";
 import type { Message } from "./message.ts";
 
-/** Probes and relays each; beyond it new ones are not begun. */
+/** The limit for probes and for relays in flight. Beyond it, no new ones start. */
 const PROBES_MAX = 64;
 /** SWIM's k. */
 const HELPERS = 3;
 /**
- * Parts of an interval: until the helpers are asked, and again, how long a helper waits, until the probe has failed.
+ * Fractions of an interval: until the helpers are asked, until they are asked again, a helper's timeout, and the
+ * probe's timeout.
  */
 const DIRECT_SHARE = 0.4;
 const AGAIN_SHARE = 0.3;
 const RELAY_SHARE = 0.35;
 const PROBE_SHARE = 1;
-/** Silence this suspicious is looked into at once. */
+/** A node with at least this phi is probed at once. */
 const PHI_SUSPICIOUS = 8;
-/** Other nodes. */
+/** The maximum number of other nodes in a cluster that counts as small. */
 const SMALL_CLUSTER = 8;
 
 interface Probe {
   readonly entry: Entry;
   readonly sequence: number;
-  /** The target's when it was asked: a later one has never seen the question. */
+  /** The target's incarnation when it was probed. A later incarnation never received the probe. */
   readonly incarnation: number;
   /** The next time to ask helpers. */
   askMs: number;
   readonly stepMs: number;
   readonly endMs: number;
   helperCount: number;
-  /** A helper has said that it did not reach the target: at least the helper hears us. */
+  /** A helper has reported that it could not reach the target, which shows that this node is reachable. */
   hasAnswer: boolean;
 }
 
-/** A ping that somebody else asked for. */
+/** A ping that another node has requested. */
 interface Relay {
   readonly requester: NodeId;
   readonly requesterSequence: number;
@@ -66,7 +68,7 @@ export class Prober {
     this.#lastSequence = firstSequence;
   }
 
-  /** When something here is due; `Infinity` for never. */
+  /** The time at which the next step is due; `Infinity` for never. */
   get dueMs(): number {
     let dueMs = Infinity;
     for (const probe of this.#probes) dueMs = Math.min(dueMs, probe.askMs, probe.endMs);
@@ -79,7 +81,7 @@ export class Prober {
     return this.#lastSequence;
   }
 
-  /** Probes the next in turn; in a small cluster two, for there are few who could be the first to notice. */
+  /** Probes the next node. In a small cluster it probes two, because few other nodes could notice a failure first. */
   probeNext(effects: Effects): void {
     const { schedule, size } = this.#states.table;
     const count = size <= SMALL_CLUSTER ? 2 : 1;
@@ -90,7 +92,7 @@ export class Prober {
     }
   }
 
-  /** This process stood still: silence until now proves nothing. */
+  /** Drops all probes after a pause of this process, because the silence so far proves nothing. */
   abandon(): void {
     for (const { entry } of this.#probes) entry.isProbed = false;
     this.#probes = [];
@@ -101,7 +103,7 @@ export class Prober {
     this.#probes = this.#probes.filter(({ entry }) => entry.id !== id);
   }
 
-  /** The member that has been silent for longest, by phi, unless it is being probed or has just been. */
+  /** Probes the member that has been silent for longest if its phi is high, unless it is being probed or just was. */
   probeSilent(effects: Effects): void {
     const { oldest } = this.#states.table;
     if (oldest === undefined || oldest.isProbed) return;
@@ -133,7 +135,7 @@ export class Prober {
     this.#builder.sendTo(entry, "ping", effects, sequence);
   }
 
-  /** Does what is due. */
+  /** Runs the steps that are due. */
   continue(effects: Effects): void {
     const { nowMs } = effects;
     for (const probe of [...this.#probes])
@@ -161,7 +163,7 @@ export class Prober {
     this.#builder.sendTo(entry, "ping", effects, sequence);
   }
 
-  /** Where not even a helper answers, the fault may be here (Lifeguard). */
+  /** If not even a helper responds, the fault may be local (Lifeguard). */
   #fail(probe: Probe, effects: Effects): void {
     const { entry, incarnation, helperCount, hasAnswer } = probe;
     this.#end(probe);

@@ -1,11 +1,11 @@
 /**
- * The time between "it does not answer" and "it is down", in which the suspect may refute (SWIM 4.2, Lifeguard's "local
- * health aware suspicion").
+ * The period between a failed probe and declaring a node down, in which the suspect may refute (SWIM 4.2, Lifeguard's
+ * "local health aware suspicion").
  *
  *   timeout = max - (max - min) * log(confirmations + 1) / log(needed + 1)
  *
- * One accuser may be the sick one, so its word alone has to wait for `max`; each *independent* accuser brings the
- * verdict nearer to `min`. The last accusers matter less than the first, hence the logarithm.
+ * A single accuser may itself be faulty, so its accusation alone has to wait for `max`. Each *independent* accuser
+ * moves the timeout towards `min`. Later accusers matter less than the first ones, hence the logarithm.
  */
 import { assert } from "../base/assert.ts";
 import type { NodeId } from "./member.ts";
@@ -14,7 +14,7 @@ import type { NodeId } from "./member.ts";
 export const CONFIRMATIONS_NEEDED = 3;
 /** Length of the longest timeout in units of max(1, log10 n) intervals. */
 const INTERVALS_MAX = 4;
-/** The shortest timeout is this part of the longest. */
+/** The shortest timeout as a fraction of the longest. */
 const SHRINK = 0.5;
 
 export class Suspicion {
@@ -25,7 +25,7 @@ export class Suspicion {
   /** The accusers; the first is not a confirmation. At most `needed + 1`. */
   readonly #voices: Set<NodeId>;
 
-  /** @param needed confirmations that shorten the timeout to its minimum; 0 where nobody else could confirm */
+  /** @param needed confirmations that shorten the timeout to its minimum; 0 if no other node could confirm */
   constructor(startMs: number, maxMs: number, needed: number, by: NodeId) {
     assert(maxMs > 0 && needed >= 0, "a suspicion has a time and a number of confirmations");
     this.startMs = startMs;
@@ -52,25 +52,28 @@ export class Suspicion {
     return this.#voices.has(node);
   }
 
-  /** True when `by` is a voice that was not heard before and still counts. */
+  /** Returns true if `by` is a new accuser and further confirmations still count. */
   confirm(by: NodeId): boolean {
     if (this.#voices.size > this.#needed || this.#voices.has(by)) return false;
     this.#voices.add(by);
     return true;
   }
 
-  /** The local process stood still: the suspect gets until `untilMs` at least. */
+  /** Extends the deadline to at least `untilMs`, after a pause of the local process. */
   postpone(untilMs: number): void {
     this.#shiftMs += Math.max(0, untilMs - this.deadlineMs);
   }
 }
 
-/** The longest timeout among `nodeCount` nodes. News, and a refutation, take about log n intervals to reach all. */
+/**
+ * The longest timeout among `nodeCount` nodes. An update or a refutation takes about log n intervals to reach all
+ * nodes.
+ */
 export function suspicionMaxMs(nodeCount: number, intervalMs: number): number {
   return INTERVALS_MAX * Math.max(1, Math.log10(nodeCount)) * intervalMs;
 }
 
-/** Everybody but the suspect and the first accuser could confirm. */
+/** Every node except the suspect and the first accuser could confirm. */
 export function confirmationsNeeded(nodeCount: number): number {
   return Math.max(0, Math.min(CONFIRMATIONS_NEEDED, nodeCount - 2));
 }

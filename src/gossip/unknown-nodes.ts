@@ -1,11 +1,11 @@
 /**
- * Ids that are not members: those that have left, for ever, and those that speak for this cluster though no layout
- * names them yet. The latter are shown to the operator and nothing else; a flood of them ends at a cap.
+ * Tracks the ids that are not members: nodes that have left permanently, and *candidates*, which use this cluster's id
+ * but are in no layout yet. Candidates are only shown to the operator, and their number is limited.
  */
 import { isLater, type MemberRecord, type NodeId } from "./member.ts";
 
 export const CANDIDATES_MAX = 1024;
-/** A full table gives the place of one that has been silent for so long to a new one. */
+/** In a full table, a new candidate replaces one that has been silent for this long. */
 const CANDIDATE_SILENCE_MS_MAX = 60_000;
 
 interface Candidate {
@@ -15,7 +15,7 @@ interface Candidate {
 
 export class UnknownNodes {
   readonly #left: Set<NodeId>;
-  /** In the order in which they were heard of last. */
+  /** Ordered by the time at which they were last heard from. */
   readonly #candidates = new Map<NodeId, Candidate>();
 
   constructor(left: Iterable<NodeId>) {
@@ -39,7 +39,7 @@ export class UnknownNodes {
     return [...this.#candidates.values()].map(({ record }) => record);
   }
 
-  /** False where there is no room for it. */
+  /** Returns false if the table is full. */
   hear(record: MemberRecord, nowMs: number): boolean {
     const { id } = record;
     const known = this.#candidates.get(id);
@@ -50,7 +50,7 @@ export class UnknownNodes {
     return true;
   }
 
-  /** The layout names it now: what was heard of it so far. */
+  /** Removes a candidate that the layout now names, and returns its latest record. */
   take(id: NodeId): MemberRecord | undefined {
     const record = this.#candidates.get(id)?.record;
     this.#candidates.delete(id);

@@ -1,6 +1,6 @@
 /**
- * What nodes tell of each other, in bytes: a node's own record, or an opinion about it. Also whole tables, for the
- * exchange over HTTP/2.
+ * The encoding of gossip updates, which are a node's own record or an opinion about a node, and of whole member tables
+ * for the exchange over HTTP/2.
  *
  *   update   kind u8 | 1 record: RECORD  · 2 suspect, 3 down: id 8, incarnation varint, by 8 · of later versions:
  *                                        length varint, bytes
@@ -8,8 +8,9 @@
  *            hash u32 | weight varint | name, peer address, client address, dc, rack, host: each varint length + UTF-8
  *   table    version u8 = 1 | count varint | count x (liveness u8 + RECORD)
  *
- * Weight is in thousandths. Numbers of kinds, phases and liveness are frozen. One that a later version has added costs
- * nothing but itself: a phase is passed on, a kind of update is left out, a liveness is nobody's opinion.
+ * Weight is in thousandths. The codes of kinds, phases and liveness are frozen. A code from a later version does not
+ * affect the rest of the message: an unknown phase is passed on, an unknown kind of update is skipped, and an unknown
+ * liveness counts as no accusation.
  */
 import { ByteReader, DecodeError } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
@@ -36,7 +37,7 @@ export const ADDRESS_BYTES_MAX = 261;
 export const ZONE_BYTES_MAX = 64;
 /** 8 + 8 + 8 + 1 + 8 + 4 + 4 + 8, (1 + 64) + 2 x (2 + 261) + 3 x (1 + 64). */
 export const RECORD_BYTES_MAX = 835;
-/** Members in one table; a longer one is refused before anything is made of it. */
+/** The maximum number of members in one table. A longer table is rejected before it is decoded. */
 export const TABLE_MEMBERS_MAX = 65_536;
 const TABLE_VERSION = 1;
 const WEIGHT_SCALE = 1000;
@@ -81,13 +82,13 @@ const liveness: Field<Liveness> = {
   read: (reader) => LIVENESS[reader.u8()] ?? "alive",
 };
 const MEMBER: Field<Member> = struct({ liveness, record: RECORD });
-/** All that a node knows of the members. */
+/** A node's whole member table. */
 export const MEMBERS: Message<readonly Member[]> = message(
   list(MEMBER, TABLE_MEMBERS_MAX),
   TABLE_VERSION,
 );
 
-/** `by` has come to this opinion by itself; nodes that pass it on keep the name. */
+/** `by` is the node that formed this opinion. Nodes that pass it on do not change the field. */
 const OPINION = struct({ id: node, incarnation: varint, by: node });
 const UPDATES = { record: struct({ record: RECORD }), suspect: OPINION, down: OPINION };
 const KINDS = { record: 1, suspect: 2, down: 3 } as const;

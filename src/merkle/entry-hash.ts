@@ -1,6 +1,6 @@
 /**
- * The hash of one entry, key and record, in Merkle trees, and the leaf that its key falls into. Frozen: all nodes of a
- * cluster must agree.
+ * The Merkle tree hash of one entry (key and record), and the leaf of its key. Both are frozen, because all nodes of a
+ * cluster must agree on them.
  *
  *   entry hash = SipHash-2-4 under the cluster's secret of
  *
@@ -12,14 +12,14 @@
  *
  *   leaf       = MurmurHash3 of the internal key, its low bits
  *
- * The key has its length before it, so no two entries have one input; equal states have equal bytes
- * (`causality/record.ts`), so replicas that agree have equal hashes, whenever each of them looks at expiry. The secret
- * is what makes XOR sound: a client who could know the hashes could choose keys whose hashes cancel each other. What is
- * left to a hostile client are two large values of one key with one digest (xxHash128 has no secret): a tree does not
- * see which of the two a replica has. That is the client's own key, and read repair goes by the same digest.
+ * The key is prefixed with its length, so no two entries have the same input. Equal states have equal bytes
+ * (`causality/record.ts`), so replicas that agree have equal hashes, regardless of when they evaluate expiry. The
+ * secret makes XOR safe: a client that knew the hashes could choose keys whose hashes cancel out. A malicious client
+ * can still write two large values with the same digest to one key (xxHash128 has no secret), and a tree cannot tell
+ * which one a replica has. That affects only the client's own key, and read repair relies on the same digest.
  *
- * Small records are hashed as they are because that is cheaper than their digest (about 170 ns against 400 ns for 150
- * bytes) and makes no garbage.
+ * Small records are hashed directly, because that is cheaper than their digest (about 170 ns against 400 ns for 150
+ * bytes) and allocates nothing.
  */
 import { assert } from "../base/assert.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
@@ -35,7 +35,7 @@ export class EntryHasher {
   private readonly leafMask: number;
   private readonly scratch = new ByteWriter(1024);
   private readonly words = new Uint32Array(4);
-  /** What `hash` found. */
+  /** The result of `hash`. */
   low = 0;
   high = 0;
 
@@ -69,7 +69,7 @@ export class EntryHasher {
     return this.words[2]! & this.leafMask;
   }
 
-  /** 32 bits that two hashers share only with secret and leaves: hashes made by one mean something to the other. */
+  /** 32 bits that identify the secret and the leaf count. Hashers with equal fingerprints produce comparable hashes. */
   get fingerprint(): number {
     const { scratch, words } = this;
     scratch.reset();

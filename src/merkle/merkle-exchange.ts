@@ -1,35 +1,35 @@
 /**
- * The exchange of one Merkle tree between two nodes, as seen by the one that drives it: which hashes to ask for next,
- * and in the end which leaves to compare key by key. How the other side is reached is not its business (`TreePair`).
+ * The anti-entropy descent through one Merkle tree, on the initiating node. It decides which hashes to request next,
+ * and finally which leaves to compare key by key. `TreePair` provides the access to the other node.
  *
  *   root ---- equal ----------------------------------------------------------------> done
  *    |  \---- a side has no tree, or one tree is empty -----------------------------> compare everything
  *    v
  *   branches ---> leaves below those that differ ---> pause ---> the same leaves again ---> compare ---> root ...
  *
- * Confirmation: writes on their way make leaves differ for a moment, so only a leaf that differs in both looks, a pause
- * apart, is acted on. Where nearly everything differs (`isBulk`, an empty tree, more leaves than a few rounds could
- * mend) there is nothing to confirm.
+ * Confirmation: writes in flight make leaves differ briefly, so a leaf is compared only if it differs both before and
+ * after a pause. This step is skipped if nearly everything differs (`isBulk`, an empty tree, or more leaves than a few
+ * rounds could repair).
  *
- * Bounds: `LEAVES_MAX` leaves in one loop and `LOOPS_MAX` loops; what then still differs is for the next exchange.
+ * Bounds: `LEAVES_MAX` leaves in one loop, and `LOOPS_MAX` loops. Remaining differences wait for the next exchange.
  */
 import { assert } from "../base/assert.ts";
 import { BRANCH_COUNT } from "./merkle-tree.ts";
 
-/** Leaves that one loop compares. */
+/** The maximum number of leaves that one loop compares. */
 export const LEAVES_MAX = 64;
 export const LOOPS_MAX = 4;
 
-/** How two roots look beside each other. `unknown`: one side has no tree now. */
+/** The result of comparing two roots. `unknown` means that one side currently has no tree. */
 export type RootAnswer = "equal" | "differs" | "empty-here" | "empty-there" | "unknown";
 
-/** The side that has nothing at all. */
+/** The side whose tree is empty. */
 export type EmptySide = "here" | "there" | "neither";
 
 /** `undefined`: all leaves. Ascending. */
 export type Leaves = readonly number[] | undefined;
 
-/** The own tree and that of the other side. Hashes are pairs of words. */
+/** The local tree and the remote tree. Hashes are pairs of words. */
 export interface TreePair {
   roots(): Promise<RootAnswer>;
   /** The hashes of all branches. */
@@ -38,17 +38,19 @@ export interface TreePair {
   leaves(
     branches: readonly number[],
   ): Promise<readonly [own: readonly Uint32Array[], theirs: readonly Uint32Array[]]>;
-  /** Lets time pass. */
+  /** Waits for writes in flight to arrive. */
   pause(): Promise<void>;
-  /** Compares the keys of these leaves and moves what is missing. */
+  /** Compares the keys of these leaves and transfers the missing records. */
   compare(leaves: Leaves, emptySide: EmptySide): Promise<void>;
 }
 
 /**
- *   equal      the last look at the roots found no difference
- *   settled    all that differed for longer than a moment was compared
- *   limited    more differs than one exchange mends
- *   unknown    a side has no tree, and comparing without one was not asked for
+ * The outcome of an exchange:
+ *
+ *   equal      the last comparison of the roots found no difference
+ *   settled    all lasting differences were compared
+ *   limited    there are more differences than one exchange repairs
+ *   unknown    a side has no tree, and a comparison without trees was not requested
  */
 export type ExchangeOutcome = "equal" | "settled" | "limited" | "unknown";
 
@@ -61,7 +63,7 @@ export class MerkleExchange {
   private readonly leafCount: number;
   private readonly isBulk: boolean;
 
-  /** @param isBulk all differences at once, unconfirmed, and without a tree too where there is none */
+  /** @param isBulk compare all differences at once and without confirmation, even if a side has no tree */
   constructor(pair: TreePair, leafCount: number, isBulk: boolean) {
     this.pair = pair;
     this.leafCount = leafCount;
@@ -70,7 +72,7 @@ export class MerkleExchange {
 
   async run(): Promise<ExchangeOutcome> {
     const { pair, leafCount, isBulk } = this;
-    // The loop before has left something out.
+    // True if the previous loop has skipped some leaves.
     let isLimited = false;
     for (let loop = 0; ; loop++) {
       const answer = await pair.roots();
@@ -105,7 +107,7 @@ export class MerkleExchange {
     );
   }
 
-  /** Those of `leaves` that differ still, a pause later. */
+  /** The subset of `leaves` that still differ after a pause. */
   private async confirmed(leaves: readonly number[]): Promise<readonly number[]> {
     if (leaves.length === 0) return leaves;
     await this.pair.pause();
@@ -119,7 +121,7 @@ export class MerkleExchange {
   }
 }
 
-/** Which of these hashes differ, counted from `first`. */
+/** The indexes of the hashes that differ, counted from `first`. */
 function differing(own: Uint32Array, theirs: Uint32Array, first: number): number[] {
   assert(own.length === theirs.length, "both sides have as many hashes");
   const found: number[] = [];

@@ -1,20 +1,20 @@
 /**
- * The trees of one partition, one for each number of copies that buckets have there: buckets with different numbers of
- * copies have different owners, and only what two nodes both own can be compared. A tree is made at its first entry;
- * one that is not there is empty.
+ * The Merkle trees of one partition, one for each replication factor that its buckets have. Buckets with different
+ * replication factors have different replicas, and two nodes can compare only the data that both replicate. A tree is
+ * created with its first entry, and a missing tree counts as empty.
  */
 import { MerkleTree } from "./merkle-tree.ts";
 
 export class MerkleForest {
   readonly leafCount: number;
-  /** By number of copies, in the order in which they came to be. */
+  /** Indexed by replication factor, in order of creation. */
   readonly trees = new Map<number, MerkleTree>();
 
   constructor(leafCount: number) {
     this.leafCount = leafCount;
   }
 
-  /** Puts an entry into the tree of buckets with `copies` copies, or takes it out. */
+  /** Adds an entry to the tree for the replication factor `copies`, or removes it. */
   toggle(copies: number, leaf: number, low: number, high: number): void {
     let tree = this.trees.get(copies);
     if (tree === undefined) {

@@ -1,31 +1,30 @@
 /**
- * A Merkle tree over a set of entries, small enough to be held for every partition and cheap enough to follow every
+ * A Merkle tree over a set of entries, small enough to keep for every partition and cheap enough to update on every
  * write (Dynamo, section 4.7).
  *
  *   root                         XOR of all entry hashes
  *   64 branches                  each the XOR of its leafCount / 64 leaves
  *   leafCount leaves             each the XOR of the hashes of the entries that fall into it (tictac trees of Riak)
  *
- * An entry goes in and comes out by the same `toggle`, in any order, so the tree is a function of the set alone. Above
- * the leaves other trees hash their children again; here every level is an XOR. That loses nothing: two sets have one
- * root by chance where the XOR of the hashes in which they differ is 0, which for hashes that nobody can choose
- * (`entry-hash.ts`) has the probability 2^-64, as a collision of a hash over hashes has. It makes the root exact after
- * every toggle, with nothing to compute when it is asked for and no mark of what is stale. Branches are summed up on
- * demand: they are asked for only where roots differ, and 4096 leaves take some microseconds.
+ * The same `toggle` adds and removes an entry, in any order, so the tree depends only on the set. Other Merkle trees
+ * hash the children of each inner node, whereas every level here is an XOR. This is equally safe: two sets have the
+ * same root only if the hashes in which they differ XOR to 0. For hashes that an attacker cannot choose
+ * (`entry-hash.ts`), that has the probability 2^-64, the same as a collision of a hash of hashes. The root is thus
+ * current after every toggle, without recomputation or dirty flags. Branches are computed on demand, because they are
+ * needed only when the roots differ, and 4096 leaves take a few microseconds.
  *
- * Memory: 8 bytes a leaf, from the first entry on. `leafCountFor` keeps that below 8 MiB for all partitions of a
- * cluster together up to Q = 16384 (32 MiB at Q = 65536), for each number of copies that buckets have; at scale a leaf
- * has a thousand keys.
+ * Memory: 8 bytes per leaf, allocated with the first entry. For each replication factor, `leafCountFor` keeps the total
+ * for all partitions below 8 MiB up to Q = 16384 (32 MiB at Q = 65536). At scale, a leaf covers a thousand keys.
  *
- * Invariants: an empty tree has the root 0, and so has a tree from which everything was taken out again; the root is
- * the XOR of the leaves.
+ * Invariants: the root is the XOR of the leaves, and it is 0 for an empty tree, including one whose entries were all
+ * removed.
  */
 import { assert } from "../base/assert.ts";
 
 export const BRANCH_COUNT = 64;
 export const LEAF_COUNT_MIN = BRANCH_COUNT;
 export const LEAF_COUNT_MAX = 4096;
-/** Of one node's trees for one number of copies, unless there are so many that each has the least. */
+/** The total leaves of a node's trees for one replication factor, unless each tree is already at the minimum. */
 const LEAVES_OF_ALL = 2 ** 20;
 const NO_LEAVES = new Uint32Array(0);
 
@@ -53,7 +52,7 @@ export class MerkleTree {
     this.leafCount = leafCount;
   }
 
-  /** Puts the entry with this hash in, or takes it out. */
+  /** Adds the entry with this hash, or removes it. */
   toggle(leaf: number, low: number, high: number): void {
     assert(leaf >= 0 && leaf < this.leafCount, "a leaf is one of the tree");
     if (this.words.length === 0) this.words = new Uint32Array(2 * this.leafCount);

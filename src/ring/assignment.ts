@@ -1,20 +1,19 @@
 /**
- * Makes a layout: which members own which partitions.
+ * Computes a layout: the assignment of partitions to members.
  *
- * Always: every partition has min(n, members) distinct owners, no set of as many members is spread wider over dc, rack
- * and host, every member owns its share by weight rounded down or up, as far as that spread allows (`shares.ts`), and
- * is first among the owners in its share of them (`owner-order.ts`). The same input gives the same layout; nothing is
- * random.
+ * Guarantees: every partition has min(n, members) distinct replicas, with the widest possible spread over dc, rack and
+ * host. As far as that spread allows, every member owns its weighted share of the partitions, rounded down or up
+ * (`shares.ts`), and is the first replica in its share of these (`owner-order.ts`). The result is deterministic.
  *
- *   without a previous layout   lay the runs of `shares.ts` round a circle: few distinct sets of owners. Neighbours on
- *                               the circle come far apart on the ring, so that a node's partitions have fallbacks of
- *                               all kinds
- *   with a previous one         1. keep every owner that is still a member and fits the spread
- *                               2. fill what is missing with the nodes that are furthest below their share
- *                               3. even out by shortest chains of replacements (`balance.ts`, `owner-sets.ts`)
+ *   without a previous layout   Lay the runs of `shares.ts` round a circle, which gives few distinct replica sets.
+ *                               Neighbours on the circle end up far apart on the ring, so that a node's partitions
+ *                               have many different fallback nodes.
+ *   with a previous one         1. Keep every replica that is still a member and fits the spread.
+ *                               2. Fill the gaps with the nodes that are furthest below their share.
+ *                               3. Rebalance by shortest chains of replacements (`balance.ts`, `owner-sets.ts`).
  *
- * So a join moves what the new node gets, a leave what the old one had, and a change of zones or weights not much more
- * than it must.
+ * A join therefore moves only the share of the new node, a leave only that of the old node, and a change of zones or
+ * weights little more than necessary.
  */
 import { assert } from "../base/assert.ts";
 import { balance } from "./balance.ts";
@@ -30,11 +29,11 @@ import { ZoneCover, zoneLevels } from "./zones.ts";
 export interface LayoutRequest {
   readonly version: number;
   readonly q: number;
-  /** Owners wanted per partition; fewer members give fewer. */
+  /** The replication factor. A layout with fewer members has fewer replicas. */
   readonly n: number;
   /** In any order. */
   readonly members: readonly LayoutMember[];
-  /** With the same q; as much of it as can stay stays. */
+  /** A layout with the same q, whose assignment is kept as far as possible. */
   readonly previous?: Layout;
 }
 
@@ -63,7 +62,7 @@ function inOrder(members: readonly LayoutMember[]): LayoutMember[] {
   return sorted;
 }
 
-/** The runs end to end round the circle, whose positions are partitions in an order of their own. */
+/** Lays the runs end to end round the circle, whose positions are a permutation of the partitions. */
 function lay(sets: OwnerSets, members: readonly LayoutMember[], runs: readonly Run[]): void {
   const ring = spacedOut(sets.q);
   for (const run of runs) {
@@ -79,15 +78,15 @@ function lay(sets: OwnerSets, members: readonly LayoutMember[], runs: readonly R
   for (const [position, partition] of ring.entries()) rotate(sets, partition, position);
 }
 
-/** Everybody's turn to be first comes equally often along a run. */
+/** Rotates the replicas, so that each member of a run is first equally often. */
 function rotate({ owners, n }: OwnerSets, partition: number, turn: number): void {
   const set = owners.slice(partition * n, (partition + 1) * n);
   for (let at = 0; at < n; at++) owners[partition * n + at] = set[(at + turn) % n]!;
 }
 
 /**
- * 0..q-1 so that what is near in it is mostly far apart on the ring, at all kinds of distances: partition p comes at
- * place p (p + 1) / 2 mod q. For powers of two that meets every place once.
+ * A permutation of 0..q-1 whose neighbours are mostly far apart on the ring, at varied distances. Partition p gets
+ * position p (p + 1) / 2 mod q, which is a bijection for powers of two.
  */
 function spacedOut(q: number): number[] {
   const order = new Array<number>(q).fill(0);
@@ -117,7 +116,7 @@ function adapt(
   balance(sets, low, high);
 }
 
-/** The owners of a partition in `previous` that are among `members`, by their new index. */
+/** The replicas of a partition in `previous` that are among `members`, by their new index. */
 function keptOwners(
   members: readonly LayoutMember[],
   previous: Layout,

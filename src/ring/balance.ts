@@ -1,21 +1,17 @@
 /**
- * Evens out a load by shortest augmenting paths (Ford and Fulkerson 1956, Edmonds and Karp 1972): while some node has
- * too much, or too little, find the shortest chain of moves a -> b -> c that carries one unit of load from where there
- * is room to give to where there is room to take.
+ * Balances a load by shortest augmenting paths (Ford and Fulkerson 1956, Edmonds and Karp 1972). While a node has too
+ * much or too little load, it finds the shortest chain of moves a -> b -> c that carries one unit from a node that can
+ * give to a node that can take.
  *
- * Nodes between the ends keep their load, so no step makes anything worse, and every step brings the sum of what is too
- * much and too little down: it ends. If the moves are all the residual edges of a flow, it ends at bounds that can be
- * met, whenever any can.
+ * Intermediate nodes keep their load, so every step reduces the sum of surplus and deficit, and the algorithm
+ * terminates. If the moves are all the residual edges of a flow, it meets the bounds whenever they can be met.
  */
 
-/** What can be moved. A unit of load has a number, the partition it is in. */
+/** A load that can be moved between nodes. A unit of load is identified by its partition. */
 export interface MovableLoad {
-  /** By node, the units that it has. */
+  /** The units of each node. */
   readonly held: readonly (readonly number[])[];
-  /**
-   * Calls `reach(to, unit)` for those of `takers`, at least, who could take a unit over from `from`, until it answers
-   * true.
-   */
+  /** Calls `reach(to, unit)` at least for all `takers` that could take a unit from `from`, until it returns true. */
   offer(from: number, takers: readonly number[], reach: Reach): void;
   move(from: number, to: number, unit: number): void;
 }
@@ -23,13 +19,13 @@ export interface MovableLoad {
 export type Reach = (to: number, unit: number) => boolean;
 type Test = (node: number) => boolean;
 
-/** Moves load until every node has `low[node]` to `high[node]` of it, or as near as moves lead. */
+/** Moves load until every node has between `low[node]` and `high[node]` units, or no further move helps. */
 export function balance(load: MovableLoad, low: Int32Array, high: Int32Array): void {
   const { held } = load;
   const hasTooMuch: Test = (node) => held[node]!.length > high[node]!;
   const hasTooLittle: Test = (node) => held[node]!.length < low[node]!;
   const search = new PathSearch(load);
-  // First what mends two nodes at once.
+  // Moves that fix two nodes at once come first.
   search.drain(hasTooMuch, hasTooLittle);
   search.drain(hasTooMuch, (node) => held[node]!.length < high[node]!);
   search.drain((node) => held[node]!.length > low[node]!, hasTooLittle);
@@ -37,7 +33,7 @@ export function balance(load: MovableLoad, low: Int32Array, high: Int32Array): v
 
 class PathSearch {
   private readonly load: MovableLoad;
-  /** By node: the one that would hand over to it, and which unit; -1 at a start, -2 not met. */
+  /** For each node, its predecessor on the path and the unit that it gets; -1 for a source, -2 if unvisited. */
   private readonly giver: Int32Array;
   private readonly unit: Int32Array;
   private readonly nodes: readonly number[];
@@ -58,7 +54,7 @@ class PathSearch {
     }
   }
 
-  /** The target that the fewest moves lead to; `giver` and `unit` tell the way back. */
+  /** Finds the nearest target. `giver` and `unit` record the path back to the source. */
   private find(isSource: Test, isTarget: Test): number | undefined {
     const { giver, unit, nodes } = this;
     const queue = nodes.filter(isSource);
@@ -85,7 +81,7 @@ class PathSearch {
     return found;
   }
 
-  /** From the end of the path to its start, so that a node that takes has given before. */
+  /** Moves from the end of the path to its start, so that each node gives before it takes. */
   private carry(end: number): void {
     const { giver, unit, load } = this;
     for (let to = end; giver[to] !== START; to = giver[to]!) load.move(giver[to]!, to, unit[to]!);

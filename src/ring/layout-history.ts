@@ -1,33 +1,30 @@
 /**
- * The layout versions that have not retired, and what each is said to contain.
+ * The layout versions that have not retired, with their contents.
  *
- * A version is made by one node, agreed by a majority, so it has one content. Where people force it two nodes may make
- * one each; then both are kept, neither counts, and a newer version settles it. Such a version keeps its place until it
- * retires: a content that were forgotten would come back with the next node that knows nothing else. Numbers may be
- * left out: a vote that nobody won costs one.
+ * One node proposes a version and a majority agrees, so a version normally has one content. With `--force`, two nodes
+ * may each create a content. Both are then kept, neither is active, and a newer version resolves the conflict. Such a
+ * version stays until it retires, because a forgotten content would come back from the next node that knows only that
+ * one. Version numbers may have gaps: a vote without a winner uses up a number.
  *
- *   floor    versions below it have retired
- *   fixed    some node knows that all have synced it: up to here, what its holders do not know of can never count. So
- *            the layout that reads use never goes back, whatever a node brings that turns up late
+ *   floor    Versions below it have retired.
+ *   fixed    Some node knows that all have synced this version. Up to it, a content that its holders do not know can
+ *            never become active, so the read layout never goes back, whatever a late node brings.
  *
- * Invariants: versions ascend from the floor on; each has 1..`CONTENTS_MAX` contents, the lowest hash first; floor <=
- * fixed <= newest. Of the oldest the first content counts however many there are, so that there is always a layout to
- * go by.
+ * Invariants: versions ascend from the floor; each has 1..`CONTENTS_MAX` contents, lowest hash first; floor <= fixed <=
+ * newest. The first content of the oldest version is active even in a conflict, so there is always a layout.
  *
- * A join semilattice: both limits rise to the higher one; above `fixed` a version has the contents of both sides, up to
- * it those of sides that hold it to be fixed.
+ * The history is a join semilattice. Both limits merge to their maximum. Above `fixed`, a version gets the contents of
+ * both sides, and up to `fixed` only those of the sides that consider it fixed.
  */
 import { HutchError } from "../base/errors.ts";
 import { compareBytes } from "../base/bytes.ts";
 import { encodeLayout, type Layout, layoutHash } from "./layout.ts";
 
-/** A change of the ring waits while so many versions have not retired; unless it clears what would hold them up. */
+/** A layout change waits while this many versions have not retired, unless it removes the cause of their delay. */
 export const ACTIVE_LAYOUTS_MAX = 8;
-/**
- * Versions forced on several sides at once come to more than `ACTIVE_LAYOUTS_MAX`; above this the oldest are given up.
- */
+/** Concurrently forced versions can exceed `ACTIVE_LAYOUTS_MAX`. Above this limit, the oldest are dropped. */
 export const HISTORY_VERSIONS_MAX = 32;
-/** Of more contents of one version, those with the lowest hashes are kept. */
+/** If a version has more contents, those with the lowest hashes are kept. */
 export const CONTENTS_MAX = 4;
 
 export interface LayoutContent {
@@ -50,7 +47,7 @@ export class LayoutHistory {
   readonly fixed: number;
   /** The contents of each version, the oldest first. */
   readonly versions: readonly (readonly LayoutContent[])[];
-  /** The layouts that count, the oldest first; never empty. */
+  /** The active layouts, oldest first; never empty. */
   readonly active: readonly Layout[];
   /** The ids of all members of all contents. */
   readonly ids: ReadonlySet<string>;
@@ -69,7 +66,7 @@ export class LayoutHistory {
     return new LayoutHistory(layout.version, layout.version, [[contentOf(layout)]]);
   }
 
-  /** Conflicts count: their number is taken. */
+  /** Includes versions in conflict, because their numbers are taken. */
   get newestVersion(): number {
     return versionOf(this.versions.at(-1)!); // never empty
   }
@@ -78,7 +75,7 @@ export class LayoutHistory {
     return this.active[0]!.q;
   }
 
-  /** Versions with more than one content and nothing newer that counts. */
+  /** The versions that have more than one content and no newer active version. */
   conflicts(): Map<number, readonly Layout[]> {
     const settled = this.active.at(-1)!.version;
     const open = this.versions.filter(
@@ -94,7 +91,7 @@ export class LayoutHistory {
     return this.versions.flat().some((known) => compareContents(known, content) === 0);
   }
 
-  /** With a newer version. Throws `layout-conflict` for one that is not newer, and where too many have not retired. */
+  /** Adds a newer version. Throws `layout-conflict` if it is not newer, or if too many versions have not retired. */
   with(layout: Layout, versionsMax = ACTIVE_LAYOUTS_MAX): LayoutHistory {
     const cannot = `Cannot apply layout version ${layout.version}`;
     if (layout.version <= this.newestVersion)
@@ -111,13 +108,13 @@ export class LayoutHistory {
     return new LayoutHistory(this.floor, this.fixed, [...this.versions, [contentOf(layout)]]);
   }
 
-  /** Without versions below `floor`, which is one that counts. */
+  /** Drops the versions below `floor`, which must be an active version. */
   from(floor: number): LayoutHistory {
     const kept = this.versions.filter((contents) => versionOf(contents) >= floor);
     return new LayoutHistory(floor, Math.max(floor, this.fixed), kept);
   }
 
-  /** With everything up to `version`, which is one that counts, for certain. */
+  /** Marks everything up to `version` as fixed. `version` must be active. */
   fixedTo(version: number): LayoutHistory {
     return version <= this.fixed ? this : new LayoutHistory(this.floor, version, this.versions);
   }
@@ -142,7 +139,7 @@ export class LayoutHistory {
   }
 }
 
-/** Sorted, each content once, the lowest of each version. */
+/** Groups the contents by version, sorted and without duplicates, and keeps the lowest of each version. */
 function byVersion(contents: readonly LayoutContent[]): LayoutContent[][] {
   const sorted = [...contents].sort(compareContents);
   const versions = new Map<number, LayoutContent[]>();

@@ -1,5 +1,5 @@
 /**
- * A layout state in bytes, for peers and for the disk. Equal states have equal bytes.
+ * The encoding of a layout state, for peers and for the disk. Equal states have equal bytes.
  *
  *   format u8 = 2 | floor varint | fixed varint | versions u8
  *     per version, the oldest first:  contents u8, the lowest hash first; each: layout (bytes, layout.ts)
@@ -7,7 +7,7 @@
  *   removed varint  each, in order of id:  id 8 | version varint
  *   staged varint   each, in order of id:  hlc u64 | who staged it 8 | change (staged-changes.ts)
  *
- * Before there were several versions, one layout (first byte 1) was all there was; it is read as the first of a state.
+ * A bare layout (first byte 1) is an older format, and is read as a state with that one version.
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import {
@@ -33,20 +33,23 @@ import type { Progress } from "./layout-trackers.ts";
 import { decodeLayout, LAYOUT_MEMBERS_MAX } from "./layout.ts";
 import { CHANGE, changedNode, STAGED_MAX, type StagedChange } from "./staged-changes.ts";
 
-/** Everything that a layout state knows. */
+/** The data of a layout state. */
 export interface LayoutFacts {
   readonly history: LayoutHistory;
-  /** By id; only of members that are not removed. */
+  /** The progress of each member that is not removed, by id. */
   readonly progress: ReadonlyMap<string, Progress>;
-  /** The version that each id was gone with. */
+  /** For each removed id, the version that removed it. */
   readonly removed: ReadonlyMap<string, number>;
   /** By id, `none` included. */
   readonly staged: ReadonlyMap<string, StagedChange>;
 }
 
-/** Ids lost for ever that are kept; of more, those of the newest versions. */
+/** The maximum number of removed ids. Beyond it, those of the newest versions are kept. */
 export const REMOVED_MAX = 4096;
-/** Nodes whose progress is kept; of more, the lowest ids. More than a cluster has while all its nodes are replaced. */
+/**
+ * The maximum number of nodes with progress; beyond it, the lowest ids are kept. It exceeds the size of a cluster in
+ * which all nodes are being replaced.
+ */
 export const PROGRESS_MAX = 8 * LAYOUT_MEMBERS_MAX;
 
 const FORMAT = 2;
@@ -56,7 +59,7 @@ const VERSION_MAX = Number.MAX_SAFE_INTEGER - 1;
 const CONTENT: Field<LayoutContent> = {
   bytesMin: 1,
   write: (writer, { bytes }) => writer.bytes(bytes),
-  // Made anew: equal layouts shall have equal bytes, however a peer wrote its integers.
+  // Re-encoded, so that equal layouts have equal bytes however a peer wrote its integers.
   read: (reader) => contentOf(decodeLayout(reader.view())),
 };
 const idOf = ({ id }: { readonly id: string }): string => id;
@@ -92,7 +95,7 @@ function sortedById<T>(values: ReadonlyMap<string, T>): [string, T][] {
   return [...values].sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-/** Throws `DecodeError` for bytes that are no layout state. */
+/** Throws `DecodeError` for bytes that are not a layout state. */
 export function decodeFacts(bytes: Uint8Array): LayoutFacts {
   if (bytes[0] === BARE_LAYOUT) {
     const history = LayoutHistory.first(decodeLayout(bytes));
@@ -116,7 +119,7 @@ export function decodeFacts(bytes: Uint8Array): LayoutFacts {
   };
 }
 
-/** Versions ascend from the floor on, each with its contents in order, and reach what is fixed. */
+/** Checks that the versions ascend from the floor to at least `fixed`, and that their contents are sorted. */
 function expectHistory(
   floor: number,
   fixed: number,

@@ -1,22 +1,22 @@
 /**
- * All that a cluster has to agree on about its ring, as one value that merges: the layout versions that have not
- * retired, how far each node is with them, who is lost for ever, and what changes are staged.
+ * The ring state on which a cluster has to agree, as one mergeable value: the layout versions that have not retired,
+ * the progress of each node, the permanently removed nodes, and the staged changes.
  *
- *   stage    changes are registers by node id, on top of the newest version
- *   apply    `next` makes a version from the newest and the changes, `withLayout` makes it active; a majority must have
- *            agreed before
- *   work     each node reports ack, sync, syncAck (`layout-trackers.ts`) by `report`
- *   retire   `retired` lets go of versions that nobody needs; a member of these only is gone for ever
+ *   stage    Changes are registers by node id, on top of the newest version.
+ *   apply    `next` computes a version from the newest one and the changes. `withLayout` activates it, after a
+ *            majority has agreed.
+ *   work     Each node reports ack, sync and syncAck (`layout-trackers.ts`) through `report`.
+ *   retire   `retired` drops the versions that no node needs. A node that was only in these is removed permanently.
  *
- * A join semilattice: `merge` is commutative, associative and idempotent, so that states which nodes exchange in any
- * order become equal, down to their bytes. What makes it one: versions above a floor that only rises
- * (`layout-history.ts`); progress and removals only grow; staged changes count on one version only, so those of a side
- * that knows a newer one win as a whole.
+ * The state is a join semilattice: `merge` is commutative, associative and idempotent, so nodes that exchange states in
+ * any order converge to identical bytes. This holds because the floor of the versions only rises (`layout-history.ts`),
+ * progress and removals only grow, and staged changes belong to one version, so those of the side with the newer
+ * version win as a whole.
  *
- * A state travels as a whole: a node that knows what another one reported knows every version that it knew then.
- * That is why nobody can retire a version under a node that still reads from it.
+ * A state is always sent whole, so a node that knows another node's report also knows every version that the other node
+ * knew at that time. No node can therefore retire a version from which another node still reads.
  *
- * A value never changes; a change that changes nothing returns the same value.
+ * States are immutable, and an operation without effect returns the same object.
  */
 import { assert } from "../base/assert.ts";
 import { readU32 } from "../base/byte-reader.ts";
@@ -52,7 +52,7 @@ import {
 
 export class LayoutState {
   readonly trackers: LayoutTrackers;
-  /** By id, everybody in any active layout, as the newest that names it has it. */
+  /** The members of all active layouts by id, each as the newest layout that contains it describes it. */
   readonly members: ReadonlyMap<string, LayoutMember>;
   private readonly facts: LayoutFacts;
   private encoded: Uint8Array | undefined = undefined;
@@ -67,7 +67,7 @@ export class LayoutState {
     );
   }
 
-  /** Of a cluster whose ring was never changed. */
+  /** The state of a cluster whose layout has never changed. */
   static first(layout: Layout): LayoutState {
     return new LayoutState({
       history: LayoutHistory.first(layout),
@@ -77,18 +77,18 @@ export class LayoutState {
     });
   }
 
-  /** Throws `DecodeError`. Reads a bare layout too, the form from before there were several. */
+  /** Throws `DecodeError`. Also reads a bare layout, which is an older format. */
   static decode(bytes: Uint8Array): LayoutState {
     return new LayoutState(normal(decodeFacts(bytes)));
   }
 
-  /** Not to be changed. */
+  /** The caller must not modify the result. */
   encode(): Uint8Array {
     this.encoded ??= encodeFacts(this.facts);
     return this.encoded;
   }
 
-  /** 32 bits of all of it: nodes with equal ones need not exchange anything. */
+  /** A 32-bit hash of the whole state. Nodes with equal hashes need no exchange. */
   get hash(): number {
     if (this.digest === -1) this.digest = readU32(stateDigest(this.encode()), 0);
     return this.digest;
@@ -104,12 +104,12 @@ export class LayoutState {
     return this.trackers.newest;
   }
 
-  /** The one that reads, minting and preference lists use. */
+  /** The layout that reads, the choice of coordinators and preference lists use. */
   get readLayout(): Layout {
     return this.trackers.readLayout;
   }
 
-  /** The version that `next` and `nextAs` make. Numbers of versions in conflict are taken. */
+  /** The version that `next` and `nextAs` create. It skips the numbers of versions in conflict. */
   get nextVersion(): number {
     return this.facts.history.newestVersion + 1;
   }
@@ -119,7 +119,7 @@ export class LayoutState {
     return this.facts.history.conflicts();
   }
 
-  /** The version that each id was gone with; no id comes back. */
+  /** For each removed id, the version that removed it. A removed id never returns. */
   get removed(): ReadonlyMap<string, number> {
     return this.facts.removed;
   }
@@ -130,7 +130,7 @@ export class LayoutState {
     return new Map(wanted.map(([node, { change }]) => [node, change]));
   }
 
-  /** What to hand to `withLayout` with the layout of `next`: members that the staged changes declare lost. */
+  /** The members that the staged changes declare lost. Pass them to `withLayout` together with the layout of `next`. */
   get lost(): readonly string[] {
     const { ids } = this.facts.history;
     return [...new Set(lostBy([...this.staged.values()]))].filter((id) => ids.has(id));
@@ -153,9 +153,9 @@ export class LayoutState {
   }
 
   /**
-   * With `changes` staged on top of the newest version; a later stamp wins over an earlier one, `none` takes back.
-   * Throws `layout-conflict` for a node that is gone for ever, and above `STAGED_MAX` nodes. What people typed is
-   * checked before.
+   * Stages `changes` on top of the newest version. A later stamp wins over an earlier one, and `none` withdraws a
+   * change. Throws `layout-conflict` for a removed node, and above `STAGED_MAX` nodes. The caller validates operator
+   * input.
    */
   stage(changes: readonly LayoutChange[], stamp: ChangeStamp): LayoutState {
     const { staged } = this.facts;
@@ -187,8 +187,8 @@ export class LayoutState {
   }
 
   /**
-   * The layout that the staged changes give, with `n` copies wanted. Throws `layout-conflict` where nothing is staged
-   * or a conflict is not settled.
+   * The layout that results from the staged changes, with replication factor `n`. Throws `layout-conflict` if nothing
+   * is staged or a conflict is unresolved.
    */
   next(n: number): Layout {
     const [conflict] = this.conflicts.keys();
@@ -206,17 +206,18 @@ export class LayoutState {
   }
 
   /**
-   * The assignment of `layout` as the next version: to go back to it, to choose it out of several, or to give a bucket
-   * another number of copies.
+   * The assignment of `layout` as the next version: to revert to it, to choose it in a conflict, or to change the
+   * replication factor of a bucket.
    */
   nextAs({ q, n, members, owners }: Layout, copies?: CopiesChange): Layout {
     return { version: this.nextVersion, q, n, members, owners, ...(copies && { copies }) };
   }
 
   /**
-   * With `layout`, made by `next` or `nextAs` (a vote may have raised its version), active too, nothing staged, and
-   * `lost` gone for ever. Unchanged where it is here already. Throws `layout-conflict` where it is not newer than all,
-   * too many versions have not retired, or it brings a node back too late.
+   * Activates `layout`, clears the staged changes, and removes `lost` permanently. The layout comes from `next` or
+   * `nextAs`, and a vote may have raised its version. The state is unchanged if it already has the layout. Throws
+   * `layout-conflict` if the layout is not the newest, too many versions have not retired, or it brings a node back too
+   * late.
    */
   withLayout(layout: Layout, lost: readonly string[] = []): LayoutState {
     if (this.facts.history.has(layout)) return this;
@@ -230,8 +231,8 @@ export class LayoutState {
   }
 
   /**
-   * A node on its way out may stay only until reads have left its last version. From then on others may have let it go,
-   * and tell it so, before they hear that it was to stay.
+   * A node's leave can be reverted only while reads still use its last version. After that, other nodes may already
+   * have removed it, and told it so, before they hear of the revert.
    */
   private expectNobodyBack(layout: Layout): void {
     const lastVersions = new Map<string, number>();
@@ -250,8 +251,8 @@ export class LayoutState {
   }
 
   /**
-   * With what `node` has reached; what it had reached stays. Reports of those who are no members, or gone, change
-   * nothing. Once anybody knows that all have synced a version, the history up to it is fixed.
+   * Records the progress of `node`, which never decreases. Reports of non-members and removed nodes are ignored. Once
+   * any node knows that all have synced a version, the history up to that version is fixed.
    */
   report(node: string, reached: Partial<Progress>): LayoutState {
     const { history, progress, removed } = this.facts;
@@ -267,7 +268,10 @@ export class LayoutState {
     return this.with({ history: fixed, progress: new Map(progress).set(node, now) });
   }
 
-  /** Without the versions that nobody needs. A member of these only is gone for ever: it has handed over all it had. */
+  /**
+   * Drops the versions that no node needs. A node that was only in these has handed over all its data, and is removed
+   * permanently.
+   */
   retired(): LayoutState {
     const floor = this.trackers.oldestNeeded().version;
     if (floor === this.layouts[0]!.version) return this;
@@ -282,7 +286,7 @@ export class LayoutState {
   }
 }
 
-/** Within its bounds, and without the progress of nodes that are gone. */
+/** Applies the size limits, and drops the progress of removed nodes. */
 function normal({ history, progress, removed, staged }: LayoutFacts): LayoutFacts {
   const kept = newestRemovals(removed);
   const waitedFor = [...progress].filter(([id]) => !kept.has(id));
@@ -300,7 +304,7 @@ function newestRemovals(removed: ReadonlyMap<string, number>): ReadonlyMap<strin
   return new Map(newestFirst.slice(0, REMOVED_MAX));
 }
 
-/** Every key of any of them; where several have it, what `join` makes of their values. */
+/** The union of the maps. `join` combines the values of a key that several of them have. */
 function union<T>(
   join: (a: T, b: T) => T,
   ...sides: readonly ReadonlyMap<string, T>[]

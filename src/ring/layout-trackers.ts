@@ -1,26 +1,26 @@
 /**
- * While ownership changes: how far each node is with the active layout versions (the algorithm is Garage's).
+ * Tracks the progress of each node through a layout change. The algorithm is Garage's.
  *
- *   ack(v)       no operation of mine that is under way ignores v
- *   sync(v)      I have pushed everything I hold to its owners in v; started after all had acknowledged v
- *   syncAck(v)   I know that all have synced v
+ *   ack(v)       none of the node's operations in flight ignores v
+ *   sync(v)      the node has pushed all its data to the replicas in v, starting after all nodes had acknowledged v
+ *   syncAck(v)   the node knows that all nodes have synced v
  *
- * Writes go to the owners of every active version. Reads use the newest version that all nodes have synced. All, not a
- * majority of the owners in the older versions: under a sloppy quorum a write may rest on fallbacks and in hints alone,
- * so no majority of owners is sure to hold it. Versions older than the newest of which all know that all have synced it
- * retire: nobody reads from them any more, and nobody holds anything that only they would find.
+ * Writes go to the replicas of every active version. Reads use the newest version that all nodes have synced. A
+ * majority of the old replicas would not be enough: under a sloppy quorum a write may exist only in hints on fallback
+ * nodes. Once all nodes have reported syncAck for a version, the older versions retire, because no node reads from them
+ * or holds data that only they would find.
  *
- * A node has acknowledged and synced what is older than the first active version that names it: it coordinated nothing
- * and holds nothing from then. So a node that joins does not take reads back to a version that others have left. It has
- * to say syncAck itself: until it knows better, it reads from the oldest version it has heard of. A node that is lost
- * for good (`removed`) is not waited for.
+ * A node has implicitly acknowledged and synced all versions before the first active one that contains it, because it
+ * coordinated and stored nothing then. A joining node therefore does not move reads back to an older version. It must
+ * report syncAck itself, because until then it reads from the oldest version that it knows. A permanently lost node
+ * (`removed`) is not waited for.
  *
- * A value never changes; every change makes a new one.
+ * Instances are immutable.
  */
 import { assert } from "../base/assert.ts";
 import type { Layout } from "./layout.ts";
 
-/** How far one node is: layout versions, 0 for none. */
+/** The progress of one node, as layout versions; 0 for none. */
 export interface Progress {
   readonly ack: number;
   readonly sync: number;
@@ -31,11 +31,11 @@ export type Tracker = keyof Progress;
 export const NO_PROGRESS: Progress = { ack: 0, sync: 0, syncAck: 0 };
 
 export class LayoutTrackers {
-  /** The active layouts, the oldest first; never empty. Versions may be left out. */
+  /** The active layouts, oldest first; never empty. The version numbers may have gaps. */
   readonly layouts: readonly Layout[];
-  /** As reported; nodes that are not waited for are passed over. */
+  /** The reported progress. Entries of nodes that are not waited for are ignored. */
   readonly progress: ReadonlyMap<string, Progress>;
-  /** The nodes that are waited for: members of any active layout, any of which may be writing or holding something. */
+  /** The nodes that are waited for: the members of all active layouts, because each may write or hold data. */
   readonly nodes: ReadonlySet<string>;
   private readonly firstVersions: ReadonlyMap<string, number>;
   /** The layout that reads use. */
@@ -58,29 +58,29 @@ export class LayoutTrackers {
     return this.layouts.at(-1)!; // never empty
   }
 
-  /** How far `node` is: what it reported, or what goes without saying. */
+  /** The progress of `node`, both reported and implicit. */
   of(node: string): Progress {
     const reported = this.progress.get(node) ?? NO_PROGRESS;
     const before = (this.firstVersions.get(node) ?? 1) - 1;
     return furthest(reported, { ack: before, sync: before, syncAck: 0 });
   }
 
-  /** The nodes that have not come as far as `version`: those that hold it back. */
+  /** The nodes that have not reached `version`, and so delay it. */
   behind(tracker: Tracker, version: number): string[] {
     return [...this.nodes].filter((node) => this.of(node)[tracker] < version);
   }
 
-  /** Every write under way anywhere reaches the owners in this version: pushing for it may start. */
+  /** The version whose replicas every write in flight reaches, so that the handover to them may start. */
   ackedByAll(): number {
     return this.least("ack");
   }
 
-  /** What a node that knows this may report as its `syncAck`. */
+  /** The version that this node may report as its `syncAck`. */
   syncedByAll(): number {
     return this.least("sync");
   }
 
-  /** The oldest layout that anybody needs: what is older may retire. */
+  /** The oldest layout that any node needs. Older ones may retire. */
   oldestNeeded(): Layout {
     return this.newestAmong(this.least("syncAck"));
   }
@@ -91,7 +91,7 @@ export class LayoutTrackers {
     return least;
   }
 
-  /** The newest up to `version`, else the oldest there is. */
+  /** The newest layout up to `version`, or else the oldest one. */
   newestAmong(version: number): Layout {
     return this.layouts.findLast((layout) => layout.version <= version) ?? this.layouts[0]!;
   }

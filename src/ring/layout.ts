@@ -1,16 +1,16 @@
 /**
- * One immutable version of the assignment of all partitions to their owners.
+ * One immutable version of the assignment of all partitions to their replicas, which the code calls owners.
  *
- * Owners are indexes into `members`, N per partition, the first one minting blind writes. Members are in byte order of
- * their ids, so equal layouts have equal bytes.
+ * Owners are indexes into `members`, N per partition. The first one coordinates blind writes. Members are sorted by the
+ * bytes of their ids, so equal layouts have equal bytes.
  *
  *   format u8 = 1 or 2 | version varint | log2 q u8 | n u8 | member count varint
- *   member:  id 8 bytes | name | dc | rack | host | weight varint | peer address         texts: varint length, UTF-8
+ *   member:  id 8 bytes | name | dc | rack | host | weight varint | peer address       strings: varint length, UTF-8
  *   owners:  q x n member indexes, varint
- *   copies:  bucket | n u8 | before u8                   with format 2 only, which has it
+ *   copies:  bucket | n u8 | before u8                   only in format 2
  *
- * Its bytes come from peers and from disk, so decoding checks every bound and allocates nothing that the input cannot
- * back.
+ * The bytes come from peers and from disk, so decoding checks every bound and never allocates more than the input
+ * justifies.
  */
 import { assert } from "../base/assert.ts";
 import { ByteReader, DecodeError } from "../base/byte-reader.ts";
@@ -28,46 +28,46 @@ import {
 import { stateDigest } from "../kernels/kernels.ts";
 import { PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, partitionBitsOf } from "./partition.ts";
 
-/** A bucket with a smaller n uses the first n owners; one with a greater n goes on along `preference-list.ts`. */
+/** A bucket with a smaller n uses the first n replicas. One with a greater n continues along `preference-list.ts`. */
 export interface LayoutMember {
   /** 16 hex digits. */
   readonly id: string;
-  /** As people know it. */
+  /** The configured name. */
   readonly name: string;
   readonly zone: { readonly dc: string; readonly rack: string; readonly host: string };
   readonly weight: number;
-  /** Where it was when the layout was made; gossip knows better. */
+  /** The address at the time of the layout. Gossip has the current one. */
   readonly peerAddress: string;
 }
 
-/** From this version on a bucket has another number of copies. */
+/** A change of a bucket's replication factor, in effect from this version on. */
 export interface CopiesChange {
   readonly bucket: string;
   readonly n: number;
-  /** In the versions before. */
+  /** The replication factor in earlier versions. */
   readonly before: number;
 }
 
 export interface Layout {
   /** 1 for the first. */
   readonly version: number;
-  /** Partitions. */
+  /** The number of partitions. */
   readonly q: number;
-  /** Owners per partition: min(the N it was made for, members). */
+  /** Replicas per partition: min(the requested N, members). */
   readonly n: number;
   readonly members: readonly LayoutMember[];
   /** Index into `members` of owner `i` of partition `p` at `p * n + i`. */
   readonly owners: Uint16Array;
-  /** Nearly always left out. */
+  /** Set only in a version that changes a replication factor. */
   readonly copies?: CopiesChange;
 }
 
 export const LAYOUT_MEMBERS_MAX = 1024;
 export const REPLICAS_MAX = 15;
 export const WEIGHT_MAX = 1000;
-/** That a bucket can ask for. */
+/** The maximum replication factor of a bucket. */
 export const COPIES_MAX = 16;
-/** Of each text of a member, in UTF-8. */
+/** The limit for each string of a member, in UTF-8. */
 export const MEMBER_TEXT_BYTES_MAX = 255;
 
 const FORMAT = 1;
@@ -109,7 +109,7 @@ export function encodeLayout(layout: Layout): Uint8Array {
   return writer.finish();
 }
 
-/** Throws `DecodeError` for bytes that are no layout. */
+/** Throws `DecodeError` for bytes that are not a layout. */
 export function decodeLayout(bytes: Uint8Array): Layout {
   const reader = new ByteReader(bytes);
   const { format, version, partitionBits, n, members } = HEAD.read(reader);
@@ -143,7 +143,7 @@ export function layoutHash(layout: Layout): number {
   return ((digest[0]! << 24) | (digest[1]! << 16) | (digest[2]! << 8) | digest[3]!) >>> 0;
 }
 
-/** The ids of the owners of `partition`, the minter first. */
+/** The ids of the replicas of `partition`, the coordinator of blind writes first. */
 export function ownersOf(layout: Layout, partition: number): string[] {
   const { n, members, owners } = layout;
   const at = partition * n;

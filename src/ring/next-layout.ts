@@ -1,9 +1,8 @@
 /**
- * From the newest layout and the staged changes to the next layout.
+ * Computes the next layout from the newest one and the staged changes.
  *
- * A replacement takes the id of the one it replaces in the old assignment first; everything is kept from there. Where
- * zones and weights are then as they were, so is the assignment: what changes nothing moves nothing, and replacing a
- * node exchanges one id.
+ * A replacing node first takes the place of the replaced id in the old assignment, which is then the starting point. If
+ * zones and weights are unchanged, the assignment is unchanged too, so replacing a node only swaps one id.
  */
 import { HutchError } from "../base/errors.ts";
 import { assignLayout } from "./assignment.ts";
@@ -14,10 +13,10 @@ import { zoneLevels } from "./zones.ts";
 export interface NextLayoutRequest {
   readonly newest: Layout;
   readonly version: number;
-  /** Copies wanted per partition. */
+  /** The replication factor. */
   readonly n: number;
   readonly changes: readonly LayoutChange[];
-  /** Ids lost for good: they are no members, whatever is staged. */
+  /** Permanently removed ids. They never become members, whatever is staged. */
   readonly removed: { has(node: string): boolean };
 }
 
@@ -32,7 +31,7 @@ export function nextLayout(request: NextLayoutRequest): Layout {
       `Cannot make layout version ${version}: it would have ${members.length} members, ` +
         `1..${LAYOUT_MEMBERS_MAX} are possible`,
     );
-  // What a version does to a bucket it does once.
+  // A change of a replication factor belongs to one version, and is not inherited.
   const { copies: _, ...assignment } = newest;
   const previous = renamed(assignment, replacements(newest, changes));
   return isAlike(previous, members, n)
@@ -57,7 +56,10 @@ function membersAfter(newest: Layout, changes: readonly LayoutChange[]): LayoutM
 
 const byId = (a: LayoutMember, b: LayoutMember): number => (a.id < b.id ? -1 : 1);
 
-/** The new id by the id it takes the place of. Of two for one place, the first has it; the other simply joins. */
+/**
+ * Maps each replaced id to its replacement. If two nodes replace the same id, the first does so and the other simply
+ * joins.
+ */
 function replacements(newest: Layout, changes: readonly LayoutChange[]): Map<string, string> {
   const known = new Set(newest.members.map(({ id }) => id));
   const heirs = new Map<string, string>();
@@ -90,14 +92,14 @@ function isAlike(previous: Layout, members: readonly LayoutMember[], n: number):
     ({ id, weight }, at) => id === members[at]!.id && weight === members[at]!.weight,
   );
   if (!isSame) return false;
-  // Groups are numbered as they appear: equal numbers, equal division into zones, whatever the zones are called.
+  // Groups are numbered in order of appearance, so equal numbers mean the same zones, whatever their names.
   const before = zoneLevels(previous.members);
   return zoneLevels(members).every(({ groupOf }, level) =>
     groupOf.every((group, at) => group === before[level]!.groupOf[at]),
   );
 }
 
-/** Nodes that these changes declare lost: those to be removed, and those replaced that do not leave by themselves. */
+/** The nodes that these changes declare lost: removed nodes, and replaced nodes that do not leave by themselves. */
 export function lostBy(changes: readonly LayoutChange[]): string[] {
   const leaving = new Set(changes.filter(({ kind }) => kind === "leave").map(changedNode));
   return changes.flatMap((change) => {

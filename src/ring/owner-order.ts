@@ -1,19 +1,19 @@
 /**
- * In which order the owners of a partition stand. The first mints blind writes, the next stands in for it, and a bucket
- * with a smaller n has only the first ones. So:
+ * Orders the replicas of each partition. The first coordinates blind writes, the next takes over when it is down, and a
+ * bucket with a smaller n uses only the first ones. The order therefore has these properties:
  *
- *   - the first j owners are as widely spread as j of these owners can be, for every j
- *   - each node is first, second, ... in its share of the partitions it owns: exactly for the first (rounded down or
- *     up), for the others as nearly as the first rule allows
+ *   - For every j, the first j replicas are as widely spread as any j of these replicas can be.
+ *   - Each node is first, second, ... in an equal share of its partitions: exactly for the first position (rounded
+ *     down or up), and for the others as far as the first rule allows.
  *
- * Place by place, the owners that may stand there are evened out with those behind them (`balance.ts`); nothing else
- * changes its place.
+ * Position by position, the eligible replicas are balanced against those behind them (`balance.ts`). No other replica
+ * changes its position.
  */
 import { balance } from "./balance.ts";
 import type { MovableLoad, Reach } from "./balance.ts";
 import type { ZoneCover } from "./zones.ts";
 
-/** Puts the owners of every partition in order, in place. */
+/** Orders the replicas of every partition, in place. */
 export function orderOwners(
   owners: Uint16Array,
   n: number,
@@ -29,7 +29,7 @@ export function orderOwners(
   }
 }
 
-/** Moves the first of `owners[place, end)` that adds most to the spread of those before to `place`. */
+/** Moves to `place` the first of `owners[place, end)` that adds most to the spread of the earlier replicas. */
 function bringWidest(
   owners: Uint16Array,
   place: number,
@@ -59,11 +59,11 @@ function fairBounds(
   };
 }
 
-/** The nodes at one place. */
+/** The load of the nodes at one position of the replica order. */
 class PlaceLoad implements MovableLoad {
-  /** By node, the partitions in which it stands at this place. */
+  /** For each node, the partitions in which it has this position. */
   readonly held: number[][];
-  /** By node, in how many it stands there or behind. */
+  /** For each node, the number of partitions in which it has this position or a later one. */
   readonly ownedBehind: Int32Array;
   private readonly owners: Uint16Array;
   private readonly n: number;

@@ -1,10 +1,10 @@
 /**
- * The owners of every partition while a layout is being made, and the changes that keep each set as widely spread as it
- * must be (`shares.ts`): at most one owner per unit, at least one per area.
+ * The replica sets of all partitions while a layout is computed, with the operations that preserve the required spread
+ * (`shares.ts`): at most one replica per unit, and at least one per area.
  *
- * As a load for `balance.ts`: replacing one owner of one partition by another is an edge of the flow partition -> area
- * -> unit -> node, and every edge of that flow is such a replacement, so the bounds of `shareBounds` are always
- * reached.
+ * The sets are also a load for `balance.ts`. Replacing one replica of a partition is an edge of the flow partition ->
+ * area -> unit -> node, and every edge of that flow is such a replacement, so the bounds of `shareBounds` are always
+ * met.
  */
 import { assert } from "../base/assert.ts";
 import type { MovableLoad, Reach } from "./balance.ts";
@@ -13,13 +13,13 @@ import type { Spread } from "./shares.ts";
 export class OwnerSets implements MovableLoad {
   readonly q: number;
   readonly n: number;
-  /** As in a layout; the first `sizes[p]` of each partition count. */
+  /** Laid out as in a layout. Only the first `sizes[p]` entries of each partition are valid. */
   readonly owners: Uint16Array;
   readonly sizes: Uint8Array;
   private readonly spread: Spread;
-  /** By node, its partitions. */
+  /** The partitions of each node. */
   readonly held: number[][];
-  /** How many owners of the partition that was looked at last are in each unit and area. */
+  /** The number of replicas in each unit and area, for the partition that was inspected last. */
   private readonly inUnit: Uint8Array;
   private readonly inArea: Uint8Array;
   private extras = 0;
@@ -43,7 +43,7 @@ export class OwnerSets implements MovableLoad {
     this.held[node]!.push(partition);
   }
 
-  /** As many of `nodes` as may own a partition together, the first ones where not all may. */
+  /** The subset of `nodes` that may replicate a partition together, preferring earlier nodes. */
   compatible(nodes: readonly number[]): number[] {
     this.forget();
     return nodes.filter((node) => {
@@ -53,10 +53,7 @@ export class OwnerSets implements MovableLoad {
     });
   }
 
-  /**
-   * The node that may join the owners of `partition` and comes first in `order`, which is negative for what comes
-   * first.
-   */
+  /** The node that may join the replicas of `partition` and sorts first by the comparator `order`. */
   bestAddition(partition: number, order: (a: number, b: number) => number): number {
     this.look(partition);
     let best = -1;
@@ -73,7 +70,7 @@ export class OwnerSets implements MovableLoad {
     }
   }
 
-  /** The new owner stands where the old one stood. */
+  /** The new replica takes the position of the old one. */
   move(from: number, to: number, partition: number): void {
     const at = this.owners.indexOf(from, partition * this.n);
     assert(at >= 0 && at < (partition + 1) * this.n, "only an owner can be replaced");
@@ -103,14 +100,14 @@ export class OwnerSets implements MovableLoad {
     this.inUnit[this.spread.unitOf[node]!]!++;
   }
 
-  /** Whether `node` may come to those noted, so that the rest of the set can still cover every area. */
+  /** Whether `node` may join the noted replicas, such that the rest of the set can still cover every area. */
   private fits(node: number): boolean {
     const { unitOf, areaOf, extrasMax } = this.spread;
     if (this.inUnit[unitOf[node]!]! > 0) return false;
     return this.inArea[areaOf[node]!] === 0 || this.extras < extrasMax;
   }
 
-  /** Whether `to` may stand in for `from` among those noted, a full set. */
+  /** Whether `to` may replace `from` among the noted replicas, which are a full set. */
   private canReplace(from: number, to: number): boolean {
     if (from === to) return false;
     const { unitOf, areaOf } = this.spread;

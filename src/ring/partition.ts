@@ -1,11 +1,11 @@
 /**
- * Where a key lives: its partition and its internal key.
+ * Maps a key to its partition and its internal key.
  *
  *   internal key = partition u16 big-endian | bucket | 0x00 | key
  *
- * So a partition is one contiguous range of the store, and a bucket is one contiguous range of each partition. No
- * bucket name has a byte below 0x2d, so 0x00 ends it without doubt and the marks of system entries (0x01, 0x02) cannot
- * collide with it.
+ * A partition is thus one contiguous range of the store, and a bucket is one contiguous range of each partition. No
+ * bucket name has a byte below 0x2d, so 0x00 ends the name unambiguously, and the marks of system entries (0x01, 0x02)
+ * cannot collide with it.
  */
 import { assert } from "../base/assert.ts";
 import { utf8 } from "../base/bytes.ts";
@@ -14,7 +14,7 @@ import { hashKey } from "../kernels/kernels.ts";
 export const PARTITION_COUNT_MIN = 16;
 export const PARTITION_COUNT_MAX = 65_536;
 export const PARTITION_BYTES = 2;
-/** 63 of a client's name, and one before it (`cluster/buckets/chunk-bucket.ts`). */
+/** 63 bytes for a client's name, and one for a prefix (`cluster/buckets/chunk-bucket.ts`). */
 const BUCKET_NAME_BYTES_MAX = 64;
 
 /** log2 of a partition count. */
@@ -81,7 +81,7 @@ export function addressOf<Bucket extends { readonly prefix: Uint8Array }>(
   return new KeyAddress(bucket, partition, internalKey, token[2]!, token[3]!);
 }
 
-/** The address of a key from another node; `undefined` where its hash says another partition. The array is kept. */
+/** The address of a key from another node; `undefined` if it hashes to another partition. The array is not copied. */
 export function addressOfInternalKey<Bucket>(
   bucket: Bucket,
   internalKey: Uint8Array,
@@ -93,9 +93,9 @@ export function addressOfInternalKey<Bucket>(
   return new KeyAddress(bucket, partition, internalKey, token[2]!, token[3]!);
 }
 
-/** Keys that come after each other are mostly of one bucket, so its name is kept. */
+/** Consecutive keys mostly belong to one bucket, so its name is cached. */
 let lastBucket = "";
-/** `bucketPrefix` of it. */
+/** The `bucketPrefix` of `lastBucket`. */
 let lastPrefix = new Uint8Array(0);
 
 /** The bucket's name in an internal key, "" where there is none. */
@@ -115,12 +115,12 @@ export function isPrefixAt(internalKey: Uint8Array, prefix: Uint8Array): boolean
   return true;
 }
 
-/** Of the internal key that begins at `start`. */
+/** The partition of the internal key that begins at `start`. */
 export function partitionIn(bytes: Uint8Array, start = 0): number {
   return bytes[start]! * 256 + bytes[start + 1]!;
 }
 
-/** The start of everything that `partition` holds of a bucket, then `key`. */
+/** The internal key of `key` in the given partition and bucket. */
 export function internalKeyOf(partition: number, prefix: Uint8Array, key: Uint8Array): Uint8Array {
   const internalKey = new Uint8Array(PARTITION_BYTES + prefix.length + key.length);
   internalKey[0] = partition >>> 8;
@@ -130,7 +130,7 @@ export function internalKeyOf(partition: number, prefix: Uint8Array, key: Uint8A
   return internalKey;
 }
 
-/** Length of what stands before the key in an internal key of a bucket with this prefix. */
+/** The number of bytes before the key, in an internal key of a bucket with this prefix. */
 export function internalPrefixBytes(prefix: Uint8Array): number {
   return PARTITION_BYTES + prefix.length;
 }

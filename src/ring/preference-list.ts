@@ -1,17 +1,17 @@
 /**
- * The nodes that are asked for a partition, and those that stand in: every member of the layout once.
+ * The preference list of a partition: its replicas, followed by its fallback nodes. It contains every member once.
  *
- *   1. the owners of p, in order
- *   2. the owners of p+1, p+2, ... round the ring that are not in the list yet
- *   3. members that own nothing, by id
+ *   1. the replicas of p, in order
+ *   2. the replicas of p+1, p+2, ... round the ring that are not in the list yet
+ *   3. members that own no partition, by id
  *
- * Up to the greatest N that a bucket can have, the walk of 2 and 3 takes those first whose dc is new to the list, then
- * those whose rack is, then those whose host is, and keeps ring order among equals. A node that stands in for an
- * owner seldom shares its fate, and a bucket with more replicas than the layout has owners is spread as widely as can
- * be. From there on it is plain ring order.
+ * Up to the maximum replication factor, steps 2 and 3 prefer nodes whose dc is new to the list, then those with a new
+ * rack, then those with a new host, and keep ring order among equals. A fallback node thus seldom shares a failure
+ * domain with the replica that it replaces, and a bucket with a higher replication factor than the layout's is spread
+ * as widely as possible. The rest of the list is in plain ring order.
  *
- * This is on the way of every request, so lists are kept: after the first time one costs two loads. They are forgotten
- * with their layout, or when one layout has more than `LIST_ENTRIES_MAX` of them.
+ * Every request needs a list, so lists are cached and cost two loads after the first use. They are dropped with their
+ * layout, or when the lists of one layout exceed `LIST_ENTRIES_MAX` entries.
  */
 import { assert } from "../base/assert.ts";
 import { REPLICAS_MAX } from "./layout.ts";
@@ -21,7 +21,7 @@ import { ZoneCover, zoneLevels } from "./zones.ts";
 /** 256 partitions of 1,024 members, four times over: 8 MiB. */
 const LIST_ENTRIES_MAX = 1 << 20;
 
-/** Every node of `layout`: the owners of `partition` first, then fallbacks in ring order. */
+/** Every node of `layout`: the replicas of `partition` first, then the fallback nodes. */
 export function preferenceList(layout: Layout, partition: number): readonly string[] {
   if (layout !== lastLayout) useLists(layout);
   return lastLists!.lists[partition] ?? lastLists!.make(partition);
@@ -70,7 +70,7 @@ class PreferenceLists {
     return list;
   }
 
-  /** Member indexes as the walk meets them; it ends where all that own anything are met. */
+  /** Member indexes in ring order. The walk ends when it has visited all members that own a partition. */
   private ringOrder(partition: number): number[] {
     const { n, members, owners } = this.layout;
     const { isSeen, owningCount } = this;
@@ -86,7 +86,9 @@ class PreferenceLists {
     return order;
   }
 
-  /** Brings forward, behind the owners and up to `REPLICAS_MAX`, the nodes that add most to the spread. */
+  /**
+   * Moves the nodes that add most to the spread forward, into the positions after the replicas up to `REPLICAS_MAX`.
+   */
   private spreadFallbacks(order: number[]): void {
     const { cover, layout } = this;
     cover.clear();

@@ -1,22 +1,22 @@
 /**
- * How much of the ring each member should own: in proportion to its weight as far as the widest spread allows.
+ * Computes each member's share of the ring: proportional to its weight, as far as the widest spread allows.
  *
- * With k owners per partition, let *units* be the groups of the coarsest level that has at least k groups, and *areas*
- * those of the level above, fewer than k. The widest spread is then exactly: k distinct units, and no area without one.
- * In copies of the whole ring:
+ * With k replicas per partition, let *units* be the groups of the coarsest level that has at least k groups, and
+ * *areas* the fewer than k groups of the level above. A set has the widest spread exactly if it has k distinct units
+ * and covers every area. Measured in whole turns of the ring:
  *
  *   a unit owns at most 1, an area at least 1, all together k, otherwise in proportion to weight      (water-filling)
  *
- * The solution comes as *runs*, each a whole number of turns round the ring:
+ * The solution consists of *runs*, each a whole number of turns round the ring:
  *
- *   an area too light for its turn owns exactly one
- *   a unit too heavy for its turn owns exactly one
+ *   an area whose weight gives it less than one turn owns exactly one
+ *   a unit whose weight gives it more than one turn owns exactly one
  *   all others share the rest
  *
- * Laying the members of a run end to end along the circle (McNaughton 1959) meets every demand at once: a unit is never
- * longer than a turn, so it never meets itself; an area is never shorter, so it is everywhere. So bounds of share
- * rounded down and up can always be met. Everything is integers: a share is q x numerator x weight / denominator, far
- * below 2^53.
+ * Laying the members of a run end to end along the circle (McNaughton 1959) meets all constraints at once. A unit is
+ * never longer than a turn, so it never overlaps itself, and an area is never shorter, so it covers every partition.
+ * Shares rounded down and up can therefore always be met. All arithmetic is in integers: a share is q x numerator x
+ * weight / denominator, far below 2^53.
  */
 import type { LayoutMember } from "./layout.ts";
 import { zoneLevels } from "./zones.ts";
@@ -28,13 +28,13 @@ export interface Run {
   readonly denominator: number;
 }
 
-/** What a set of owners must look like; all by member index. */
+/** The constraints on a replica set. The arrays are indexed by member. */
 export interface Spread {
   readonly unitOf: Uint16Array;
   readonly areaOf: Uint16Array;
   readonly unitCount: number;
   readonly areaCount: number;
-  /** How many owners may be in an area that has one already. */
+  /** The number of replicas that may be in an area which already has one. */
   readonly extrasMax: number;
 }
 
@@ -102,7 +102,7 @@ interface Filled {
   readonly weight: number;
 }
 
-/** `turns` turns over `units`, none of which gets more than one. */
+/** Distributes `turns` turns over `units`, none of which gets more than one. */
 function fill(units: readonly Unit[], turns: number): Filled {
   const heaviestFirst = [...units].sort((a, b) => b.weight - a.weight);
   const full = new Set<Unit>();

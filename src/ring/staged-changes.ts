@@ -1,7 +1,7 @@
 /**
- * Changes of the ring that somebody wants and nobody has applied yet: one register per node id, the later stamp wins.
+ * Layout changes that are requested but not applied yet: one last-writer-wins register per node id.
  *
- * Changes are staged on top of the newest layout version; as soon as there is a newer one they are applied or void.
+ * Changes are staged on top of the newest layout version. As soon as a newer version exists, they are applied or void.
  *
  *   change: node id 8 | kind u8 | body                     a `join` names its node in the member
  *     0 none
@@ -9,8 +9,8 @@
  *     2 leave
  *     3 remove
  *     4 update    u8 flags | weight varint if 1 | dc, rack, host if 2
- *     from 5 on   of later versions: length varint, bytes. They are passed on, and keep nobody from learning of the
- *                 ring
+ *     from 5 on   kinds of later versions: length varint, bytes. They are passed on, and do not prevent a node from
+ *                 decoding the rest of the state
  */
 import { assert } from "../base/assert.ts";
 import { type ByteReader, DecodeError } from "../base/byte-reader.ts";
@@ -30,9 +30,9 @@ import {
 export type LayoutChange =
   /** `replaces`: takes over every partition of that member. */
   | { readonly kind: "join"; readonly member: LayoutMember; readonly replaces?: string | undefined }
-  /** Goes when everything it holds is with its heirs. */
+  /** The node leaves after it has handed over all its data. */
   | { readonly kind: "leave"; readonly node: string }
-  /** Is lost for good: nobody waits for it. */
+  /** The node is permanently lost, and no node waits for it. */
   | { readonly kind: "remove"; readonly node: string }
   | {
       readonly kind: "update";
@@ -40,9 +40,9 @@ export type LayoutChange =
       readonly weight?: number;
       readonly zone?: LayoutMember["zone"];
     }
-  /** What was staged for the node is taken back. */
+  /** Withdraws the change that was staged for the node. */
   | { readonly kind: "none"; readonly node: string }
-  /** A later version has staged it, and can apply it; `code` and `body` as they came. */
+  /** A later version has staged this change, and can apply it. `code` and `body` are kept as received. */
   | {
       readonly kind: "unknown";
       readonly node: string;
@@ -52,7 +52,7 @@ export type LayoutChange =
 
 export interface ChangeStamp {
   readonly hlc: number;
-  /** The one that staged it. */
+  /** The node that staged the change. */
   readonly node: string;
 }
 
@@ -61,11 +61,11 @@ export interface StagedChange {
   readonly change: LayoutChange;
 }
 
-/** Node ids with a change staged; of more, the lowest are kept. */
+/** The maximum number of nodes with a staged change. Beyond it, the lowest ids are kept. */
 export const STAGED_MAX = 1024;
 
 const KINDS = ["none", "join", "leave", "remove", "update"] as const;
-/** Of a kind that is not known. */
+/** The limit for the body of an unknown kind. */
 const BODY_BYTES_MAX = 4096;
 const HAS_WEIGHT = 1;
 const HAS_ZONE = 2;
@@ -75,7 +75,7 @@ export function changedNode(change: LayoutChange): string {
   return change.kind === "join" ? change.member.id : change.node;
 }
 
-/** Per node the later of both, in order of node id. Equal stamps are decided by the bytes. */
+/** Keeps the latest change of each node, sorted by node id. The bytes break ties between equal stamps. */
 export function mergeStaged(
   ...sides: readonly Iterable<StagedChange>[]
 ): ReadonlyMap<string, StagedChange> {
@@ -101,7 +101,7 @@ function changeBytes(change: LayoutChange): Uint8Array {
   return writer.finish();
 }
 
-/** `change` on top of what was staged for the node before: an update adds to a join or to another update. */
+/** Combines `change` with the node's earlier staged change: an update adds to a join or to another update. */
 export function onTopOf(earlier: LayoutChange | undefined, change: LayoutChange): LayoutChange {
   if (change.kind !== "update") return change;
   if (earlier?.kind === "update") return { ...earlier, ...change };
@@ -163,7 +163,7 @@ function readBody(reader: ByteReader): Uint8Array {
   throw new DecodeError(`Cannot read layout: a change of ${body.length} bytes`);
 }
 
-/** Callers check what people type; what cannot be read again must not be written. */
+/** Callers validate operator input. This assertion prevents writing a change that could not be decoded. */
 export function assertEncodable(change: LayoutChange): void {
   const { weight, zone } =
     change.kind === "join" ? change.member : change.kind === "update" ? change : {};

@@ -1,20 +1,20 @@
 /**
- * What a change of layout moves: for every partition, who gets a copy that had none, and in whose stead. For previews
- * and for the order of streams; what a stream reads from is more than one old owner.
+ * The transfers of a layout change: for every partition, the nodes that become replicas and the nodes that they
+ * replace. The plan serves previews and the order of streams. The data itself comes from more than one old replica.
  */
 import { assert } from "../base/assert.ts";
 import { ownersOf } from "./layout.ts";
 import type { Layout } from "./layout.ts";
 
-/** One copy of one partition. */
+/** The move of one replica of one partition. */
 export interface Transfer {
   readonly partition: number;
-  /** The old owner that gives its copy up; where none does (n has grown), the first of the old owners. */
+  /** The old replica that gives up the partition, or the first old replica if none does (n has grown). */
   readonly source: string;
   readonly target: string;
 }
 
-/** The copies that `next` has and `current` has not, by partition. */
+/** The replicas that `next` has and `current` lacks, by partition. */
 export function planTransfers(current: Layout, next: Layout): Transfer[] {
   assert(current.q === next.q, "a cluster keeps its q");
   const transfers: Transfer[] = [];
@@ -29,7 +29,7 @@ export function planTransfers(current: Layout, next: Layout): Transfer[] {
   return transfers;
 }
 
-/** How many partitions each member owns, by id; members that own nothing are there with 0. */
+/** The number of partitions that each member owns, by id, including members with 0. */
 export function ownedCounts({ members, owners }: Layout): Map<string, number> {
   const counts = new Uint32Array(members.length);
   for (let index = 0; index < owners.length; index++) counts[owners[index]!]!++;

@@ -1,11 +1,11 @@
 /**
- * Where failures strike together: a dc holds racks, a rack holds hosts, a host holds nodes. A rack's name means
- * something only inside its dc, a host's only inside its rack.
+ * Failure domains: a dc holds racks, a rack holds hosts, and a host holds nodes. The name of a rack is scoped to its
+ * dc, and the name of a host to its rack.
  *
  *   level    0 everything   1 dc   2 rack   3 host   4 node         each level divides the one above it
  *
- * The widest spread of k nodes has min(k, how many there are) distinct groups at every level; all of these can be had
- * at once, by taking each node from a dc not met yet, else from a new rack, else from a new host.
+ * The widest spread of k nodes has min(k, number of groups) distinct groups at every level. It can be reached on all
+ * levels at once, by taking each node from a new dc, else from a new rack, else from a new host.
  */
 import type { LayoutMember } from "./layout.ts";
 
@@ -36,10 +36,10 @@ export function zoneLevels(members: readonly LayoutMember[]): readonly Grouping[
   });
 }
 
-/** What a list of members covers, and what another one would add to it. */
+/** The failure domains that a list of members covers, and the gain from adding another member. */
 export class ZoneCover {
   private readonly groupings: readonly Grouping[];
-  /** By level and group, the round in which it was met. */
+  /** For each level and group, the round in which the group was covered. */
   private readonly metIn: readonly Uint32Array[];
   private round = 1;
 
