@@ -1,4 +1,7 @@
-/** How many of `count` places satisfy `holds`, by halves. It is true up to some place, and false from there on. */
+/**
+ * Binary search: the number of the `count` positions that satisfy `holds`, which must be true for a prefix and false
+ * after it.
+ */
 export function bisect(count: number, holds: (place: number) => boolean): number {
   let low = 0;
   let high = count;

@@ -1,8 +1,11 @@
-/** How buckets are named, for nodes, clients and the dashboard. Such a name is a segment of a path as it is. */
+/**
+ * The rules for bucket names, shared by nodes, clients and the dashboard. A valid name is a path segment without
+ * escaping.
+ */
 
 export const BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
-/** What is wrong with a name; "" for nothing. */
+/** The error message for an invalid name; "" for a valid one. */
 export function bucketNameMistake(name: string): string {
   return BUCKET_NAME.test(name)
     ? ""

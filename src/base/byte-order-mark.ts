@@ -1,4 +1,4 @@
-/** What the mark says that some programs begin a text with (https://encoding.spec.whatwg.org/#bom-sniff). */
+/** Detects the encoding of a text from its byte order mark (https://encoding.spec.whatwg.org/#bom-sniff). */
 
 const MARKS = [
   ["utf-8", [0xef, 0xbb, 0xbf]],
@@ -13,7 +13,9 @@ export function encodingByMark(beginning: Uint8Array): MarkedEncoding | undefine
   return MARKS.find(([, mark]) => mark.every((byte, at) => beginning[at] === byte))?.[0];
 }
 
-/** A file of settings or keys, without the mark and with LF behind its lines; without a mark it is UTF-8. */
+/**
+ * Decodes a file of settings or keys, drops the mark, and converts line ends to LF. Without a mark, the file is UTF-8.
+ */
 export function textByMark(bytes: Uint8Array): string {
   return new TextDecoder(encodingByMark(bytes)).decode(bytes).replaceAll(/\r\n?/g, "\n");
 }

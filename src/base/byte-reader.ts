@@ -1,12 +1,12 @@
 /**
- * The reading side of `ByteWriter`, for input that may be damaged or hostile: every read checks its
- * bounds and throws `DecodeError`; nothing is allocated from a length that the input cannot back.
+ * The reading side of `ByteWriter`, for input that may be damaged or malicious. Every read checks its bounds and throws
+ * `DecodeError`, and no allocation is based on a length that exceeds the input.
  */
 
 import { EMPTY_BYTES } from "./bytes.ts";
 import { HutchError } from "./errors.ts";
 
-/** Bytes that do not follow their format. Callers turn it into the error of their own border. */
+/** Bytes that do not follow their format. Callers convert it into the error of their own interface. */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";
 }
@@ -111,9 +111,9 @@ export function readU32(bytes: Uint8Array, offset: number): number {
 }
 
 /**
- * What `read` makes of something that somebody has sent.
+ * Runs `read` on untrusted input, and converts its `DecodeError`.
  *
- * @param what stands before the reason where it cannot be read
+ * @param what a prefix for the error message
  * @throws HutchError `bad-request`
  */
 export function readSent<Result>(read: () => Result, what = ""): Result {

@@ -21,12 +21,12 @@ export class ByteWriter {
     this.length = 0;
   }
 
-  /** Forgets the content and keeps the buffer. */
+  /** Clears the content and keeps the buffer. */
   reset(): void {
     this.length = 0;
   }
 
-  /** Makes room for `more` bytes after `length`; call it before writing to `buffer` by hand. */
+  /** Reserves `more` bytes after `length`. Call it before writing to `buffer` directly. */
   reserve(more: number): void {
     const wanted = this.length + more;
     if (wanted <= this.buffer.length) return;

@@ -22,7 +22,7 @@ export function utf8Text(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Are all of them below 128, so that they are their own text in every encoding? */
+/** True if all bytes are below 128. */
 export function isAscii(bytes: Uint8Array): boolean {
   let bits = 0;
   for (let i = 0; i < bytes.length; i++) bits |= bytes[i]!;
@@ -69,7 +69,7 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   return joinBytes(parts);
 }
 
-/** The same for any number of them; a call has only so many arguments. */
+/** Concatenates an array of parts, which may be longer than the argument limit of a call. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -105,7 +105,7 @@ export function fromBase64url(text: string): Uint8Array | undefined {
   return decodeBase64(text, "base64url");
 }
 
-/** The same of base64 with `+` and `/`. */
+/** Like `fromBase64url`, for base64 with `+` and `/`. */
 export function fromBase64(text: string): Uint8Array | undefined {
   return decodeBase64(text, "base64");
 }

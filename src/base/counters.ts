@@ -1,4 +1,4 @@
-/** Plain counts of a mechanism as metrics. */
+/** Exposes the plain counters of a mechanism as metrics. */
 import type { Metrics } from "./metrics.ts";
 
 /** One metric for each count; `bytesOut` is shown as `out_bytes_total`, `workMs` as `work_seconds_total`. */

@@ -1,13 +1,13 @@
 /**
- * Instants as HTTP and JSON write them: `Sat, 21 Nov 2026 13:44:29 GMT` (RFC 9110) and `2026-11-21T13:44:29.000Z`
- * (RFC 3339), in Unix milliseconds. The only file here that names `Date`: it never asks what time it is.
+ * Converts between Unix milliseconds and the timestamps of HTTP and JSON: `Sat, 21 Nov 2026 13:44:29 GMT` (RFC 9110)
+ * and `2026-11-21T13:44:29.000Z` (RFC 3339). This is the only file here that uses `Date`, and it never reads the clock.
  */
 
 /** The last instant that a date can have. */
 const LAST_MS = 8.64e15;
 const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 
-/** Writes of one second share their date; reads meet a few such seconds again and again. Bounded by `CACHE_LENGTH`. */
+/** Caches formatted dates by second, because reads return the same few write times repeatedly. */
 const CACHE_LENGTH = 64;
 const cachedSeconds = new Float64Array(CACHE_LENGTH).fill(-1);
 const cachedDates: string[] = new Array(CACHE_LENGTH).fill("");
@@ -25,7 +25,8 @@ export function httpDate(unixMs: number): string {
 
 /** `2026-11-21T13:44:29.000Z`; `unixMs` is not negative. */
 export function rfc3339(unixMs: number): string {
-  // Redis knows expiries behind the year 9999, which `Date` marks by a sign, and damaged dumps some behind all dates.
+  // Redis allows expiries after the year 9999, which `Date` prefixes with a sign. A damaged dump may exceed even the
+  // last date.
   return new Date(Math.min(unixMs, LAST_MS)).toISOString().replace(/^\+0?/, "");
 }
 
@@ -36,7 +37,10 @@ const INSTANT = new RegExp(
   "i",
 );
 
-/** Unix milliseconds, or `undefined` for no real instant. Without an offset from UTC a text could mean several. */
+/**
+ * Unix milliseconds, or `undefined` for an invalid timestamp. An offset from UTC is required, because the text is
+ * ambiguous without one.
+ */
 export function parseInstant(text: string): number | undefined {
   const match = INSTANT.exec(text);
   if (match === null) return undefined;
@@ -51,25 +55,25 @@ export function parseInstant(text: string): number | undefined {
   return dayMs + ((hour * 60 + minute) * 60 + second) * 1000 + milliseconds - offsetMs;
 }
 
-/** When a day begins, or `undefined` for one that no calendar has. `month` is 1..12. */
+/** The start of a day, or `undefined` for an invalid date. `month` is 1..12. */
 function dayOf(year: number, month: number, day: number): number | undefined {
   const date = new Date(0);
-  // Not by the constructor: it takes the year 26 for 1926.
+  // The constructor would read the year 26 as 1926.
   date.setUTCFullYear(year, month - 1, day);
   return date.getUTCMonth() === month - 1 && date.getUTCDate() === day ? date.getTime() : undefined;
 }
 
 const TIME = String.raw`(?<hour>\d{2}):(?<minute>\d{2}):(?<second>\d{2})`;
-/** As `httpDate` writes it, and as was written once: `Sunday, 06-Nov-94 08:49:37 GMT`, `Sun Nov  6 08:49:37 1994`. */
+/** The format of `httpDate`, and the obsolete ones: `Sunday, 06-Nov-94 08:49:37 GMT`, `Sun Nov  6 08:49:37 1994`. */
 const HTTP_DATES = [
   String.raw`[A-Z][a-z]{2}, (?<day>\d{2}) (?<month>[A-Z][a-z]{2}) (?<year>\d{4}) ${TIME} GMT`,
   String.raw`[A-Z][a-z]+, (?<day>\d{2})-(?<month>[A-Z][a-z]{2})-(?<year>\d{2}) ${TIME} GMT`,
   String.raw`[A-Z][a-z]{2} (?<month>[A-Z][a-z]{2}) (?<day>[ \d]\d) ${TIME} (?<year>\d{4})`,
 ].map((form) => new RegExp(`^${form}$`));
-/** Two digits mean a year that is no more than so many ahead. */
+/** A two-digit year is at most this many years in the future. */
 const YEARS_AHEAD_MAX = 50;
 
-/** Unix milliseconds of a date as headers have it (RFC 9110, section 5.6.7), or `undefined` where it is none. */
+/** Unix milliseconds of an HTTP date (RFC 9110, section 5.6.7), or `undefined` if it is invalid. */
 export function parseHttpDate(text: string, nowMs: number): number | undefined {
   for (const form of HTTP_DATES) {
     const parts = form.exec(text)?.groups;

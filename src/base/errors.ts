@@ -1,9 +1,9 @@
 /**
- * Broken promises: the closed family of errors that `hutch` throws.
+ * The closed family of errors that `hutch` throws.
  *
- * Every error has a stable `code` (those of docs/rest.md, and the start-up codes below), says
- * whether trying again can help (`retry`), and carries its own data. One table says what each code is over HTTP, one
- * in `cli/console/exit-codes.ts` what the program exits with.
+ * Every error has a stable `code` (those of docs/rest.md, and the start-up codes below), says whether a retry can help
+ * (`retry`), and carries its own data. A table in this file maps each code to an HTTP status, and one in
+ * `cli/console/exit-codes.ts` maps it to an exit code.
  *
  * Messages read: attempted action, value in quotes, colon, current state, desired state; no final period.
  */
@@ -11,15 +11,15 @@
 /** `safe`: nothing was done, try again. `safe-with-idempotency-key`: the outcome is unknown. `no`: it cannot work. */
 export type Retry = "safe" | "safe-with-idempotency-key" | "no";
 
-/** What a code is to a client of the REST interface. */
+/** The representation of a code in the REST API. */
 interface ProblemKind {
   readonly status: number;
   readonly title: string;
-  /** `no` where it is left out. */
+  /** Defaults to `no`. */
   readonly retry?: Retry;
 }
 
-/** By the codes that such a client can see. Frozen: clients match on them. */
+/** The codes that REST clients can see. Frozen: clients match on them. */
 export const PROBLEM_KINDS = {
   "bad-key": { status: 400, title: "Key not allowed" },
   "bad-key-encoding": { status: 400, title: "Key not decodable" },
@@ -104,7 +104,7 @@ export const PROCESS_CODES = [
 /** Codes that only the client library throws. */
 export const CLIENT_CODES = ["siblings", "bad-value", "lease-lost"] as const;
 
-/** Codes that only nodes say to each other; `internal` to everybody else. */
+/** Codes that only nodes send to each other. Clients see them as `internal`. */
 export const PEER_CODES = ["not-owner", "bad-dot", "suspect-state"] as const;
 
 export type RestCode = keyof typeof PROBLEM_KINDS;
@@ -113,14 +113,14 @@ export type ClientCode = (typeof CLIENT_CODES)[number];
 export type PeerCode = (typeof PEER_CODES)[number];
 export type ErrorCode = RestCode | ProcessCode | ClientCode | PeerCode;
 
-/** What follows from the code; `no` for those that no client of the REST interface sees. */
+/** The default `retry` of a code; `no` for codes that REST clients never see. */
 export function retryOf(code: ErrorCode): Retry {
   const kinds: Partial<Record<ErrorCode, ProblemKind>> = PROBLEM_KINDS;
   return kinds[code]?.retry ?? "no";
 }
 
 export interface HutchErrorOptions {
-  /** Where this error says something else than its code. */
+  /** Overrides the default of the code. */
   readonly retry?: Retry;
   /** Machine-readable facts, shown to the client as members of the problem document. */
   readonly data?: Readonly<Record<string, unknown>>;
@@ -142,7 +142,7 @@ export class HutchError extends Error {
   }
 }
 
-/** Stored bytes do not verify. Never answered as "absent" and never with the bytes themselves. */
+/** Stored bytes fail their checksum. Such a key is never reported as absent, and the bytes are never returned. */
 export class CorruptionError extends HutchError {
   override readonly name = "CorruptionError";
   /** File name inside the data directory. */
@@ -157,7 +157,7 @@ export class CorruptionError extends HutchError {
   }
 }
 
-/** What `work` returns; `undefined` where it throws an error of this kind. */
+/** Returns the result of `work`, or `undefined` if it throws an error of this kind. */
 export function attempt<Result>(
   kind: abstract new (...parts: never[]) => Error,
   work: () => Result,

@@ -11,7 +11,7 @@
 import type { Counted, Metric, Metrics } from "./metrics.ts";
 
 const UNITS = ["seconds", "bytes", "ratio"] as const;
-/** What a metric of this name is measured in; "" for plain numbers. */
+/** The unit of a metric, from its name; "" for plain numbers. */
 function unitOf(name: string): string {
   return UNITS.find((unit) => name.endsWith(`_${unit}`)) ?? "";
 }
@@ -37,7 +37,7 @@ function addHead(lines: string[], { name, type, help }: Metric): void {
   lines.push(`# HELP ${name} ${help}`);
 }
 
-/** Named as its samples are; the form knows no `info`. */
+/** The Prometheus format names a metric like its samples, and has no type `info`. */
 function addPlainHead(lines: string[], { name, type, help }: Metric): void {
   const shown = name + SUFFIXES[type];
   lines.push(`# HELP ${shown} ${help}`, `# TYPE ${shown} ${type === "info" ? "gauge" : type}`);

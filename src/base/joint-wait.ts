@@ -1,6 +1,6 @@
 /**
- * Many who wait for the same promise are told by one continuation: the writes that one sync of the disk covers, say. A
- * handler for each of them would cost five objects and a turn in the queue of jobs.
+ * Notifies many waiters of the same promise from one continuation, for example the writes that one fsync covers. A
+ * separate handler for each would cost five objects and a microtask.
  */
 export class JointWait<Item> {
   readonly #fulfilled: (item: Item) => void;
@@ -15,7 +15,10 @@ export class JointWait<Item> {
     this.#rejected = rejected;
   }
 
-  /** Tells `item` how `promise` ends; of one promise in the order in which they came. */
+  /**
+   * Notifies `item` when `promise` settles. The items of one promise are notified in the order in which they were
+   * added.
+   */
   add(promise: Promise<void>, item: Item): void {
     if (promise !== this.#promise) this.#begin(promise);
     this.#items.push(item);
@@ -37,7 +40,7 @@ export class JointWait<Item> {
     );
   }
 
-  /** Items that come from now on need a continuation of their own. */
+  /** Items that are added from now on need a new continuation. */
   #end(promise: Promise<void>): void {
     if (this.#promise !== promise) return;
     this.#promise = undefined;

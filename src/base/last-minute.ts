@@ -1,9 +1,9 @@
-/** How often something has happened in the last minute, exact to a second. */
+/** Counts the events of the last minute, with a resolution of one second. */
 
 const SECONDS = 60;
 
 export class LastMinute {
-  /** Each place has a second, and the count of that second. */
+  /** Each slot holds a second and the count of that second. */
   readonly #seconds = new Float64Array(SECONDS);
   readonly #counts = new Float64Array(SECONDS);
 

@@ -1,17 +1,17 @@
 /**
- * Fields that the messages between nodes share: texts, node ids, choices out of a frozen list.
+ * The fields that peer messages share: strings, node ids, and choices from a frozen list.
  *
- * Writers trust their caller, who holds typed values; readers trust nobody and throw `DecodeError`. Every reader checks
- * its bound before it makes anything.
+ * Writers trust their caller, which holds typed values. Readers validate everything and throw `DecodeError`, and each
+ * checks its bound before it allocates.
  */
 import { assert } from "./assert.ts";
 import { type ByteReader, DecodeError } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 import { hex, utf8, utf8Text } from "./bytes.ts";
 
-/** The longest text of any message, in bytes; the longest that a client can cause is a context token of 8 KiB. */
+/** The longest string of any message, in bytes. The longest that a client can cause is a context token of 8 KiB. */
 export const TEXT_BYTES_MAX = 64 * 1024;
-/** Texts up to here are written without the detour over an encoder; their length is one byte. */
+/** Strings up to this length are written without an encoder, and their length takes one byte. */
 const SHORT_LENGTH_MAX = 127;
 
 /** A varint length and UTF-8. */
@@ -22,7 +22,7 @@ export function writeText(writer: ByteWriter, text: string): void {
   writer.bytes(bytes);
 }
 
-/** False, and nothing written, where a character is not ASCII. */
+/** Returns false, and writes nothing, if a character is not ASCII. */
 function writeShortAscii(writer: ByteWriter, text: string): boolean {
   const { length } = text;
   writer.reserve(1 + length);
@@ -49,7 +49,7 @@ export function readText(reader: ByteReader, bytesMax = TEXT_BYTES_MAX): string 
   return text;
 }
 
-/** Of a node; its text is 16 hex digits. */
+/** The text form of a node id has 16 hex digits. */
 export const NODE_ID_BYTES = 8;
 
 export function writeNodeId(writer: ByteWriter, node: string): void {
@@ -63,7 +63,7 @@ export function readNodeId(reader: ByteReader): string {
   return hex(reader.raw(NODE_ID_BYTES));
 }
 
-/** The place of `value` in `choices`, one byte. Positions are frozen: append only. */
+/** Writes the index of `value` in `choices` as one byte. Indexes are frozen: append only. */
 export function writeChoice<T>(writer: ByteWriter, choices: readonly T[], value: T): void {
   const index = choices.indexOf(value);
   assert(index >= 0, "a choice is one of its list");
@@ -95,7 +95,8 @@ export function readFlags(reader: ByteReader, known: number): number {
 }
 
 /**
- * How many things follow. Nothing is made from it: each thing takes at least `leastBytes`, which the input has to have.
+ * Reads the number of items that follow. Each item takes at least `leastBytes`, so the count cannot exceed what the
+ * input holds.
  */
 export function readCount(reader: ByteReader, countMax: number, leastBytes: number): number {
   const count = reader.varint();

@@ -1,11 +1,12 @@
 /**
- * Messages as tables: what lies in them, in order, each field with its bounds. One line writes it and reads it.
+ * Declarative message codecs. A table lists the fields of a message in order, each with its bounds, and defines both
+ * the encoder and the decoder.
  *
  *   const COUNTS = message(struct({ bucket: text(63), counts: list(varint, 256) }), 1);
  *   COUNTS.encode({ bucket: "demo", counts: [7] })   ->   u8 1 | 4 "demo" | 1 7
  *
- * For what is said now and then, and for small entries that a node keeps for itself. The messages that reads and writes
- * are made of are written by hand (`cluster/peers/peer-codec-requests.ts`).
+ * Tables serve infrequent messages, and small internal entries of a node. The messages of reads and writes have
+ * hand-written codecs (`cluster/peers/peer-codec-requests.ts`).
  */
 import { assert } from "./assert.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
@@ -24,10 +25,10 @@ import {
 } from "./message-fields.ts";
 
 export interface Field<Value> {
-  /** It never takes less: a list of it is not believed to be longer than its message allows. */
+  /** The minimum encoded size, which bounds the length of a list by the size of its message. */
   readonly bytesMin: number;
   write(writer: ByteWriter, value: Value): void;
-  /** Throws `DecodeError` for what `write` does not make. Bytes are views on the message. */
+  /** Throws `DecodeError` for anything that `write` cannot produce. Returned bytes are views on the message. */
   read(reader: ByteReader): Value;
 }
 
@@ -65,10 +66,10 @@ export const between = (
   },
 });
 
-/** Up to here a whole number is the same again after it was divided and multiplied. */
+/** Up to this limit, an integer survives being divided and multiplied again. */
 const SCALED_MAX = 2 ** 50;
 
-/** A number that travels as a whole one, `scale` times as large. One above `max` counts as `max`, on both sides. */
+/** A fixed-point number, encoded as an integer `scale` times as large. Both sides clamp it to `max`. */
 export const scaled = (field: Field<number>, scale: number, max = SCALED_MAX): Field<number> => ({
   ...field,
   write: (writer, value) => field.write(writer, Math.min(max, Math.round(value * scale))),
@@ -108,14 +109,14 @@ export const bytesUpTo = (bytesMax: number): Field<Uint8Array> => ({
   },
 });
 
-/** All that is left of the message. */
+/** The remaining bytes of the message. */
 export const rest: Field<Uint8Array> = {
   bytesMin: 0,
   write: (writer, value) => writer.raw(value),
   read: (reader) => reader.raw(reader.remaining),
 };
 
-/** Exactly so many bytes. */
+/** Exactly `length` bytes. */
 export const raw = (length: number): Field<Uint8Array> => ({
   bytesMin: length,
   write: (writer, value) => writer.raw(value),
@@ -128,14 +129,14 @@ export const text = (bytesMax: number): Field<string> => ({
   read: (reader) => readText(reader, bytesMax),
 });
 
-/** One of `choices` as its place there, one byte. Places are frozen: append only. */
+/** One of `choices`, encoded as its index in one byte. Indexes are frozen: append only. */
 export const choice = <Choice>(choices: readonly Choice[], what: string): Field<Choice> => ({
   bytesMin: 1,
   write: (writer, value) => writeChoice(writer, choices, value),
   read: (reader) => readChoice(reader, choices, what),
 });
 
-/** One byte says whether it is there. */
+/** One byte says whether the value is present. */
 export const optional = <Value>(field: Field<Value>): Field<Value | undefined> => ({
   bytesMin: 1,
   write: (writer, value) => {
@@ -161,7 +162,7 @@ export const list = <Item>(item: Field<Item>, countMax: number): Field<readonly 
   },
 });
 
-/** A list in the order of what `idOf` says of its items, each of which is in it once. */
+/** A list that is sorted by `idOf`, without duplicates. */
 export const ascending = <Item>(
   item: Field<Item>,
   countMax: number,
@@ -177,7 +178,7 @@ export const ascending = <Item>(
   },
 });
 
-/** A list that answers one of `count` things, item by item. */
+/** A list with one response for each of `count` requests. */
 export const answers = <Item>(item: Field<Item>, count: number): Field<readonly Item[]> => ({
   ...list(item, count),
   read: (reader) => {
@@ -235,13 +236,13 @@ export type KindsOf<Of extends Tables> = {
   [Kind in keyof Of]: { readonly kind: Kind } & ValueOf<Of[Kind]>;
 }[keyof Of];
 
-/** Reads and writes messages of several kinds whose codes travel apart from them. */
+/** Reads and writes messages of several kinds whose codes are transmitted separately. */
 export function kinds<Of extends Tables>(
   codes: Readonly<Record<keyof Of, number>>,
   tables: Of,
 ): {
   write(writer: ByteWriter, value: KindsOf<Of>): void;
-  /** `undefined` for a code that is none of theirs. */
+  /** Returns `undefined` for an unknown code. */
   read(code: number, reader: ByteReader): KindsOf<Of> | undefined;
 } {
   const byCode = new Map(Object.keys(tables).map((kind) => [codes[kind as keyof Of], kind])); // its own keys
@@ -257,7 +258,7 @@ export function kinds<Of extends Tables>(
 
 export interface Message<Value> {
   encode(value: Value): Uint8Array;
-  /** Views on `bytes`. Throws `DecodeError` for anything else, what is left over included. */
+  /** Returns views on `bytes`. Throws `DecodeError` for malformed input, including trailing bytes. */
   decode(bytes: Uint8Array): Value;
 }
 

@@ -1,9 +1,9 @@
 /**
- * Counters, gauges and distributions of one node; their text for `/metrics` is made by `exposition.ts`.
+ * The counters, gauges and distributions of one node. `exposition.ts` formats them for `/metrics`.
  *
- * Recording is an addition into a typed array or a field: no allocation, no lookup by text. Callers ask a family once
- * for the series of their labels and keep it. A family has at most `SERIES_MAX` series; whatever comes after is counted
- * together under the label value `other`, so that no input can make the page grow.
+ * Recording adds to a typed array or a field, without allocation or lookup by string. Callers ask a family once for the
+ * series of their labels, and keep it. A family has at most `SERIES_MAX` series. Further ones are counted together
+ * under the label value `other`, so no input can make the page grow.
  *
  * A histogram is log-linear: durations in whole microseconds fall into one bucket each up to 16, then into 8 equal
  * buckets for every doubling, so a quantile is at most 1/8 too high. The page shows the doublings only.
@@ -11,13 +11,13 @@
  *   us       0 1 .. 15 | 16 18 20 .. 30 | 32 36 .. 60 | 64 ..
  *   bucket   0 1 .. 15 | 16 17 18 .. 23 | 24 25 .. 31 | 32 ..
  *
- * Names carry their unit as OpenMetrics wants it: `_seconds`, `_bytes` or `_ratio` at their end, before the `_total`
- * that counters get.
+ * Names carry their unit as OpenMetrics requires: `_seconds`, `_bytes` or `_ratio` at the end, before the `_total` of a
+ * counter.
  */
 
 import { assert } from "./assert.ts";
 
-/** Series of one family, the one for `other` not counted. */
+/** The maximum number of series in one family, not counting `other`. */
 export const SERIES_MAX = 256;
 
 /** A doubling has eight buckets. */
@@ -77,7 +77,9 @@ export class Histogram {
     return this.sumMs / 1000;
   }
 
-  /** Edges that the page shows, in seconds, each with how many are below: 64 microseconds to 18 minutes, doubling. */
+  /**
+   * The exposed bucket edges in seconds, with their cumulative counts. They double from 64 microseconds to 18 minutes.
+   */
   *cumulative(): Generator<readonly [edge: string, count: number]> {
     let seen = 0;
     let index = 0;
@@ -87,7 +89,7 @@ export class Histogram {
     }
   }
 
-  /** What was recorded since this one was as `earlier`; since an empty one it is a copy. */
+  /** The difference from an `earlier` copy of this histogram. With an empty histogram, the result is a copy. */
   since(earlier: Histogram): Histogram {
     const difference = new Histogram();
     for (let index = 0; index < BUCKET_COUNT; index++)
@@ -98,14 +100,14 @@ export class Histogram {
   }
 }
 
-/** How often whole numbers came, by upper edges that are shown as they are: siblings of a read, keys of a batch. */
+/** A histogram of integers with explicit upper edges, such as the siblings of a read or the keys of a batch. */
 export class Distribution {
   readonly edges: readonly number[];
   readonly #buckets: Float64Array;
   count = 0;
   sum = 0;
 
-  /** @param edges ascending; what is above the last is counted as well */
+  /** @param edges ascending; values above the last edge are counted too */
   constructor(edges: readonly number[]) {
     this.edges = edges;
     this.#buckets = new Float64Array(edges.length + 1);
@@ -119,7 +121,7 @@ export class Distribution {
     this.sum += value;
   }
 
-  /** The edges, each with how many are at most that. */
+  /** The edges with their cumulative counts. */
   *cumulative(): Generator<readonly [edge: string, count: number]> {
     let seen = 0;
     for (const [index, edge] of this.edges.entries())
@@ -153,7 +155,7 @@ export class Family<Series> {
     return series;
   }
 
-  /** Shows a series that somebody keeps anyway. */
+  /** Exposes a series that its owner already maintains. */
   adopt(series: Series, ...labelValues: readonly string[]): void {
     assert(this.#series.size < SERIES_MAX, "there is room for an adopted series");
     this.#series.set(this.#labels(labelValues), series);
@@ -180,7 +182,7 @@ function escapeLabel(value: string): string {
 
 export type MetricType = "counter" | "gauge" | "histogram" | "info";
 
-/** What is told of a metric. */
+/** The metadata of a metric. */
 export interface Definition {
   /** Without `_total`. */
   readonly name: string;
@@ -189,7 +191,7 @@ export interface Definition {
   readonly labels: readonly string[];
 }
 
-/** A definition with what it counts, as labels in text form and values. */
+/** A definition with its samples, as labels in text form and values. */
 export type Metric = Definition & {
   readonly entries: () => Iterable<readonly [labels: string, counted: Counted]>;
 };
@@ -237,17 +239,17 @@ export class Metrics {
     return family;
   }
 
-  /** A value that is read when somebody asks. */
+  /** A value that is read at each scrape. */
   gauge(name: string, help: string, read: () => number): void {
     this.gauges(name, help, [], () => [[[], read()]]);
   }
 
-  /** A count that somebody keeps anyway, read when somebody asks; `hutch_x` is shown as `hutch_x_total`. */
+  /** An existing count that is read at each scrape; `hutch_x` is shown as `hutch_x_total`. */
   count(name: string, help: string, read: () => number): void {
     this.counts(name, help, [], () => [[[], read()]]);
   }
 
-  /** One value for each of some labels, read when somebody asks. At most `SERIES_MAX` are shown. */
+  /** Labelled values that are read at each scrape. At most `SERIES_MAX` are shown. */
   gauges(
     name: string,
     help: string,
@@ -257,7 +259,7 @@ export class Metrics {
     this.#addSamples("gauge", name, help, labelNames, read);
   }
 
-  /** The same for counts that somebody keeps anyway. */
+  /** Like `gauges`, for existing counts. */
   counts(
     name: string,
     help: string,
@@ -286,7 +288,7 @@ export class Metrics {
     this.#add({ name, type, help, labels, entries });
   }
 
-  /** In the order in which they were defined; `exposition.ts` makes the page for collectors of them. */
+  /** The metrics in order of definition, for `exposition.ts`. */
   list(): readonly Metric[] {
     return this.#metrics;
   }

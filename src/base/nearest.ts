@@ -1,4 +1,4 @@
-/** The word somebody probably meant: least edit distance, if it is small for the word's length. */
+/** Suggests a correction for a typo: the word with the least edit distance, if that is small relative to its length. */
 
 /** Two letters in the wrong order are likelier than one too many: `linsk` is `links`, not `link`. */
 const SWAP = 0.9;

@@ -1,6 +1,6 @@
-/** Work that is done one after the other, in the order in which it came. The next has its turn also where one fails. */
+/** Runs tasks sequentially, in order of arrival. A failed task does not stop the next one. */
 export class OneByOne {
-  /** Settles when all that has come so far has ended; never rejects. */
+  /** Settles when all tasks so far have ended; never rejects. */
   ended: Promise<unknown> = Promise.resolve();
 
   run<Result>(work: () => Promise<Result>): Promise<Result> {

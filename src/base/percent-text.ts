@@ -1,4 +1,4 @@
-/** The text that a percent-encoded one stands for; `undefined` where that is no text, or an escape is malformed. */
+/** Decodes a percent-encoded string; `undefined` if an escape is malformed or the result is not valid UTF-8. */
 export function percentText(encoded: string): string | undefined {
   try {
     return decodeURIComponent(encoded);

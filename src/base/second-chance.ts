@@ -1,10 +1,10 @@
 /**
- * A cache that drops what was not used: CLOCK (Corbató), the one-bit approximation of LRU.
+ * A cache with CLOCK eviction (Corbató), the one-bit approximation of LRU.
  *
  *   places   [ a* ][ b ][ c* ][ d ]      * used since the hand last passed
- *                    ^ hand              needs room: b goes; next time c loses its mark, and d goes
+ *                    ^ hand              evicts b; the next eviction clears the mark of c and evicts d
  *
- * A hit sets a mark and moves nothing. Values lie in an array, as in `slots.ts` and for the reason given there.
+ * A hit sets a mark and moves nothing. Values are kept in an array, for the reason given in `slots.ts`.
  *
  * Invariants: `usedBytes <= bytesMax`, and at most `countMax` values.
  */
@@ -47,7 +47,7 @@ export class SecondChanceCache<Key extends string | number, Value> {
     return kept.value;
   }
 
-  /** @param bytes what keeping it costs, at most what the cache has */
+  /** @param bytes the memory cost of the entry, at most the size of the cache */
   set(key: Key, value: Value, bytes: number): void {
     assert(bytes <= this.#bytesMax, "what is kept fits into the cache");
     this.delete(key);
@@ -64,7 +64,7 @@ export class SecondChanceCache<Key extends string | number, Value> {
     this.#places.release(place);
   }
 
-  /** Ends: something is there, and the hand takes the mark away from what it does not drop. */
+  /** Terminates, because the cache is not empty and the hand clears the mark of each entry that it keeps. */
   #dropOne(): void {
     for (;;) {
       if (this.#hand >= this.#places.values.length) this.#hand = 0;

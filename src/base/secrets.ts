@@ -1,19 +1,22 @@
-/** What a message may say of a text that holds secrets, or may be one by mistake: what it is, never what is in it. */
+/**
+ * Helpers for messages about text that holds secrets, or may be a secret by mistake. They describe the text and never
+ * quote it.
+ */
 
-/** A token of hutch, or a key of 32 bytes as files of keys have it. */
+/** Matches a hutch token, or a key of 32 bytes in the format of key files. */
 const SECRET = /\bhutch_[\w-]{20,}|[A-Za-z0-9+/]{43}=/g;
 
-/** The text with dots in the place of what looks like a secret. */
+/** Replaces everything that looks like a secret with dots. */
 export function withoutSecrets(text: string): string {
   return text.replace(SECRET, "...");
 }
 
-/** What a parser says of a text, without the part of the text that it shows. */
+/** A parser's error message without the input that it quotes. */
 export function withoutQuotes(message: string): string {
   return message.replace(/:? ?".*"/s, "");
 }
 
-/** What a file is that was taken for another one; "" for what nobody can tell. */
+/** Describes a file that was mistaken for another kind; "" if its kind is not recognised. */
 export function kindOfFile(text: string): string {
   const trimmed = text.trim();
   if (/^"?hutch_[\w-]+"?$/.test(trimmed)) return "a token itself";

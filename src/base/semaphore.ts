@@ -1,4 +1,4 @@
-/** Lets so many tasks run at once; the others wait in the order in which they came, and the caller bounds how many. */
+/** Limits the number of concurrent tasks. The others wait in order of arrival, and the caller bounds their number. */
 export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
@@ -11,7 +11,7 @@ export class Semaphore {
     return this.#waiting.length;
   }
 
-  /** Settles when the caller has a place. */
+  /** Settles when the caller has a slot. */
   take(): Promise<void> {
     if (this.#free === 0) return new Promise((resolve) => this.#waiting.push(resolve));
     this.#free--;

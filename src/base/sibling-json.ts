@@ -1,6 +1,6 @@
-/** A value, or a deletion, as nodes and their clients write it in JSON. */
+/** A value or tombstone, in the JSON form that nodes and clients use. */
 export interface SiblingJson {
-  /** It and `hlc` stand where there may be several. */
+  /** `dot` and `hlc` are present where there may be several siblings. */
   readonly dot?: string;
   readonly hlc?: string;
   readonly contentType?: string;
@@ -10,9 +10,9 @@ export interface SiblingJson {
   readonly value?: string;
   readonly valueB64?: string;
   readonly deleted?: boolean;
-  /** In place of a value that is not in memory, and comes only by itself. */
+  /** Replaces a large value, which has to be fetched separately. */
   readonly large?: boolean;
   readonly size?: number;
-  /** A `PATCH` changes a part of it. */
+  /** True for a CRDT, which `PATCH` changes. */
   readonly merged?: boolean;
 }

@@ -1,21 +1,21 @@
 /**
- * Collections for what comes and goes with every request.
+ * Collections for objects that are added and removed with every request.
  *
- * A `Set` or `Map` of JavaScriptCore that turns over leaves its old tables behind, and each points to the next one.
- * Once such a table has grown old, every collection of young objects takes all later tables, and whatever was ever in
- * them, for alive: tens of thousands of finished requests, and a pause each time. An array has no successor. So the
- * things lie in an array; a freed place is used again, and a `Map` holds numbers at most.
+ * A JavaScriptCore `Set` or `Map` with high turnover leaves its old tables behind, and each points to the next one.
+ * Once such a table is in the old generation, every young-generation collection treats all later tables and their
+ * former contents as live. That retains tens of thousands of finished requests, and causes a pause each time. An array
+ * has no such chain, so the objects are kept in an array whose freed slots are reused, and a `Map` holds only numbers.
  *
- * Both grow to the most that were in them at once, and let go of that when they are empty.
+ * Both collections grow to their peak size, and release that memory when they become empty.
  */
 
-/** What may be in a `SlotSet`; it knows its place, so that nothing has to be looked up. */
+/** An item of a `SlotSet`. It stores its own slot, so no lookup is needed. */
 export interface Slotted {
-  /** -1 while it is in none. Only the set writes it. */
+  /** -1 while the item is in no set. Only the set writes it. */
   slot: number;
 }
 
-/** Places that are given out, taken back and given out again. */
+/** An array whose slots are allocated, freed and reused. */
 export class Places<Value> {
   readonly values: (Value | undefined)[] = [];
   readonly #free: number[] = [];

@@ -1,9 +1,8 @@
 /**
- * Times, sizes, switches and words as people write them. One grammar for flags, variables, files, headers, queries,
- * tables and JSON: what one of them takes, all take. What can be meant in two ways is not taken: a comma in a number,
- * `5M` for a time.
+ * Parses durations, sizes, switches and words as users write them. Flags, variables, files, headers, queries, tables
+ * and JSON all use this one grammar. Ambiguous input is rejected, such as a comma in a number or `5M` for a duration.
  *
- * Every function returns `undefined` for what is none of its kind; the caller knows what was asked for and says so.
+ * Every function returns `undefined` for invalid input. The caller knows the context, and reports the error.
  */
 
 const SECOND_MS = 1000;
@@ -16,19 +15,19 @@ const TIME_UNITS: readonly { readonly ms: number; readonly names: RegExp }[] = [
   { ms: 7 * DAY_MS, names: /^(?:w|weeks?)$/i },
   { ms: DAY_MS, names: /^(?:d|days?)$/i },
   { ms: HOUR_MS, names: /^(?:h|hrs?|hours?)$/i },
-  // A capital M alone is a month elsewhere.
+  // A capital M alone means a month in other programs.
   { ms: MINUTE_MS, names: /^(?:m|[Mm][Ii][Nn]s?|[Mm]inutes?|MINUTES?)$/ },
   { ms: SECOND_MS, names: /^(?:s|secs?|seconds?)$/i },
   { ms: 1, names: /^(?:ms|msecs?|milliseconds?)$/i },
 ];
-/** Longer texts are none of ours. */
+/** No valid input is longer. */
 const TEXT_LENGTH_MAX = 64;
 const TIME_PART = /\s*(\d{1,15}(?:\.\d{1,9})?)\s*([A-Za-z]+)\s*/y;
 
 /**
  * Milliseconds of `90s`, `5 min`, `1h30m`, `1.5 h`, `2W` or `0`.
  *
- * @param bareMs what a number without a unit counts; without it only `0` needs none
+ * @param bareMs the unit of a number without one; if it is absent, only `0` may omit the unit
  */
 export function parseDurationMs(text: string, bareMs?: number): number | undefined {
   const trimmed = text.trim();
@@ -89,10 +88,10 @@ export function parseSwitch(text: string): boolean | undefined {
   return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
 }
 
-/** Other names of words that are known elsewhere. */
+/** Synonyms that other programs use. */
 const SYNONYMS: Readonly<Record<string, string>> = { warning: "warn", err: "error" };
 
-/** That one of `words` which `text` is, in any letter case. */
+/** The one of `words` that matches `text`, in any letter case. */
 export function parseWord<const Word extends string>(
   text: string,
   words: readonly Word[],
@@ -102,7 +101,7 @@ export function parseWord<const Word extends string>(
   return words.find((word) => [typed, meant].includes(word.toLowerCase()));
 }
 
-/** What a variable says, without the quotes and the CR that some readers of `.env` files leave around it. */
+/** The value of a variable, without the quotes and the CR that some readers of `.env` files leave around it. */
 export function parseVariable(raw: string): string {
   return /^\s*(["']?)(.*)\1\s*$/s.exec(raw)![2]!.trim();
 }

@@ -1,4 +1,4 @@
-/** What an error of the operating system says, for a message that names the file itself. */
+/** Extracts the reason from an operating system error, for a message that already names the file. */
 
 /** `ENOENT: no such file or directory, open 'a.csv'`. */
 const SYSTEM_MESSAGE = /^E[A-Z0-9]+: (.+?)(?:, \w+(?: '.*)?)?$/s;

@@ -1,4 +1,4 @@
-/** Which addresses are this machine itself. */
+/** Recognises the addresses of the local machine. */
 
 /** True for hosts that only this machine reaches. */
 export function isLoopback(host: string): boolean {
@@ -15,14 +15,14 @@ export function hostOfAddress(address: string): string {
   return address.replace(/:\d+$/, "");
 }
 
-/** True for what a machine listens on to be reached by all its addresses. Connecting to it connects to this machine. */
+/** True for a wildcard address, which listens on all interfaces. Connecting to it reaches the local machine. */
 export function isEverywhere(host: string): boolean {
   return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
 }
 
 /**
- * What `fetch` needs besides for an address of this machine: Bun would take it to the proxy of the environment, and
- * what `NO_PROXY` says seldom covers it. Other runtimes pass over it.
+ * The `fetch` options that bypass the proxy for a local address. Bun would use the proxy of the environment, and
+ * `NO_PROXY` seldom covers such an address. Other runtimes ignore the option.
  */
 export function pastProxy(url: string): { readonly proxy?: false } {
   const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";

@@ -1,19 +1,18 @@
 /**
- * Which trace a piece of work belongs to: W3C Trace Context, as far as a node needs it.
+ * W3C Trace Context, as far as a node needs it: the trace to which a piece of work belongs.
  *
- *   traceparent   00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01      version, trace, span that asks, flags
- *   tracestate    vendor=opaque,other=opaque                                   passed on as it came, or left out where
- *                                                                              it is none
+ *   traceparent   00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01      version, trace, calling span, flags
+ *   tracestate    vendor=opaque,other=opaque                                   passed on unchanged, or dropped if it is
+ *                                                                              malformed
  *
- * What is not of the format is as if it were not there: tracing never refuses a request.
- * (https://www.w3.org/TR/trace-context/)
+ * A malformed header is ignored, so tracing never rejects a request. (https://www.w3.org/TR/trace-context/)
  */
 
-/** Only of what is sampled: work that is not in a trace has none. */
+/** Only sampled work has a context. */
 export interface TraceContext {
   /** 32 hex digits, lower case, not all zero. */
   readonly traceId: string;
-  /** Of the span that asks: 16 hex digits, lower case, not all zero. */
+  /** The id of the calling span: 16 hex digits, lower case, not all zero. */
   readonly spanId: string;
   /** "" for none. */
   readonly state: string;
@@ -33,7 +32,7 @@ const NO_TRACE = "0".repeat(32);
 const NO_SPAN = "0".repeat(16);
 const SAMPLED = 1;
 
-/** `undefined` for what is not a traceparent. A later version may go on behind what this one knows. */
+/** Returns `undefined` for a malformed traceparent. A later version may append further fields. */
 export function parseTraceParent(text: string, state: string | null): TraceParent | undefined {
   const match = TRACE_PARENT.exec(text);
   if (match === null) return undefined;

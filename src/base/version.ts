@@ -1,4 +1,4 @@
 import manifest from "../../package.json" with { type: "json" };
 
-/** Of this program, as the changelog names it. */
+/** The version of hutch, as the changelog names it. */
 export const VERSION: string = manifest.version;

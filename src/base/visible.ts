@@ -1,10 +1,13 @@
-/** Text of others on one line of a screen: what cannot be seen is shown, not obeyed. */
+/**
+ * Prints untrusted text on one terminal line. Invisible characters are escaped, so that the terminal does not interpret
+ * them.
+ */
 
-/** Control characters, ends of lines and paragraphs, and what has no width or turns the direction of the text. */
+/** Control characters, line and paragraph separators, and zero-width and bidirectional formatting characters. */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 const SPELLED: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** `\u001b` for the escape character, as JSON has it: what was JSON before is the same JSON. */
+/** Escapes as JSON does, such as `\u001b` for the escape character, so that JSON input keeps its meaning. */
 export function visible(text: string): string {
   return text.replace(UNSEEN, (character) => SPELLED[character] ?? escaped(character));
 }

@@ -1,22 +1,23 @@
 /**
- * What sealing needs of cryptography: AES-256-GCM and HMAC-SHA-256, at once and without a promise. The same in both
- * worlds: bytes in, bytes out.
+ * The cryptographic primitives for peer traffic: AES-256-GCM and HMAC-SHA-256. They are synchronous pure functions, and
+ * the same in the real and the simulated world.
  */
 
 export const SEAL_KEY_BYTES = 32;
 export const SEAL_NONCE_BYTES = 12;
-/** What `seal` adds to a message. */
+/** The number of bytes that `seal` adds to a message. */
 export const SEAL_TAG_BYTES = 16;
 export const MAC_BYTES = 32;
 
 export interface Cipher {
   /**
-   * The message encrypted, then its tag. A nonce is used once with a key: twice gives both messages away.
+   * Returns the encrypted message, followed by its tag. A nonce must be used only once per key, because a reuse reveals
+   * both messages.
    *
-   * @param associated is not in the result, and `open` fails with any other
+   * @param associated authenticated data that is not part of the result; `open` fails if it differs
    */
   seal(key: Uint8Array, nonce: Uint8Array, associated: Uint8Array, message: Uint8Array): Uint8Array;
-  /** The message, or `undefined` where anything differs from what was sealed. */
+  /** Returns the decrypted message, or `undefined` if authentication fails. */
   open(
     key: Uint8Array,
     nonce: Uint8Array,
@@ -25,6 +26,6 @@ export interface Cipher {
   ): Uint8Array | undefined;
   /** HMAC-SHA-256. */
   mac(key: Uint8Array, message: Uint8Array): Uint8Array;
-  /** In the same time wherever they differ. */
+  /** Compares in constant time. */
   areEqual(a: Uint8Array, b: Uint8Array): boolean;
 }

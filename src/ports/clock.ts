@@ -1,24 +1,24 @@
-/** Time. The only way that anything outside `src/bun` learns what time it is or waits. */
+/** The clock. Code outside `src/bun` reads the time and waits only through this port. */
 export interface Clock {
-  /** Unix time in milliseconds; may jump in both directions. For HLC, expiry and people. */
+  /** Unix time in milliseconds, which may jump in both directions. It is used for the HLC, expiry and display. */
   wallMs(): number;
   /**
-   * Milliseconds since some instant in the past, fractional; never goes back, and stands still while the machine
-   * sleeps. For durations and deadlines.
+   * Monotonic fractional milliseconds, for durations and deadlines. This clock stops while the machine is suspended.
    */
   monoMs(): number;
   /**
-   * Milliseconds that the machine has slept since the clock was made, give or take some hundredths of a second:
-   * `monoMs` stood still then, `wallMs` did not. It may cost a look into a file. Left out where nobody can tell.
+   * The milliseconds for which the machine was suspended since the clock was created, accurate to a few hundredths of a
+   * second. `monoMs` stopped during that time, and `wallMs` did not. A call may read a file. The method is absent if
+   * the platform cannot tell.
    */
   sleptMs?(): number;
-  /** Runs `callback` once, `delayMs` from now (0 = in a later turn); a negative delay is an error of the program. */
+  /** Runs `callback` once, `delayMs` from now (0 = in a later turn). A negative delay is a programmer error. */
   after(delayMs: number, callback: () => void): Timer;
   /** Settles `delayMs` from now. */
   sleep(delayMs: number): Promise<void>;
 }
 
 export interface Timer {
-  /** The callback will not run; harmless when it already has. */
+  /** Prevents the callback from running. It has no effect if the callback has already run. */
   cancel(): void;
 }

@@ -1,6 +1,6 @@
 /**
- * How a thrown error crosses the border of a worker: structured clone keeps neither the class nor the own fields of an
- * error, so it travels as plain data and is built again on the other side.
+ * Transfers a thrown error out of a worker. Structured clone keeps neither the class nor the own fields of an error, so
+ * the error is sent as plain data and rebuilt on the other side.
  */
 import {
   CorruptionError,
@@ -36,7 +36,7 @@ export function describeError(thrown: unknown): JobFailure {
   return { ...base, code, retry, data, file: thrown.file, offset: thrown.offset };
 }
 
-/** An error of the class that was thrown, as far as a caller handles that class differently. */
+/** Rebuilds the error with its original class, for the classes that callers handle specially. */
 export function rebuildError(failure: JobFailure): Error {
   const error = errorFrom(failure);
   if (failure.stack !== undefined) error.stack = failure.stack;

@@ -1,14 +1,14 @@
-/** How much of its machine a node uses; in a simulated world nobody measures it. */
+/** Measures a node's utilization of its machine. The simulated world has no such meter. */
 export interface LoadMeter {
-  /** Since the call before. */
+  /** The usage since the previous call. */
   measure(): Usage;
-  /** Cores of the machine that had nothing to do, on average over the last minute. */
+  /** The number of idle cores of the machine, averaged over the last minute. */
   idleCores(): number;
 }
 
 export interface Usage {
-  /** Part of the time of the thread that answers; 1 where it could not do more. */
+  /** The utilization of the thread that serves requests; 1 if it is saturated. */
   readonly busy: number;
-  /** Part of the memory that the process may have, without pages of mapped files. */
+  /** The used fraction of the process's memory limit, without pages of mapped files. */
   readonly memory: number;
 }

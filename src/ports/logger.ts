@@ -1,6 +1,6 @@
 import { messageOf } from "../base/errors.ts";
 
-/** What a node tells its operator. Fields are facts (`bytes`, `file`, `ms`), never values or tokens. */
+/** The operator's log. Fields are facts (`bytes`, `file`, `ms`), and never stored values or tokens. */
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 /** `event` is a stable snake_case name, such as `wal_tail_truncated`. */
@@ -11,7 +11,7 @@ export interface Logger {
   error(event: string, fields?: LogFields): void;
 }
 
-/** A logger of which `write` gets every line. */
+/** A logger that passes every line to `write`. */
 export function loggerTo(
   write: (level: keyof Logger, event: string, fields?: LogFields) => void,
 ): Logger {
@@ -25,7 +25,7 @@ export function loggerTo(
 
 export const silentLogger = loggerTo(() => undefined);
 
-/** For work that nobody waits for: what it throws is logged as `event`. Never rejects. */
+/** Runs background work that no caller awaits, and logs its error as `event`. Never rejects. */
 export async function unattended(
   logger: Logger,
   event: string,

@@ -1,9 +1,9 @@
-/** How close the process is to the end of its memory. */
+/** Reports how close the process is to its memory limit. */
 export interface MemoryPressure {
   /** New bodies should be refused. */
   readonly isOver: boolean;
-  /** What the process may have in all; left out where nobody knows. */
+  /** The memory limit of the process; absent if it is unknown. */
   readonly limitBytes?: number;
-  /** May so many more be held now? Left out where nobody looks. */
+  /** True if this many more bytes may be held now. The method is absent if memory is not monitored. */
   hasRoomFor?(bytes: number): boolean;
 }

@@ -1,4 +1,7 @@
-/** A line a minute for what may happen thousands of times: the first at once, each with how often it was since. */
+/**
+ * A rate-limited log for frequent events. It writes the first at once, and then one line a minute with the count since
+ * the previous line.
+ */
 import type { LogFields, Logger } from "./logger.ts";
 
 const EVERY_MS = 60_000;

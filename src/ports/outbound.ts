@@ -1,8 +1,8 @@
-/** Requests to other clusters. The port alone knows what this node shows them of itself. */
+/** Requests to other clusters. Only this port knows the credentials that the node presents to them. */
 export interface Outbound {
   /**
-   * POST to an address of the operator's choosing. Rejects where there is no whole answer within `timeoutMs`; a
-   * redirect is an answer, and is not followed.
+   * Sends a POST to an address that the operator has configured. Rejects if there is no complete response within
+   * `timeoutMs`. A redirect is returned as the response, and is not followed.
    *
    * @param origin such as `https://eu.example:7001`
    */

@@ -1,21 +1,21 @@
-/** What the process around a node costs and how well it keeps up; in a simulated world there is none. */
+/** Resource usage and event loop lag of the node's process. The simulated world has no such meter. */
 import type { Histogram } from "../base/metrics.ts";
 
 export interface ProcessMeter {
   /** How late timers of the event loop are. */
   readonly eventLoopLag: Histogram;
-  /** Of this program. */
+  /** The version of hutch. */
   readonly version: string;
   readonly runtime: string;
   /** Unix time in seconds. */
   readonly startSeconds: number;
-  /** Of the processor, user and system together. */
+  /** CPU time, user and system together. */
   cpuSeconds(): number;
   memory(): ProcessMemory;
   openFiles(): number;
   /** Connections to the client port. */
   openConnections(): number;
-  /** Requests of clients that are not answered yet. */
+  /** Client requests that have no response yet. */
   openRequests(): number;
 }
 

@@ -1,4 +1,4 @@
-/** Chance. Real: the operating system's generator. Simulated: a stream of the seed. */
+/** Randomness: the operating system's generator in the real world, and a seeded stream in the simulated one. */
 export interface Random {
   /** Uniform in 0..2^32-1. */
   u32(): number;

@@ -1,24 +1,24 @@
-/** A connection of a client by a protocol of bytes: what its socket and its reader are to each other. */
+/** The sending side of a client connection with a byte protocol. */
 export interface SocketOutlet {
-  /** Of the client, for the audit log; left out where there is no network. */
+  /** The client's address, for the audit log; absent if there is no network. */
   readonly address?: string;
-  /** The client takes answers more slowly than they come: none are written until `drained`. */
+  /** The client reads responses more slowly than they are produced. Nothing is written until `drained`. */
   readonly isFull: boolean;
-  /** The first `length` of `bytes`, which are the caller's again afterwards. */
+  /** Writes the first `length` of `bytes`. The caller may reuse `bytes` afterwards. */
   write(bytes: Uint8Array, length: number): void;
-  /** Once all that was written has left. */
+  /** Closes the connection after all written bytes are sent. */
   end(): void;
-  /** At once, whatever has not left. */
+  /** Closes the connection at once, and drops unsent bytes. */
   terminate(): void;
-  /** Nothing more is handed over until `resume`. */
+  /** Stops delivering received bytes until `resume`. */
   pause(): void;
   resume(): void;
 }
 
-/** Where commands go, and answers come from. */
+/** The handler of a connection, which receives commands and produces responses. */
 export interface SocketClient {
   receive(chunk: Uint8Array): void;
-  /** The outlet has taken what it was given. */
+  /** The outlet has sent its buffered bytes. */
   drained(): void;
   /** The client sends nothing more, but may still read. */
   ended(): void;

@@ -1,17 +1,18 @@
 /**
- * What goes between two nodes: ordered messages over links, and datagrams.
+ * The transport between two nodes: ordered messages over links, and datagrams.
  *
- * Links. Real: one HTTP/2 stream each way inside one connection. Simulated: a link with delay that partitions cut.
+ * A real link is one HTTP/2 stream in each direction of one connection. A simulated link has a delay, and network
+ * partitions break it.
  *
- * A link is opened by the side that wants to ask and carries messages both ways: whole, in order, each once, until it
- * ends. After that nothing is known of messages that were under way. Which node is at the other end is told by the
- * *hello* that each side sends first.
+ * The node that wants to send requests opens the link. The link carries messages in both directions, whole, in order
+ * and exactly once, until it ends. After that, the fate of messages in flight is unknown. Each side first sends a
+ * handshake, the *hello*, which identifies the node.
  */
 
-/** `host:port`, as people write it; `[v6]:port` for IPv6. */
+/** `host:port`, or `[v6]:port` for IPv6. */
 export type PeerAddress = string;
 
-/** A longer message is not sent, and ends the link when it comes in; nothing is allocated for it. */
+/** A longer message is never sent. Receiving one ends the link, before any memory is allocated for it. */
 export const MESSAGE_BYTES_MAX = 80 * 1024 * 1024;
 export const HELLO_BYTES_MAX = 4096;
 
@@ -19,29 +20,31 @@ export interface Link {
   /** Bytes accepted by `send` and not yet taken by the network. */
   readonly bufferedBytes: number;
   readonly isOpen: boolean;
-  /** Names that the certificate of the other side vouches for; undefined where links have none. */
+  /** The names in the other side's verified certificate; undefined for links without TLS. */
   readonly certified?: readonly string[] | undefined;
-  /** Better replaced by a new link when nothing is under way on it; left out for one that lasts. */
+  /** The link should be replaced when it is idle. The field is absent for a link that never needs that. */
   readonly isWorn?: boolean;
-  /** Takes the bytes over: the caller never touches them again. After the end it does nothing. */
+  /**
+   * Takes ownership of the bytes, so the caller must not touch them again. It does nothing after the link has ended.
+   */
   send(message: Uint8Array): void;
   /** Ends the link on both sides; `ended` is called on both, here before `close` returns. */
   close(): void;
 }
 
-/** What the owner of one end hears. */
+/** The events of one end of a link. */
 export interface LinkEvents {
-  /** The bytes are the receiver's to keep. */
+  /** The receiver may keep the bytes. */
   message(bytes: Uint8Array): void;
-  /** Once, last. */
+  /** Called once, as the last event. */
   ended(reason: string): void;
 }
 
-/** The other side does not want us (421 wrong cluster, 426 version, 409 duplicate node id, 503 not now). */
+/** The other side has rejected the link (421 wrong cluster, 426 version, 409 duplicate node id, 503 not now). */
 export class LinkRefusedError extends Error {
   override readonly name = "LinkRefusedError";
   readonly status: number;
-  /** What the other side gave as its reason, as bytes of its protocol. */
+  /** The reason that the other side gave, in the encoding of its protocol. */
   readonly body: Uint8Array;
 
   constructor(status: number, body: Uint8Array) {
@@ -67,7 +70,7 @@ export interface RefusedLink {
 export interface Transport {
   /**
    * Opens a link. `open` is called with it once, before the first message, and before the promise settles with the
-   * other side's hello. Rejects with `LinkRefusedError`, or with any other error where nobody could be reached within
+   * other side's hello. Rejects with `LinkRefusedError`, or with any other error if the peer is not reachable within
    * `timeoutMs`.
    */
   connect(
@@ -77,11 +80,11 @@ export interface Transport {
     open: (link: Link) => LinkEvents,
   ): Promise<Uint8Array>;
   /**
-   * The numeric addresses that `to` stands for, first the one that `connect` takes. Rejects where no resolver knows
-   * any. Left out where addresses have no names.
+   * Resolves `to` to its numeric addresses, starting with the one that `connect` uses. Rejects if the name does not
+   * resolve. The method is absent if the transport has no host names.
    */
   locate?(to: PeerAddress, timeoutMs: number): Promise<readonly PeerAddress[]>;
-  /** What answers at our address; before the first call everybody is refused with 503. */
+  /** Sets the handler for incoming links. Until the first call, all links are rejected with HTTP 503. */
   onConnect(
     accept: (
       hello: Uint8Array,
@@ -93,11 +96,14 @@ export interface Transport {
   close(): Promise<void>;
 }
 
-/** What a node needs to be one of several; bound to the node's peer address (TCP and UDP, one port) when it is made. */
+/**
+ * The ports that a node needs to be part of a cluster. They are bound to its peer address (TCP and UDP, one port) on
+ * creation.
+ */
 export interface PeerPorts {
   readonly transport: Transport;
   readonly datagrams: Datagrams;
-  /** What they count besides, for `/metrics`. */
+  /** Defines their additional metrics for `/metrics`. */
   readonly defineMetrics?: (metrics: import("../base/metrics.ts").Metrics) => void;
 }
 
@@ -107,19 +113,19 @@ export const DATAGRAM_BYTES_MAX = 1400;
 export interface DatagramCounters {
   sent: number;
   received: number;
-  /** Sends that the system refused, also when they were repeated. */
+  /** Sends that the operating system refused, even after retries. */
   failed: number;
 }
 
-/** UDP, as far as gossip needs it: small messages that may be lost, doubled or come late. */
+/** UDP, as far as gossip needs it: small messages that may be lost, duplicated or delayed. */
 export interface Datagrams {
   readonly counters: Readonly<DatagramCounters>;
   /**
-   * Never throws: what cannot be sent is counted and forgotten. At most `DATAGRAM_BYTES_MAX` bytes, which are copied or
-   * sent before it returns.
+   * Never throws: a datagram that cannot be sent is counted and dropped. It has at most `DATAGRAM_BYTES_MAX` bytes,
+   * which are copied or sent before the call returns.
    */
   send(to: PeerAddress, bytes: Uint8Array): void;
-  /** One receiver; `bytes` are valid only during the call. `from` is what the network says: nobody's identity. */
+  /** Sets the only receiver. `bytes` is valid only during the call. `from` is the unauthenticated source address. */
   onReceive(receive: (bytes: Uint8Array, from: PeerAddress) => void): void;
   close(): void;
 }

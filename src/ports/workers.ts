@@ -1,20 +1,20 @@
 /**
- * Work that must not run on the loop (flush, compaction, scrub). A job is plain data (structured clone; shared
- * memory stays shared), its result too. Kinds and their functions are a table that the composition root hands over.
+ * Runs work that must not block the event loop (flush, compaction, scrub). A job and its result are plain data
+ * (structured clone; shared memory stays shared). The composition root supplies the table of job kinds and their
+ * functions.
  *
- * Lanes: jobs of one lane run one after the other, lanes run side by side, so that a flush never waits for a
- * compaction.
+ * Jobs of one lane run sequentially, and lanes run in parallel, so a flush never waits for a compaction.
  */
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
 
-/** What a job may touch inside its worker. */
+/** The ports that a job may use inside its worker. */
 export interface JobEnvironment {
   readonly disk: Disk;
   readonly clock: Clock;
 }
 
-/** `job` is checked by nobody: both sides are the same program. */
+/** `job` is not validated, because both sides are the same program. */
 export type JobFunction<Job, Result> = (environment: JobEnvironment, job: Job) => Promise<Result>;
 
 /** The table is heterogeneous; each caller knows the types of its kind. */
@@ -23,7 +23,10 @@ export type JobTable = Readonly<
 >;
 
 export interface Workers {
-  /** Starts a worker for every lane, so that later jobs need no descriptors. What fails is left to the first job. */
+  /**
+   * Starts a worker for every lane, so that later jobs need no new file descriptors. A failure surfaces in the first
+   * job.
+   */
   prepare(): Promise<void>;
   /**
    * Runs one job. A thrown error arrives with its `message`, `name`, and the fields of `DiskError` and `HutchError`.

@@ -1,15 +1,15 @@
 /**
-* Broken promises: the closed family of errors that `hutch` throws.
+* The closed family of errors that `hutch` throws.
 *
-* Every error has a stable `code` (those of docs/rest.md, and the start-up codes below), says
-* whether trying again can help (`retry`), and carries its own data. One table says what each code is over HTTP, one
-* in `cli/console/exit-codes.ts` what the program exits with.
+* Every error has a stable `code` (those of docs/rest.md, and the start-up codes below), says whether a retry can help
+* (`retry`), and carries its own data. A table in this file maps each code to an HTTP status, and one in
+* `cli/console/exit-codes.ts` maps it to an exit code.
 *
 * Messages read: attempted action, value in quotes, colon, current state, desired state; no final period.
 */
 /** `safe`: nothing was done, try again. `safe-with-idempotency-key`: the outcome is unknown. `no`: it cannot work. */
 export type Retry = "safe" | "safe-with-idempotency-key" | "no";
-/** By the codes that such a client can see. Frozen: clients match on them. */
+/** The codes that REST clients can see. Frozen: clients match on them. */
 export declare const PROBLEM_KINDS: {
 	readonly "bad-key": {
 		readonly status: 400;
@@ -261,17 +261,17 @@ export declare const REST_CODES: readonly RestCode[];
 export declare const PROCESS_CODES: readonly ["usage", "bad-config", "node-unreachable", "port-in-use", "data-dir-in-use", "data-dir-unusable", "permission-denied", "data-refused", "io-error", "disk-stuck"];
 /** Codes that only the client library throws. */
 export declare const CLIENT_CODES: readonly ["siblings", "bad-value", "lease-lost"];
-/** Codes that only nodes say to each other; `internal` to everybody else. */
+/** Codes that only nodes send to each other. Clients see them as `internal`. */
 export declare const PEER_CODES: readonly ["not-owner", "bad-dot", "suspect-state"];
 export type RestCode = keyof typeof PROBLEM_KINDS;
 export type ProcessCode = (typeof PROCESS_CODES)[number];
 export type ClientCode = (typeof CLIENT_CODES)[number];
 export type PeerCode = (typeof PEER_CODES)[number];
 export type ErrorCode = RestCode | ProcessCode | ClientCode | PeerCode;
-/** What follows from the code; `no` for those that no client of the REST interface sees. */
+/** The default `retry` of a code; `no` for codes that REST clients never see. */
 export declare function retryOf(code: ErrorCode): Retry;
 export interface HutchErrorOptions {
-	/** Where this error says something else than its code. */
+	/** Overrides the default of the code. */
 	readonly retry?: Retry;
 	/** Machine-readable facts, shown to the client as members of the problem document. */
 	readonly data?: Readonly<Record<string, unknown>>;
@@ -285,7 +285,7 @@ export declare class HutchError extends Error {
 	readonly data: Readonly<Record<string, unknown>>;
 	constructor(code: ErrorCode, message: string, options?: HutchErrorOptions);
 }
-/** Stored bytes do not verify. Never answered as "absent" and never with the bytes themselves. */
+/** Stored bytes fail their checksum. Such a key is never reported as absent, and the bytes are never returned. */
 export declare class CorruptionError extends HutchError {
 	override readonly name = "CorruptionError";
 	/** File name inside the data directory. */
@@ -294,7 +294,7 @@ export declare class CorruptionError extends HutchError {
 	readonly offset: number;
 	constructor(message: string, file: string, offset: number, cause?: unknown);
 }
-/** What `work` returns; `undefined` where it throws an error of this kind. */
+/** Returns the result of `work`, or `undefined` if it throws an error of this kind. */
 export declare function attempt<Result>(kind: abstract new (...parts: never[]) => Error, work: () => Result): Result | undefined;
 /** The message of anything that was thrown. */
 export declare function messageOf(thrown: unknown): string;
