@@ -70,7 +70,7 @@ const machineName: Kind<string> = {
   read: (raw) =>
     isEverywhere(String(raw))
       ? new Complaint(
-          "host is the name of this machine, for placing copies; to be reached at all " +
+          "host is the name of this machine, for placing replicas; to be reached at all " +
             "addresses, set listen to 0.0.0.0:7001",
         )
       : label("NAME").read(raw),
@@ -96,226 +96,240 @@ const loopback = (port: number) => ({ host: "127.0.0.1", port });
 // prettier-ignore
 export const KNOBS = {
   preset: knob("node", choice("local", "lan", "wan"), "lan",
-    "Starting point for timings between nodes: local (one machine, quick drills), lan (one site), wan (several " +
-    "sites). Any knob set by itself wins over it."),
+    "Defaults for the timings between nodes: local (one machine), lan (one site) or wan (several sites). An " +
+    "explicit setting overrides the preset."),
   nodeId: knob("node", label("ID"), "n1",
-    "Name of this node, unique in its cluster; what X-Node and /v1/cluster/nodes show."),
+    "The node's unique name. It appears in X-Node and in /v1/cluster/nodes."),
   cluster: knob("node", label("NAME"), "hutch",
-    "Name of the cluster. Nodes with different names never talk to each other."),
+    "The name of the cluster. Nodes with different cluster names refuse each other."),
   listen: knob("node", address(), loopback(7001),
-    "Where clients connect (HTTP). Anything but loopback needs auth-tokens, or insecure-bind-public."),
+    "The HTTP address for clients. An address other than loopback needs auth-tokens or insecure-bind-public."),
   peer: knob("node", address(), loopback(7101),
-    "Where other nodes connect (TCP and UDP, the same port). Must differ from listen."),
+    "The address for other nodes. TCP and UDP use the same port, which must differ from that of listen. An address " +
+    "other than loopback needs cluster-key-file or insecure-bind-public."),
   redisPort: knob("node", count(0, 65_535), 0,
-    "Where clients of Redis connect (RESP), at the host of listen and with its tokens and certificate; 6379 is what " +
-    "they look for. 0: nowhere."),
+    "The port for Redis clients (RESP), usually 6379. It uses the host, tokens and certificate of listen. 0 turns " +
+    "it off."),
   redisBuckets: knob("node", list("BUCKET,...", 1024, bucketOf, "the name of a bucket"), "",
-    "Buckets that clients of redis-port know as databases 0, 1, 2 and so on. Empty: app, and app.db1 to app.db15."),
+    "The buckets that Redis clients see as databases 0, 1, 2 and so on. Empty means app, and app.db1 to app.db15."),
   advertise: knob("node", optionalAddress(), "",
-    "Where other nodes reach this one, where that is not the address of peer: behind address translation, in a " +
-    "container. Empty: the address of peer."),
+    "The address at which other nodes reach this node, for example behind NAT or in a container. Empty means the " +
+    "address of peer."),
   advertiseClient: knob("node", optionalAddress(), "",
-    "Where clients reach this node, where that is not the address of listen; what /v1/cluster/nodes tells them. " +
-    "Empty: the address of listen."),
+    "The address at which clients reach this node, as /v1/cluster/nodes reports it. Empty means the address of " +
+    "listen."),
   insecureBindPublic: knob("node", toggle(), false,
-    "Allow listen without auth-tokens, and peer without a key or certificates of the cluster, on addresses that " +
-    "other machines reach. Everybody who reaches the port can read and delete everything; logged every minute."),
+    "Allows a non-loopback listen without auth-tokens, and a non-loopback peer without cluster-key-file. Anyone who " +
+    "reaches the port can then read and delete all data. The node logs a warning every minute."),
   dataDir: knob("node", text("DIR", /^[^\0]*$/, "a path"), "",
-    "Where the data live; created when its parent is there. Empty: .hutch/NODE-ID in the working directory, parent " +
-    "included. One process at a time."),
+    "The data directory. Only one process can use it at a time. The node creates it if its parent exists. Empty " +
+    "means .hutch/NODE-ID in the working directory."),
   cores: knob("node", coreCount, 1,
-    "Nodes to run on this machine. All answer clients at listen, each on one core, and have ports of their own " +
-    "behind those of listen and peer. auto: as many as there are cores."),
+    "Nodes to run on this machine. Each uses one core. All accept clients at listen, and each has its own ports " +
+    "above those of listen and peer. With auto, there is one node for each core."),
   seeds: knob("node", addresses(64), [],
-    "Peer addresses of nodes of the cluster. The first of them founds a new cluster when all have answered; all " +
-    "nodes get the same list. Empty: a cluster of one."),
-  dc: knob("node", label("NAME"), "dc1", "Data centre of this node: copies of a key are spread over these first."),
-  rack: knob("node", label("NAME"), "rack1", "Rack of this node: copies are spread over these next."),
+    "Peer addresses of the cluster. Give all nodes the same list. The first seed creates a new cluster once all " +
+    "seeds have responded. Empty means a single-node cluster."),
+  dc: knob("node", label("NAME"), "dc1",
+    "The data centre of this node. Replicas are spread over data centres first."),
+  rack: knob("node", label("NAME"), "rack1",
+    "The rack of this node. Replicas are spread over racks second."),
   host: knob("node", machineName, "host1",
-    "Machine of this node: no two copies of a key share one while there are enough. Give nodes on one machine the " +
-    "same."),
+    "The machine of this node. Replicas of a key are placed on different machines if there are enough. Give all " +
+    "nodes on one machine the same name."),
   weight: knob("node", count(1, 1000), 1,
-    "Share of the partitions that this node takes, relative to the others. Higher: more data and more requests."),
+    "This node's share of the partitions, relative to the other nodes. A higher weight means more data and more " +
+    "requests."),
   partitions: knob("node", powerOfTwo(16, 65_536), 256,
-    "Number of partitions of the ring; only at the creation of a cluster, fixed for ever. More: finer balance for " +
-    "many nodes, more bookkeeping for each."),
+    "The number of partitions, which is fixed when the cluster is created. More partitions balance a large cluster " +
+    "better, and cost more bookkeeping."),
   rejoin: knob("node", choice("refuse", "rebuild"), "refuse",
-    "What a node does that was away longer than max-absence: refuse to start, or rebuild from its peers, taking " +
-    "its own data as candidates only."),
+    "What a node does after it was down for longer than max-absence: refuse to start, or rebuild from the other " +
+    "replicas. A rebuild treats the node's own data as unconfirmed."),
   forkCluster: knob("node", text("NAME", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/,
     "1 to 63 letters, digits, dots, dashes or underscores"), "",
-    "Start a copied data directory as part of a separate cluster, for example to rehearse a restore. Copies with " +
-    "the same NAME find each other through seeds, never contact the original nodes, and have no links. Refused on " +
-    "a directory that is not a copy. Empty: the node stays in the cluster of its data directory."),
+    "Starts a copied data directory as part of a separate cluster, for example to rehearse a restore. Copies with " +
+    "the same NAME find each other through seeds, never contact the original nodes, and have no links. It is " +
+    "refused on a directory that is not a copy. Empty keeps the node in the cluster of its data directory."),
   replace: knob("node", text("NODE", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/, "a node's name"), "",
-    "Take the place of this dead node. Empty: of nobody."),
+    "The dead node whose partitions this new node takes over."),
   joins: knob("node", choice("apply", "stage"), "apply",
-    "What becomes of a node that joins through this cluster: a layout with it is applied at once, or only staged " +
-    "for somebody to look at and apply (`hutch layout`)."),
+    "What happens when a node joins: the new layout is applied at once, or staged until an operator runs `hutch " +
+    "layout apply`."),
 
   n: knob("replication", count(1, 15), 3,
-    "Copies of each key (N), for buckets that do not say. More: survives more failures, costs disk and write " +
-    "traffic. A cluster with fewer nodes keeps as many as it has, a node alone one."),
+    "The number of replicas for which the layout is balanced. It does not set the replication factor, which is the " +
+    "bucket property n and 3 by default."),
   r: knob("replication", count(0, 15), 0,
-    "Copies that must answer a read (R) unless the request or bucket says; at most n. 0: a quorum. r + w > n makes " +
-    "reads see the last acknowledged write."),
+    "Has no effect, and is accepted so that existing configurations still load. Set the read quorum with the bucket " +
+    "property consistency or the header X-Consistency."),
   w: knob("replication", count(0, 15), 0,
-    "Copies that must acknowledge a write (W) unless the request or bucket says; at most n. 0: a quorum. Higher: " +
-    "safer and slower, and less available."),
+    "Has no effect, and is accepted so that existing configurations still load. Set the write quorum with the " +
+    "bucket property consistency or the header X-Consistency."),
 
   requestTimeoutMs: knob("requests", duration("1ms", "10m"), ms("2s"),
-    "Time for one request that brings no X-Timeout. Longer: rides out slow disks; clients wait longer for an " +
-    "error. At most request-timeout-max."),
+    "The time limit of a request without X-Timeout. A longer one tolerates slow disks, but delays errors. It must " +
+    "not exceed request-timeout-max."),
   replicaTimeoutMs: knob("requests", duration("1ms", "10m"), ms("500ms"),
-    "Time for one replica to answer one read or write, for each MiB of a larger value. Shorter: a stalled node costs " +
-    "less; too short: slow disks look like dead ones. Never more than the request has left."),
+    "The time that a replica has for one read or write, per MiB of a larger value. A shorter one makes a stalled " +
+    "node cost less, but can make a slow disk look like a failure. The request's own time limit caps it."),
   requestTimeoutMaxMs: knob("requests", duration("1ms", "10m"), ms("60s"),
-    "The longest X-Timeout that is accepted. Part of the relation that keeps deletes deleted: see gc-delay."),
+    "The longest X-Timeout that a client may ask for. It limits how short gc-delay can be."),
   keyBytesMax: knob("requests", size("1", "1KiB"), 256,
-    "Longest key that may be made; longer ones that are there stay usable. Longer keys make indexes larger."),
+    "The maximum length of a new key. Existing longer keys stay usable. Longer keys make indexes larger."),
   redisKeyBytesMax: knob("requests", size("1", "1KiB"), 1024,
-    "Longest key that a command of Redis may write. Where only key-bytes-max is set, that holds for commands too."),
+    "The maximum length of a key that a Redis command writes. If only key-bytes-max is set, that limit applies to " +
+    "Redis commands too."),
   valueBytesMax: knob("requests", size("1", "1TiB"), bytes("1TiB"),
-    "The most that a bucket's valueBytesMax (1 MiB unless set) may be raised to. Up to 16 MiB a request in flight " +
-    "may hold this much memory; in buckets that allow more, values above 1 MiB come and go in pieces."),
+    "The upper bound for the bucket property valueBytesMax, which is 1 MiB by default. A request holds a value of " +
+    "up to 16 MiB in memory. Buckets that allow more stream values above 1 MiB in chunks."),
   idleTimeoutMs: knob("requests", duration("1s", "255s"), ms("75s"),
-    "A connection that sends nothing for this long is closed, in the middle of a request too. Longer than a proxy " +
-    "in front keeps its own (60 s as a rule), or it meets a closed one now and then. Whole seconds."),
+    "A connection that sends nothing for this long is closed, even during a request. Keep it above the idle timeout " +
+    "of any proxy in front, which is often 60 s. It counts in whole seconds."),
   memoryLimitBytes: knob("requests", size("0", "100TiB"), 0,
-    "Memory of the process besides mapped files; a large body that would take it above four fifths " +
-    "gets 503 overloaded before it is read, and beyond that every body and reads of large values do. " +
-    "0: what the control group or the machine has.", "memory-limit"),
+    "The memory available to the process, without mapped files. A large request body that would take usage above 80 " +
+    "% of it gets HTTP 503 overloaded. Beyond that, all bodies and reads of large values do. 0 means the limit of " +
+    "the cgroup or the machine.", "memory-limit"),
   shutdownTimeoutMs: knob("requests", duration("0", "10m"), ms("10s"),
-    "How long a stopping node lets requests in flight finish before it closes. 0: not at all."),
+    "How long a stopping node waits for requests in flight. 0 closes them at once."),
 
   authTokens: knob("security", path("FILE"), "",
-    "File of tokens (`hutch token create`); readable by its owner only. With it every request needs a token, but " +
-    "for health, contract and dashboard. Read again on SIGHUP. Empty: everybody may do everything."),
+    "The file of client tokens. `hutch token create` writes it, and only its owner may read it. Every request then " +
+    "needs a token, except for health checks, the OpenAPI document and the dashboard's files. SIGHUP reloads it. " +
+    "Empty turns authentication off."),
   linkTokens: knob("security", path("FILE"), "",
-    "File with a token for each cluster that buckets are linked to, a line `HOST:PORT TOKEN` each; readable by its " +
-    "owner only. Read again on SIGHUP. Empty: for clusters that let everybody in."),
+    "The file of tokens for linked clusters, with one line `HOST:PORT TOKEN` for each. Only its owner may read it. " +
+    "SIGHUP reloads it. It is not needed for clusters without authentication."),
   tlsCert: knob("security", path("FILE"), "",
-    "Certificate chain (PEM) for clients; with tls-key, and then clients connect by https only. Read again on " +
-    "SIGHUP. Empty: no TLS."),
+    "The certificate chain (PEM) for clients. It needs tls-key, and clients must then use HTTPS. SIGHUP reloads it. " +
+    "Empty turns TLS off."),
   tlsKey: knob("security", path("FILE"), "",
-    "Private key (PEM) of tls-cert; readable by its owner only."),
+    "The private key (PEM) of tls-cert. Only its owner may read the file."),
   auditLog: knob("security", path("FILE"), "",
-    "File to which a line of JSON is appended for every act of administration and every refused request, besides " +
-    "the log. Opened again on SIGHUP. Empty: the log only."),
+    "A file that gets one JSON line for each administrative action and each refused request, in addition to the " +
+    "log. SIGHUP reopens it."),
   clusterKeyFile: knob("security", path("FILE"), "",
-    "File of the cluster's keys (`hutch keys new`); readable by its owner only, the same keys on all nodes. With " +
-    "it gossip is sealed and only nodes with a key open links, which are sealed too. Read again on SIGHUP. Empty: " +
-    "every process that reaches peer is believed."),
+    "The file of cluster keys from `hutch keys new`, with the same keys on all nodes. Gossip and connections " +
+    "between nodes are then encrypted and authenticated. Only its owner may read it. SIGHUP reloads it. Empty " +
+    "trusts every process that reaches the peer port."),
   peerCert: knob("security", path("FILE"), "",
-    "Certificate chain (PEM) of this node for links with other nodes; it must name node-id. With peer-key and " +
-    "peer-ca, and then both sides of a link show one (mutual TLS 1.2 or later). Gossip has no TLS: set " +
-    "cluster-key-file too. Empty: no TLS between nodes."),
+    "This node's certificate chain (PEM) for mutual TLS between nodes, version 1.2 or later. It must name node-id, " +
+    "and needs peer-key and peer-ca. Gossip does not use TLS, so set cluster-key-file too."),
   peerKey: knob("security", path("FILE"), "",
-    "Private key (PEM) of peer-cert; readable by its owner only."),
+    "The private key (PEM) of peer-cert. Only its owner may read the file."),
   peerCa: knob("security", path("FILE"), "",
-    "Certificates (PEM) of the authorities whose nodes are believed; those of the machine are not."),
+    "The CA certificates (PEM) that sign the certificates of nodes. The system's CAs are not trusted for this."),
   hostNames: knob("security", list("NAME,...", 32, hostName, "a host name such as kv.example.org"), "",
-    "Host names that clients may ask for, besides localhost, the host of listen and of advertise-client; others " +
-    "get 421, so that no page of a stranger can reach the node under a name of its own."),
+    "The host names that clients may use besides localhost and the hosts of listen and advertise-client. Other " +
+    "names get HTTP 421, which prevents DNS rebinding."),
   allowedOrigins: knob("security", list("ORIGIN,...", 32, originOf, "an origin such as https://admin.example"), "",
-    "Origins whose pages may use the node through a browser, besides the node's own; others read nothing and get " +
-    "403 when they change something."),
+    "The origins whose web pages may use the node (CORS), besides its own. Pages of other origins cannot read " +
+    "responses, and their writes get HTTP 403."),
 
   fsync: knob("storage", choice("always", "group", "os"), "group",
-    "When a write is acknowledged. group: one sync covers all writes that came before it. always: a sync for every " +
-    "batch; slower, no safer. os: without a sync; fastest, a power loss takes the last seconds."),
+    "When a write is acknowledged. With group, one fsync covers all waiting writes (group commit). With always, " +
+    "each batch has its own, which is slower and no safer. With os, nothing waits for an fsync, and a power loss " +
+    "can take the last seconds of writes."),
   memtableBytes: knob("storage", size("4KiB", "4GiB"), bytes("64MiB"),
-    "Writes kept in memory before they become a table; never more than a sixteenth of memory-limit. Larger: fewer " +
-    "and larger tables, more memory (three times this at worst), longer recovery."),
+    "The size at which the memtable is flushed to an SSTable, at most a sixteenth of memory-limit. A larger one " +
+    "makes fewer SSTables, uses up to three times this much memory, and lengthens crash recovery."),
   memtableAgeMs: knob("storage", duration("100ms", "7d"), ms("1h"),
-    "A memtable this old becomes a table however small. Shorter: less log to replay, more small tables."),
+    "The age at which a memtable is flushed, whatever its size. A shorter one leaves less write-ahead log to " +
+    "replay, but makes more small SSTables."),
   walSegmentBytes: knob("storage", size("4KiB", "8GiB"), bytes("128MiB"),
-    "Log size at which the memtable is frozen too, as overwrites grow the log and not the table."),
+    "The size of the write-ahead log at which the memtable is flushed too. Overwrites grow the log without growing " +
+    "the memtable."),
   blockBytes: knob("storage", size("512", "1MiB"), bytes("2KiB"),
-    "Uncompressed content of a block of a table. Larger: smaller index and better compression, slower reads of one " +
-    "key."),
+    "The uncompressed size of an SSTable block. Larger blocks compress better and need a smaller index, but slow " +
+    "down point reads."),
   blobValueBytes: knob("storage", size("32", "64MiB"), bytes("64KiB"),
-    "Values from that length on lie in files of their own, and compaction does not copy them; in nodes with a bucket " +
-    "for large values. Smaller: less write work, slower reads of such values."),
+    "Values of this size or more are stored in blob files, which compaction does not copy. It applies only on nodes " +
+    "with a bucket for large values. A smaller size lowers write amplification, but slows down reads of such " +
+    "values."),
   tableVersion: knob("storage", count(1, 2), 2,
     "Version of the SSTable format that the node writes. Set 1 during an upgrade to keep the way back to the " +
     "previous release open; repair and tombstone collection then read whole partitions."),
   tableBytes: knob("storage", size("4KiB", "4GiB"), bytes("32MiB"),
-    "Size at which compaction starts the next table. Larger: fewer files, coarser compactions."),
+    "The size at which compaction starts the next SSTable. A larger one means fewer files and coarser compactions."),
   level0Trigger: knob("storage", count(1, 100), 4,
-    "Tables in level 0 that start a compaction. More: less write work, slower reads. Below level0-slowdown."),
+    "The number of level-0 SSTables that starts a compaction. A higher one lowers write amplification, but slows " +
+    "down reads. It must be below level0-slowdown."),
   level0Slowdown: knob("storage", count(2, 200), 12,
-    "Tables in level 0 at which writes are delayed by milliseconds each. Below level0-stop."),
+    "The number of level-0 SSTables at which each write is delayed by milliseconds. It must be below level0-stop."),
   level0Stop: knob("storage", count(3, 400), 20,
-    "Tables in level 0 at which writes get 503 overloaded until compaction has caught up."),
+    "The number of level-0 SSTables at which writes get HTTP 503 overloaded until compaction catches up."),
   levelBaseBytes: knob("storage", size("64KiB", "1TiB"), bytes("256MiB"),
-    "Size of level 1; each next level is ten times larger. Larger: fewer levels, larger compactions."),
+    "The size of level 1. Each further level is ten times larger. A larger base means fewer levels and larger " +
+    "compactions."),
   compactionBytesPerSecond: knob("storage", size("0", "100GiB"), bytes("64MiB"),
-    "Limit of compaction and scrub input and output while level 0 is below its slowdown. Lower: calmer reads, " +
-    "slower catching up. 0: no limit."),
+    "The I/O rate limit of compaction and scrub while level 0 is below level0-slowdown. A lower one disturbs reads " +
+    "less, but compaction catches up more slowly. 0 removes the limit."),
   scrubBytesPerSecond: knob("storage", size("64KiB", "10GiB"), bytes("8MiB"),
-    "How fast the scrub reads tables back to check them. Higher: damage is found earlier, the disk is busier."),
+    "The rate at which the scrub reads SSTables to verify them. A higher one finds damage sooner and keeps the disk " +
+    "busier."),
   scrubIntervalMs: knob("storage", duration("1s", "365d"), ms("14d"),
-    "Every table is read back and checked within this time."),
+    "The period in which the scrub aims to verify every SSTable."),
   blockCacheBytes: knob("storage", size("0", "1TiB"), bytes("32MiB"),
-    "Memory for decompressed blocks, besides what the operating system caches. Larger: faster reads of " +
-    "compressible data."),
+    "The memory for decompressed SSTable blocks, in addition to the operating system's page cache. More speeds up " +
+    "reads of compressible data."),
   cacheBytes: knob("storage", size("0", "1TiB"), bytes("256MiB"),
-    "Memory of all buckets that are caches, on this node; each says how much of it it may take. Larger: more keys " +
-    "stay; it comes on top of what the rest of the node needs. 0: no caches."),
+    "The memory for all cache buckets on this node, in addition to the rest of the node's memory. Each cache also " +
+    "has its own limit. 0 allows no caches."),
   readMode: knob("storage", choice("map", "read"), "map",
-    "How tables are read. map: through memory maps. read: by read calls; slower, for file systems whose maps " +
-    "cannot be trusted (networks)."),
+    "How SSTables are read: map uses memory maps, and read uses read calls. The latter is slower, but suits network " +
+    "file systems."),
   diskReserveBytes: knob("storage", size("0", "100TiB"), 0,
-    "Free space below which writes get 507 disk-full; reads go on. " +
-    "0: the larger of 5 % of the disk and what flush and compaction need.", "disk-reserve"),
+    "The free disk space below which writes get HTTP 507 disk-full, while reads continue. 0 means 5 % of the disk, " +
+    "or the space that flush and compaction need if that is more.", "disk-reserve"),
   syncStuckMs: knob("storage", duration("100ms", "1h"), ms("30s"),
-    "A sync that takes longer makes the node give up its disk and stop (exit 75). " +
-    "Longer: rides out slow disks; writes hang meanwhile.", "sync-stuck"),
+    "If an fsync takes longer, the node treats its disk as failed and stops with exit code 75. A longer time " +
+    "tolerates slow disks, but writes hang meanwhile.", "sync-stuck"),
 
   gossipIntervalMs: knob("cluster", duration("10ms", "1m"), ms("1s"),
-    "Time between two probes of other nodes. Shorter: failures are seen earlier, more traffic."),
+    "The time between two gossip probes. A shorter one detects failures sooner and causes more traffic."),
   hintWindowMs: knob("cluster", duration("0", "30d"), ms("3h"),
-    "How long after a node went away writes for it are kept as hints. Longer: less to repair when it is back, more " +
-    "disk. 0: no hints."),
+    "How long after a node went down its writes are still kept as hints (hinted handoff). A longer one leaves less " +
+    "for anti-entropy and takes more disk space. 0 turns hints off."),
   hintTtlMs: knob("cluster", duration("1s", "30d"), ms("3h"),
-    "Age at which an undelivered hint is dropped, where this node has a copy of its own. A hint that is the only " +
-    "copy here stays until it is delivered. Part of the relation of gc-delay."),
+    "The age at which an undelivered hint is dropped, if this node is itself a replica of the key. A hint on a " +
+    "fallback node stays until it is delivered. It limits how short gc-delay can be."),
   hintBytesMax: knob("cluster", size("0", "1TiB"), bytes("256MiB"),
-    "Most that is kept as hints for one node; beyond it repair does the work."),
+    "The most hint data that is kept for one node. Anti-entropy delivers the writes beyond it."),
   hintReplayDelayMs: knob("cluster", duration("0", "1h"), ms("2s"),
-    "How long a node that serves must be back before its hints are sent. A node that is syncing asks for its hints " +
-    "and gets them at once."),
+    "How long a serving node must be up again before its hints are sent. A syncing node asks for its hints and gets " +
+    "them at once."),
   repairIntervalMs: knob("cluster", duration("1s", "90d"), ms("1h"),
-    "Every partition is compared with its other owners within this time. Shorter: copies agree earlier, more " +
-    "background reading."),
+    "The period in which anti-entropy aims to compare every partition with its other replicas. A shorter one makes " +
+    "replicas converge sooner and causes more background reads."),
   driftMaxMs: knob("cluster", duration("100ms", "1h"), ms("10s"),
-    "How far the clocks of two nodes may be apart before messages are refused. Part of the relation of gc-delay."),
+    "The largest tolerated clock skew between two nodes. Beyond it they refuse each other's messages. It limits how " +
+    "short gc-delay can be."),
   linkCheckMs: knob("cluster", duration("100ms", "1h"), ms("1m"),
-    "Time between two looks for what a linked cluster lacks. Shorter: what was lost on the way is there earlier, " +
-    "more reading."),
+    "The time between two checks for writes that a linked cluster lacks. A shorter one delivers lost writes sooner " +
+    "and causes more reads."),
   linkTimeoutMs: knob("cluster", duration("1s", "10m"), ms("30s"),
-    "How long a message to a linked cluster may be under way; older ones are refused there. Longer: for slow lines."),
+    "How long a message to a linked cluster may be in transit before that cluster refuses it. Raise it for slow " +
+    "connections."),
   gcDelayMs: knob("cluster", duration("1s", "365d"), ms("24h"),
-    "Age at which a deletion may be forgotten. Must be more than request-timeout-max + hint-ttl + drift-max, or an " +
-    "old write that is still under way would bring deleted data back."),
+    "The age at which a tombstone may be garbage-collected. It must exceed request-timeout-max + hint-ttl + " +
+    "drift-max, or a delayed write could resurrect deleted data."),
   maxAbsenceMs: knob("cluster", duration("0", "365d"), 0,
-    "A node that was away longer does not come back with its data (see rejoin). At most gc-delay. 0: as long as " +
-    "gc-delay."),
+    "The longest downtime after which a node rejoins with its data (see rejoin). It must not exceed gc-delay. 0 " +
+    "means gc-delay."),
 
   logLevel: knob("logging", choice("debug", "info", "warn", "error"), "info",
-    "The least important kind of line that is logged."),
+    "The lowest severity that is logged."),
   logFormat: knob("logging", choice("auto", "human", "json"), "auto",
-    "One line for people or one JSON object for machines. auto: human on a terminal, json elsewhere."),
+    "The format of log lines. With auto, it is human on a terminal and json elsewhere."),
   slowRequestMs: knob("logging", duration("0", "10m"), ms("1s"),
-    "A read, write or delete of one key that takes longer is logged, with what it waited for; at most five lines a " +
-    "second. 0: none is."),
+    "A single-key operation that takes longer is logged with the cause of its wait, at most five times a second. 0 " +
+    "turns this off."),
   tracesUrl: knob("logging", text("URL", /^(https?:\/\/[^\s@]+)?$/, "an http or https address without a user"), "",
-    "Where traces are sent, as OTLP over HTTP in JSON: http://127.0.0.1:4318/v1/traces. Headers for it, such as " +
-    "the key of a hosted collector, are in the variable OTEL_EXPORTER_OTLP_HEADERS. Empty: nothing is traced."),
+    "The endpoint for OpenTelemetry traces (OTLP over HTTP, JSON), such as http://127.0.0.1:4318/v1/traces. The " +
+    "variable OTEL_EXPORTER_OTLP_HEADERS adds headers, such as an API key. Empty turns tracing off."),
   tracesRatio: knob("logging", text("SHARE", /^(0(\.\d{1,6})?|1(\.0{1,6})?)$/, "a number from 0 to 1"), "0",
-    "Share of the requests without traceparent that are traced, 0 to 1; one with it is traced when its flag says " +
-    "so. Higher: more is seen, more is sent."),
+    "The sampled share of requests without traceparent, from 0 to 1. A request with traceparent is traced if its " +
+    "sampled flag is set."),
 } as const satisfies Record<string, AnyKnob>;
 
 export type KnobKey = keyof typeof KNOBS;

@@ -76,11 +76,11 @@ export function buildProgram(typed = ""): HutchCommand {
   for (const command of program.commands)
     if (command.commands.length > 0) command.helpCommand("help [command]", HELP_ABOUT);
   program.examples(
-    "hutch                        # one node, and what to try",
+    "hutch                        # run one node",
     "hutch put demo/hello world",
     "hutch get demo/hello",
-    "hutch help put               # what a command takes",
-    "hutch --help-all             # what each of them does",
+    "hutch help put               # the options of a command",
+    "hutch --help-all             # all commands with summaries",
   );
   return briefProgramHelp(program);
 }
@@ -89,10 +89,10 @@ const HELP_ABOUT = "show the help of a command";
 
 /** All commands, under the headings of the help. */
 const COMMANDS: readonly (readonly [heading: string, commands: Commands])[] = [
-  ["Run it:", RUN_COMMANDS],
-  ["Look at it:", LOOK_COMMANDS],
+  ["Run:", RUN_COMMANDS],
+  ["Monitor:", LOOK_COMMANDS],
   ["Keys and buckets:", KEY_COMMANDS],
-  ["Change and mend it:", CHANGE_COMMANDS],
-  ["Try it out:", TRIAL_COMMANDS],
+  ["Administer:", CHANGE_COMMANDS],
+  ["Test:", TRIAL_COMMANDS],
   ["Other:", OTHER_COMMANDS],
 ];

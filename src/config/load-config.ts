@@ -98,9 +98,22 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   if (broken.length > 0) throw badConfig(broken);
   if (isIpAddress(config.host))
     findings.warnings.push(
-      `${origins.host}: host ${config.host} names this machine for placing copies; listen says where clients reach it`,
+      `${origins.host}: host ${config.host} names this machine for placement; listen says where clients reach it`,
     );
+  findings.warnings.push(...replicationWarnings(config, origins));
   return { config, origins, warnings: findings.warnings };
+}
+
+/** Buckets and requests decide replication. An operator who sets `n`, `r` or `w` must not believe otherwise. */
+function replicationWarnings(config: Config, origins: LoadedConfig["origins"]): string[] {
+  const advice = {
+    n: "n does not set the replication factor; use `hutch buckets set BUCKET --n NUMBER`",
+    r: "r has no effect; use `hutch buckets set BUCKET --consistency LEVEL`",
+    w: "w has no effect; use `hutch buckets set BUCKET --consistency LEVEL`",
+  };
+  return (["n", "r", "w"] as const)
+    .filter((key) => config[key] !== KNOBS[key].default)
+    .map((key) => `${origins[key]}: ${advice[key]}`);
 }
 
 function isIpAddress(text: string): boolean {

@@ -47,7 +47,7 @@ export function openApiRoute(routes: readonly Route[]): Route {
     method: "GET",
     path: "/v1/openapi.json",
     role: "none",
-    summary: "This document",
+    summary: "Get the OpenAPI document",
     answers: { 200: "OpenAPI 3.1" },
     problems: [],
     handle,

@@ -58,15 +58,18 @@ const READ_PROBLEMS = [
 ] as const;
 const READ_ANSWERS = {
   200: "the value",
-  206: "the part of it that Range names",
+  206: "the requested byte range",
   300: "several siblings",
   304: "not modified",
 };
 const READ_QUERY_PARAMETERS = z.object({
-  explain: z.string().optional().describe("1: who holds what, instead of the value"),
-  resolve: z.string().optional().describe("lww: the newest of several siblings"),
-  dot: z.string().optional().describe("the sibling of that name"),
-  tombstones: z.string().optional().describe("drop: do not show deletions beside values"),
+  explain: z
+    .string()
+    .optional()
+    .describe("1 returns the state of each replica instead of the value"),
+  resolve: z.string().optional().describe("`lww` returns only the newest sibling"),
+  dot: z.string().optional().describe("returns the sibling with this dot"),
+  tombstones: z.string().optional().describe("`drop` hides tombstones that are siblings of values"),
 });
 
 const WRITE = {
@@ -102,12 +105,12 @@ const ONE_KEY = [
   {
     method: "PATCH",
     role: "write",
-    summary: "Change a value that merges by itself: a count, a set, fields",
-    summary64: "Change a merged value, with its key in base64url",
+    summary: "Update a counter, set or map (a CRDT; plain JSON in a strong bucket or a cache)",
+    summary64: "Update a counter, set or map whose key is given in base64url",
     headers: PATCH_HEADERS,
     responseHeaders: WRITE_RESPONSE_HEADERS,
     body: jsonBody("the change", CHANGE_BODY),
-    answers: { 200: "the value after it", 204: "the same without the value, or nothing is left" },
+    answers: { 200: "the updated value", 204: "updated, with `return=minimal` or an empty result" },
     problems: [...WRITE_PROBLEMS, ...JSON_PROBLEMS, "wrong-type", "not-implemented"],
     handle: patchKey,
   },
@@ -116,7 +119,7 @@ const ONE_KEY = [
     summary: "Delete a key",
     summary64: "Delete a key given in base64url",
     ...WRITE,
-    answers: { 204: "deleted, or not there" },
+    answers: { 204: "deleted, or already absent" },
     handle: removeKey,
   },
 ] as const;
@@ -136,7 +139,7 @@ const keyRoutes: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/kv/{bucket}",
-    summary: "Write under a new key",
+    summary: "Write a value under a generated key",
     ...WRITE,
     body: VALUE_BODY,
     answers: { 201: "written; Location has the key" },
@@ -151,7 +154,7 @@ const manyKeysRoutes: readonly Route[] = [
     role: "read",
     summary: "List keys in byte order",
     query: LIST_QUERY,
-    answers: { 200: "a page, or lines" },
+    answers: { 200: "a page of JSON, or a stream of NDJSON" },
     problems: ["bad-bucket", "bad-cursor", "not-acceptable", "unavailable", "overloaded"],
     handle: listKeys,
   },
@@ -160,7 +163,7 @@ const manyKeysRoutes: readonly Route[] = [
     path: "/v1/batch",
     role: "write",
     checksScopes: true,
-    summary: "Run many operations",
+    summary: "Run a batch of independent operations, not atomically",
     headers: BATCH_HEADERS,
     body: jsonBody("the operations", BATCH_BODY),
     answers: { 200: "a result per operation, in their order" },
@@ -171,9 +174,9 @@ const manyKeysRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/export/{bucket}",
     role: "read",
-    summary: "All keys with their causal state, as lines",
+    summary: "Export all keys with their version vectors",
     query: EXPORT_QUERY,
-    answers: { 200: "lines" },
+    answers: { 200: "a stream of NDJSON" },
     problems: ["bad-bucket", "not-acceptable", "unavailable", "overloaded"],
     handle: exportBucket,
   },
@@ -181,14 +184,14 @@ const manyKeysRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/import/{bucket}",
     role: "write",
-    summary: "Write records, or merge exported ones",
+    summary: "Import records, or merge exported ones",
     headers: IMPORT_HEADERS,
     query: IMPORT_QUERY,
     body: {
       mediaType: "application/x-ndjson",
-      description: "records: lines or arrays of JSON, a table, an export; packed by gzip too",
+      description: "NDJSON, a JSON array, CSV or an export, optionally gzipped",
     },
-    answers: { 200: "how many records were taken, and which lines were not" },
+    answers: { 200: "the number of imported records, and the lines that failed" },
     problems: ["bad-bucket", "body-timeout", "unsupported-media-type", "unsupported-encoding"],
     handle: importBucket,
   },
@@ -197,10 +200,12 @@ const manyKeysRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/watch/{bucket}",
     role: "read",
-    summary: "Changes as they happen, or since a time",
+    summary: "Stream the changes of a bucket, from now or from an earlier time",
     headers: WATCH_HEADERS,
     query: WATCH_QUERY,
-    answers: { 200: "events, or lines, until the client ends it; empty ones say nothing" },
+    answers: {
+      200: "server-sent events or NDJSON until the client disconnects; empty ones are keep-alives",
+    },
     problems: [
       "bad-bucket",
       "not-acceptable",

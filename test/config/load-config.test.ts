@@ -242,6 +242,15 @@ describe("loadConfig()", () => {
     expect(load({ flags: { host: "host7" } }).warnings).toEqual([]);
   });
 
+  test("n, r and w warn that buckets decide replication", () => {
+    expect(load({ flags: { n: "5", r: "1" }, environment: { HUTCH_W: "3" } }).warnings).toEqual([
+      expect.stringContaining("--n: n does not set the replication factor"),
+      expect.stringContaining("--r: r has no effect"),
+      expect.stringContaining("HUTCH_W: w has no effect"),
+    ]);
+    expect(load({ flags: { n: "3", r: "0", w: "0" } }).warnings).toEqual([]);
+  });
+
   test("an unknown variable close to a knob is an error, any other a warning", () => {
     expect(errorsOf({ environment: { HUTCH_MEMTABLE_BYTE: "1" } })).toEqual([
       "HUTCH_MEMTABLE_BYTE: unknown variable; did you mean HUTCH_MEMTABLE_BYTES?",

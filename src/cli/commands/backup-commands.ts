@@ -26,19 +26,17 @@ export function addBackups(snapshot: HutchCommand): void {
     )
     .examples("hutch snapshot verify backup-monday", "hutch snapshot verify s3://backups/hutch")
     .does(async () => verify);
-  clientCommand(snapshot, "restore <PLACE>", "bring saved keys back")
+  clientCommand(snapshot, "restore <PLACE>", "restore keys from a backup")
     .description(
       "Verifies a backup, or the newest of a series, and restores the keys that are missing or " +
-        "older. Newer values, deletions and changed properties stay, unless an option says otherwise.",
+        "older. Newer values, tombstones and changed properties stay, unless an option says otherwise.",
     )
     .option("--bucket <NAME>", "only this bucket; may be repeated", oneMore)
-    .option("--prefix <TEXT>", "only the keys that begin with it")
+    .option("--prefix <TEXT>", "only keys with this prefix")
     .option("--as <NAME>", "restore into this bucket instead")
-    .option("--undelete", "also bring back the keys that were deleted since")
-    .addOption(
-      new Option("--overwrite", "write the saved values over what is there").conflicts("undelete"),
-    )
-    .option("--dry-run", "only count")
+    .option("--undelete", "also restore keys that were deleted since")
+    .addOption(new Option("--overwrite", "also replace newer values").conflicts("undelete"))
+    .option("--dry-run", "count the keys, and write nothing")
     .addOption(jsonOption())
     .option(...YES)
     .examples(

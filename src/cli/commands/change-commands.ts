@@ -15,28 +15,29 @@ import {
   YES,
 } from "./command-parts.ts";
 
-const NO_WAIT = ["--no-wait", "do not follow it to its end"] as const;
-const ONE_NODE = ["--node <NAME>", "the node that does it (default: whichever answers)"] as const;
+const NO_WAIT = ["--no-wait", "do not wait until it finishes"] as const;
+const ONE_NODE = [
+  "--node <NAME>",
+  "the node that runs it (default: the one that responds)",
+] as const;
 const ONLY_NODES = ["--node <NAMES>", "only these nodes, with commas"] as const;
-const TOKEN_FILE = "file of tokens; without it auth-tokens of the configuration";
+const TOKEN_FILE = "token file (default: the setting auth-tokens)";
 
 export const CHANGE_COMMANDS: Commands = {
   layout(program) {
     const layout = program
       .command("layout")
-      .summary("show and change who owns what")
-      .description(
-        "Shows the layout, what is staged and how far a change is; stages changes, applies or drops them.",
-      )
+      .summary("show and change the assignment of partitions")
+      .description("Shows the layout, and stages, applies or reverts layout changes.")
       .examples(
         "hutch layout",
         "hutch layout stage --node n4 --weight 2",
         "hutch layout apply",
         "hutch layout --watch",
       );
-    viewCommand(layout, "show", "show it (what `hutch layout` alone does)", { isDefault: true })
+    viewCommand(layout, "show", "show the layout (the default)", { isDefault: true })
       .description(
-        "Shows the layout, what is staged, what that would move, and how far a change is.",
+        "Shows the layout, the staged changes, the data that they would move, and the progress of rebalancing.",
       )
       .examples("hutch layout", "hutch layout show --json | jq .preview")
       .does(async () => (await import("../admin/layout.ts")).showLayout);
@@ -46,54 +47,55 @@ export const CHANGE_COMMANDS: Commands = {
   },
 
   leave: (program) =>
-    changeCommand(program, "leave <NODE>", "let a node hand over all it holds, and go")
+    changeCommand(program, "leave <NODE>", "decommission a running node")
       .description(
-        "Lets a running node hand over all it holds to the others; then it ends, and does not start again on its data.",
+        "Decommissions a running node: it hands its data to the other nodes and exits. " +
+          "It cannot restart on that data directory.",
       )
       .examples("hutch leave n4", "hutch leave n4 --yes --no-wait")
       .does(async () => (await import("../admin/layout.ts")).leave),
 
   remove: (program) =>
-    changeCommand(program, "remove <NODE>", "remove a node that is gone for good")
+    changeCommand(program, "remove <NODE>", "remove a permanently failed node")
       .description(
-        "Removes a node that is gone for good: the others make new copies of what it held, and " +
-          "it cannot come back with its data.",
+        "Removes a permanently failed node. The other nodes re-replicate its partitions, and " +
+          "it cannot rejoin with its data.",
       )
       .examples("hutch remove n3", "hutch remove n3 --force")
       .does(async () => (await import("../admin/layout.ts")).remove),
 
   replace: (program) =>
-    changeCommand(program, "replace <NODE>", "put another node in the place of one that is gone")
+    changeCommand(program, "replace <NODE>", "replace a permanently failed node")
       .description(
-        "Puts another node, which runs and is not in the layout, in the place of one that is gone for good.",
+        "Gives the partitions of a permanently failed node to a running node that is not in the layout.",
       )
-      .requiredOption("--with <NODE>", "the node that takes its place")
+      .requiredOption("--with <NODE>", "the replacement node")
       .examples("hutch replace n3 --with n6")
       .does(async () => (await import("../admin/layout.ts")).replace),
 
   scale: (program) =>
-    clientCommand(program, "scale", "say how many nodes there should be, or make it so", {
+    clientCommand(program, "scale", "recommend a cluster size, or autoscale", {
       brief: { only: "min max per-node watch exec kubernetes url" },
     })
       .description(
-        "Says how many nodes the cluster should have, by how busy they are. With --exec or --kubernetes " +
-          "it makes them as many: once, or with --watch for as long as it runs.",
+        "Recommends a number of nodes from the load. With --exec or --kubernetes it also resizes " +
+          "the cluster: once, or continuously with --watch.",
       )
       .addOption(jsonOption())
-      .option("--watch", "again and again, until Ctrl-C")
-      .option("--min <NUMBER>", "never fewer nodes")
-      .option("--max <NUMBER>", "never more")
+      .option("--watch", "repeat until Ctrl-C")
+      .option("--min <NUMBER>", "minimum number of nodes")
+      .option("--max <NUMBER>", "maximum number of nodes")
       .option(...PER_NODE_OPTION)
       .option(...WINDOW_OPTION)
       .option(
         "--exec <PROGRAM>",
-        "run it when there should be another number. It finds HUTCH_NODES and HUTCH_WANTED in its environment",
+        "run this program to resize. It gets HUTCH_NODES and HUTCH_WANTED in its environment",
       )
-      .option("--kubernetes <statefulset/NAME>", "start and stop its pods")
-      .option("--namespace <NAME>", "of the statefulset (default: that of the pod that asks)")
+      .option("--kubernetes <statefulset/NAME>", "resize this StatefulSet")
+      .option("--namespace <NAME>", "namespace of the StatefulSet (default: that of this pod)")
       .option(
         "--kubernetes-api <URL>",
-        "where Kubernetes answers (default: where it does for pods); http://127.0.0.1:8001 with `kubectl proxy`",
+        "Kubernetes API (default: the in-cluster address); http://127.0.0.1:8001 with `kubectl proxy`",
       )
       .examples(
         "hutch scale --min 3 --max 12",
@@ -103,19 +105,18 @@ export const CHANGE_COMMANDS: Commands = {
       .does(async () => (await import("../scale/scale.ts")).scale),
 
   repair: (program) =>
-    clientCommand(program, "repair", "compare copies and repair them, or repair a data directory")
+    clientCommand(program, "repair", "run anti-entropy now, or repair a data directory")
       .description(
-        "Lets a running node compare its copies with those of the other owners and repair " +
-          "both. With --data-dir, repairs the data directory of a stopped node as far as its " +
-          "files allow.",
+        "Runs anti-entropy now: a node compares its data with the other replicas and repairs " +
+          "both sides. With --data-dir, repairs the files of a stopped node as far as possible.",
       )
-      .option("--show", "what was compared and repaired so far; starts nothing")
-      .option("--watch", "the same, again every second, until Ctrl-C")
-      .option("--all", "every node that is up, one after the other")
+      .option("--show", "show the progress so far, and start nothing")
+      .option("--watch", "refresh the progress every second, until Ctrl-C")
+      .option("--all", "repair every node that is up, one at a time")
       .option(...ONE_NODE)
       .option(...NO_WAIT)
       .option("--data-dir <DIR>", "the data directory of a stopped node instead")
-      .option("--accept-loss", "with --data-dir: even where acknowledged writes may be lost")
+      .option("--accept-loss", "with --data-dir: even if acknowledged writes may be lost")
       .addOption(jsonOption())
       .examples(
         "hutch repair",
@@ -126,7 +127,7 @@ export const CHANGE_COMMANDS: Commands = {
       .does(async () => (await import("../admin/repair.ts")).repair),
 
   maintain: (program) =>
-    clientCommand(program, "maintain", "let one node flush, compact, verify its disk or drain")
+    clientCommand(program, "maintain", "flush, compact, scrub or drain one node")
       .addArgument(
         new Argument("<WORK>", "flush, compact, scrub or drain").choices([
           "flush",
@@ -136,13 +137,12 @@ export const CHANGE_COMMANDS: Commands = {
         ]),
       )
       .description(
-        "Lets one node do now what it otherwise does by itself: flush its memory to disk, " +
-          "compact its tables, verify every byte on disk (scrub), or finish what is under way " +
-          "and take nothing new (drain).",
+        "Starts maintenance on one node: flush its memtable, compact its SSTables, verify " +
+          "their checksums (scrub), or finish the requests in flight and refuse new ones (drain).",
       )
       .option(...ONE_NODE)
       .option(...NO_WAIT)
-      .option("--yes", "do not ask (drain asks)")
+      .option("--yes", "do not ask for confirmation before a drain")
       .addOption(jsonOption())
       .examples("hutch maintain scrub", "hutch maintain drain --node n2 --yes")
       .does(async () => (await import("../admin/repair.ts")).maintain),
@@ -150,11 +150,10 @@ export const CHANGE_COMMANDS: Commands = {
   snapshot(program) {
     const snapshot = program
       .command("snapshot")
-      .summary("snapshots of the nodes' disks; backups of all buckets")
+      .summary("back up and restore, or take node snapshots")
       .description(
-        "Two ways to keep what a cluster has. `take` makes each node keep its files as they are, " +
-          "within a moment: for a lost disk, or a lost cluster. `save` writes all buckets to a " +
-          "directory or S3, key by key: for other clusters, and to bring single things back.",
+        "`save` backs up all buckets key by key to a directory or S3, for a restore into any " +
+          "cluster. `take` snapshots the files of each node, to recover a lost disk or cluster.",
       )
       .examples(
         "hutch snapshot take monday",
@@ -168,16 +167,14 @@ export const CHANGE_COMMANDS: Commands = {
   token(program) {
     const token = program
       .command("token")
-      .summary("make, show and withdraw tokens of clients")
+      .summary("create, list and revoke access tokens")
       .description(
-        "Makes, shows and withdraws tokens of clients, in the file that nodes are given as auth-tokens.",
+        "Creates, lists and revokes the access tokens in the file that the setting auth-tokens names.",
       );
     addCreate(token);
     token
       .command("list")
-      .description(
-        "Shows the tokens of the file: who, what for, until when. Never the tokens themselves.",
-      )
+      .description("Lists the ids, roles, scopes and expiry of the tokens, without their secrets.")
       .option("--file <FILE>", TOKEN_FILE)
       .option("--config <FILE>", CONFIG_OPTION)
       .addOption(jsonOption())
@@ -185,7 +182,7 @@ export const CHANGE_COMMANDS: Commands = {
       .does(async () => (await import("../admin/token.ts")).listTokens);
     token
       .command("revoke <ID>")
-      .description("Withdraws a token; a node that runs forgets it when it hears SIGHUP.")
+      .description("Revokes a token. A running node applies this on SIGHUP.")
       .option("--file <FILE>", TOKEN_FILE)
       .option("--config <FILE>", CONFIG_OPTION)
       .examples("hutch token revoke app --file tokens.json")
@@ -193,30 +190,30 @@ export const CHANGE_COMMANDS: Commands = {
   },
 
   link: (program) =>
-    clientCommand(program, "link <BUCKET>", "share a bucket with another cluster")
+    clientCommand(program, "link <BUCKET>", "replicate a bucket to another cluster")
       .description(
-        "Links a bucket of two clusters: what is written in one of them comes to the other. Each gets a copy.",
+        "Starts active-active replication of a bucket between two clusters. Each cluster gets all keys.",
       )
       .requiredOption("--with <URL>", "the other cluster; several of its nodes with commas")
-      .option("--with-token-file <FILE>", "your token there, where it is another one")
-      .option("--follow", "there it is read-only: clients write here alone")
-      .option("--merge", "also where both hold keys; each gets what the other one has deleted, too")
+      .option("--with-token-file <FILE>", "token for the other cluster, if it differs")
+      .option("--follow", "make the bucket read-only in the other cluster")
+      .option("--merge", "link although both hold keys; tombstones replicate too")
       .option(...YES)
       .examples("hutch link shop --url http://eu:7001 --with http://us:7001")
       .does(async () => (await import("../links/links.ts")).link),
 
   unlink: (program) =>
-    clientCommand(program, "unlink <BUCKET>", "share it no longer")
+    clientCommand(program, "unlink <BUCKET>", "stop replicating a bucket to another cluster")
       .description(
-        "Ends the link of a bucket at the cluster that is asked; each keeps what it has.",
+        "Removes the link of a bucket in the cluster of --url. Both clusters keep their data.",
       )
-      .requiredOption("--from <CLUSTER>", "the other one, by its name or address")
+      .requiredOption("--from <CLUSTER>", "the other cluster, by name or address")
       .option(...YES)
       .examples("hutch unlink shop --from us")
       .does(async () => (await import("../links/links.ts")).unlink),
 
   links: (program) =>
-    viewCommand(program, "links", "show which buckets other clusters have too")
+    viewCommand(program, "links", "show the replication to other clusters")
       .description("Shows the links of buckets to other clusters, as one node sees them.")
       .examples("hutch links", "hutch links --watch")
       .does(async () => (await import("../links/links.ts")).showLinks),
@@ -224,10 +221,10 @@ export const CHANGE_COMMANDS: Commands = {
   keys(program) {
     const keys = program
       .command("keys")
-      .summary("make and change the keys that nodes share")
+      .summary("create and rotate the cluster keys")
       .description(
-        "Makes and changes the file with the cluster's keys (cluster-key-file): the first seals, all open, at most " +
-          "3. After each step give every node the file and send SIGHUP; only then take the next one.",
+        "Manages the up to 3 keys in cluster-key-file. The first encrypts, and all decrypt. After " +
+          "each step, copy the file to every node and send SIGHUP before the next step.",
       )
       .examples(
         "hutch keys new --file cluster.keys",
@@ -235,8 +232,10 @@ export const CHANGE_COMMANDS: Commands = {
         "hutch keys use 1f2e3d4c --file cluster.keys # then SIGHUP all nodes",
         "hutch keys list --file cluster.keys",
       );
-    fileCommand(keys, "new", "a file with one new key").does(async () => (await load()).newKeys);
-    fileCommand(keys, "list", "names of the keys; never the keys")
+    fileCommand(keys, "new", "create a file with one new key").does(
+      async () => (await load()).newKeys,
+    );
+    fileCommand(keys, "list", "list the names of the keys, without their secrets")
       .addOption(jsonOption())
       .does(async () => (await load()).listKeys);
     fileCommand(
@@ -244,10 +243,10 @@ export const CHANGE_COMMANDS: Commands = {
       "install [FROM]",
       "add a new key, or those of another file (-: standard input)",
     ).does(async () => (await load()).installKey);
-    fileCommand(keys, "use <KEY>", "make an installed key the one that seals").does(
+    fileCommand(keys, "use <KEY>", "make an installed key the one that encrypts").does(
       async () => (await load()).useKey,
     );
-    fileCommand(keys, "remove <KEY>", "take out a key that no longer seals").does(
+    fileCommand(keys, "remove <KEY>", "remove a key that no longer encrypts").does(
       async () => (await load()).removeKey,
     );
   },
@@ -257,22 +256,24 @@ export const CHANGE_COMMANDS: Commands = {
 function changeCommand(program: HutchCommand, usage: string, summary: string): HutchCommand {
   return clientCommand(program, usage, summary)
     .option(...YES)
-    .option("--force", "also where it would be refused for being unwise")
+    .option("--force", "override the safety checks")
     .option(...NO_WAIT)
     .addOption(jsonOption());
 }
 
 function addStage(layout: HutchCommand): void {
   clientCommand(layout, "stage", "stage a change of one node, or the weights of all")
-    .description("Stages a change, and shows what all that is staged would move.")
-    .option("--node <NODE>", "name or id")
-    .option("--weight <NUMBER>", "its share of the ring, relative to the others: 1 to 1000")
-    .addOption(new Option("--weights <auto>", "of all nodes, by disk and memory").choices(["auto"]))
+    .description("Stages a layout change, and shows the data that all staged changes would move.")
+    .option("--node <NODE>", "name or id of the node")
+    .option("--weight <NUMBER>", "its relative share of the partitions: 1 to 1000")
+    .addOption(
+      new Option("--weights <auto>", "weigh all nodes by disk and memory").choices(["auto"]),
+    )
     .option("--dc <NAME>", "its data centre")
     .option("--rack <NAME>", "its rack")
     .option("--host <NAME>", "its host")
     .addOption(
-      new Option("--action <ACTION>", "instead; none takes back what was staged").choices([
+      new Option("--action <ACTION>", "membership change; none unstages it").choices([
         "join",
         "leave",
         "remove",
@@ -280,7 +281,7 @@ function addStage(layout: HutchCommand): void {
         "none",
       ]),
     )
-    .option("--with <NODE>", "of replace: the node that takes its place")
+    .option("--with <NODE>", "for replace: the replacement node")
     .addOption(jsonOption())
     .examples(
       "hutch layout stage --node n4 --weight 2",
@@ -292,17 +293,19 @@ function addStage(layout: HutchCommand): void {
 }
 
 function addApply(layout: HutchCommand): void {
-  changeCommand(layout, "apply", "make what is staged the next version")
-    .description("Shows what is staged, asks, makes it the next version and follows it to its end.")
-    .option("--version <NUMBER>", "the one that you were shown; another one is refused")
+  changeCommand(layout, "apply", "apply the staged changes")
+    .description(
+      "Shows the staged changes, asks for confirmation, applies them, and waits for rebalancing.",
+    )
+    .option("--version <NUMBER>", "apply only if this is the next layout version")
     .examples("hutch layout apply", "hutch layout apply --version 7 --yes")
     .does(async () => (await import("../admin/layout.ts")).applyLayout);
 }
 
 function addRevert(layout: HutchCommand): void {
-  clientCommand(layout, "revert", "drop what is staged")
+  clientCommand(layout, "revert", "discard the staged changes")
     .description(
-      "Drops what is staged; with nothing staged, takes back the change that is under way.",
+      "Discards the staged changes. If none are staged, reverts the layout change in progress.",
     )
     .option(...YES)
     .addOption(jsonOption())
@@ -314,12 +317,12 @@ function addRevert(layout: HutchCommand): void {
 function addNodeSnapshots(snapshot: HutchCommand): void {
   const onNodes = () => import("../admin/node-snapshots.ts");
   const inPlace = () => import("../snapshots/list-and-remove.ts");
-  clientCommand(snapshot, "take [NAME]", "let all nodes keep their files as they are now")
+  clientCommand(snapshot, "take [NAME]", "snapshot the files of all nodes")
     .description(
-      "Each node flushes its memory and keeps its tables in snapshots/NAME of its data " +
-        "directory, by hard links: it takes a moment, and no space until compaction replaces " +
-        "tables. What was acknowledged before is in it. Copied into an empty data directory it " +
-        "is the node as it was. With --to the command uploads the files that the place lacks. " +
+      "Each node flushes its memtable and hard-links its SSTables into snapshots/NAME of its " +
+        "data directory. This takes no disk space until compaction replaces them. The snapshot " +
+        "has all writes acknowledged before it. Copy it into an empty data directory to restore " +
+        "the node. With --to the command uploads the files that the place lacks. " +
         "The files hold all data and the cluster's secret.",
     )
     .option("--to <PLACE>", "upload it to a directory or to s3://BUCKET/PATH")
@@ -348,8 +351,8 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
     .requiredOption("--data-dir <DIR>", "an empty or new directory")
     .examples("hutch snapshot fetch monday --from s3://backups --node n1 --data-dir data")
     .does(async () => (await import("../snapshots/fetch.ts")).fetchSnapshot);
-  clientCommand(snapshot, "ls", "show the snapshots that nodes have")
-    .description("Shows the snapshots that nodes have, and which nodes have which.")
+  clientCommand(snapshot, "ls", "list node snapshots")
+    .description("Lists the node snapshots, and the nodes that have each.")
     .option("--from <PLACE>", "show the snapshots that were uploaded to this place")
     .option(...ONLY_NODES)
     .addOption(jsonOption())
@@ -362,7 +365,7 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
       if (options["from"] === undefined) await (await onNodes()).listSnapshots(options);
       else await (await inPlace()).listUploaded(options);
     });
-  clientCommand(snapshot, "rm <NAME>", "remove a snapshot of all nodes")
+  clientCommand(snapshot, "rm <NAME>", "remove a snapshot from all nodes")
     .description("Removes the snapshot of that name from every node that has it.")
     .option("--from <PLACE>", "remove it from this place, and keep the files that others need")
     .option(...ONLY_NODES)
@@ -380,18 +383,14 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
 function addCreate(token: HutchCommand): void {
   token
     .command("create")
-    .description("Makes a token and prints it, this once; the file gets its digest.")
-    .requiredOption("--id <NAME>", "what the token is called in logs and in the list")
-    .requiredOption("--role <ROLES>", "read, write, metrics, admin; several with commas", oneMore)
-    .option("--bucket <BUCKET>", "good for this bucket only; may be given again", oneMore)
-    .option(
-      "--prefix <TEXT>",
-      "good for keys of the bucket that start with it only; may be given again",
-      oneMore,
-    )
-    .option("--expires <TIME>", "ends after this time: 12h, 30d")
-    .option("--out <FILE>", "write the token there, readable by you only, instead of printing it")
-    .option("--rate <NUMBER>", "at most so many requests per second, at each node")
+    .description("Creates a token and prints it once. The file stores only its digest.")
+    .requiredOption("--id <NAME>", "name of the token in logs and listings")
+    .requiredOption("--role <ROLES>", "read, write, metrics, admin or link, with commas", oneMore)
+    .option("--bucket <BUCKET>", "limit it to this bucket; may be repeated", oneMore)
+    .option("--prefix <TEXT>", "limit it to keys with this prefix; may be repeated", oneMore)
+    .option("--expires <TIME>", "expire after this time: 12h, 30d")
+    .option("--out <FILE>", "write the token to a private file instead of printing it")
+    .option("--rate <NUMBER>", "rate limit in requests a second, on each node")
     .option("--file <FILE>", TOKEN_FILE)
     .option("--config <FILE>", CONFIG_OPTION)
     .addOption(jsonOption())

@@ -12,7 +12,7 @@ export type Commands = Readonly<Record<string, (program: HutchCommand) => unknow
 
 export const CONFIG_OPTION = "configuration file, TOML or JSON (also HUTCH_CONFIG)";
 
-export const YES = ["--yes", "do not ask"] as const;
+export const YES = ["--yes", "do not ask for confirmation"] as const;
 
 export const jsonOption = () => new Option("--json", "print JSON");
 
@@ -34,13 +34,13 @@ export function clientCommand(
   const command = program
     .command(usage, how)
     .summary(summary)
-    .option("--url <URLS>", "node to ask, or several with commas (also HUTCH_URL)")
+    .option("--url <URLS>", "node, or several with commas (also HUTCH_URL)")
     .option("--token-file <FILE>", "file with your token (also HUTCH_TOKEN, the token itself)")
     .addOption(
-      new Option("--token <TOKEN>", "the token itself; others can read it there").hideHelp(),
+      new Option("--token <TOKEN>", "the token itself; visible in the process list").hideHelp(),
     )
-    .option("--ca <FILE>", "certificates (PEM) to believe a node of https (also HUTCH_CA)")
-    .option("--config <FILE>", `${CONFIG_OPTION}; its listen is the default for --url`);
+    .option("--ca <FILE>", "CA certificates (PEM) to trust for HTTPS (also HUTCH_CA)")
+    .option("--config <FILE>", `${CONFIG_OPTION}; its listen setting is the default for --url`);
   return briefHelp(command, brief);
 }
 
@@ -53,16 +53,16 @@ export function viewCommand(
 ): HutchCommand {
   return clientCommand(program, usage, summary, how)
     .addOption(jsonOption())
-    .option("--watch", "again every second, until Ctrl-C");
+    .option("--watch", "refresh every second, until Ctrl-C");
 }
 
 /** Of `hutch scale`, and of `hutch cluster --autoscale`. */
 export const PER_NODE_OPTION = [
   "--per-node <NUMBER>",
-  "requests a second that a node should have (default: as many as keep it at 60 %)",
+  "target requests a second for each node (default: as many as keep it 60 % busy)",
 ] as const;
 export const WINDOW_OPTION = [
   "--window <TIME>",
-  "how much of the past counts, 30s to 1h. Nodes are added after a quarter of it, and taken away after all of it " +
+  "period of load to judge, 30s to 1h. Nodes are added after a quarter of it, and removed after all of it " +
     "(default: 30m)",
 ] as const;

@@ -4,27 +4,20 @@ import type { HutchCommand } from "../console/hutch-command.ts";
 import { type Commands, clientCommand, jsonOption, USUALLY, YES } from "./command-parts.ts";
 
 const consistencyOption = () =>
-  new Option("--consistency <LEVEL>", "ONE, QUORUM, ALL, or counts such as r=2 or w=2");
-const contextOption = () =>
-  new Option("--context <TOKEN>", "causal context of the read that this follows");
+  new Option("--consistency <LEVEL>", "ONE, QUORUM, ALL, STRONG, EACH_QUORUM, or r=2, w=2");
+const contextOption = () => new Option("--context <TOKEN>", "causal context of the preceding read");
 const formatOption = () =>
-  new Option("--format <FORMAT>", "by the name and the content unless given").choices([
-    "ndjson",
-    "csv",
-  ]);
+  new Option("--format <FORMAT>", "detected unless given").choices(["ndjson", "csv"]);
 
 export const KEY_COMMANDS: Commands = {
   get: (program) =>
     clientCommand(program, "get <BUCKET/KEY>", "print the value of a key")
       .description(
-        "Prints the value of a key as it is, or writes it into --file; several concurrent values " +
-          "(siblings) as a table, with exit code 0. Goes on at another node of --url when one dies.",
+        "Prints the value of a key, or writes it to --file. Concurrent values (siblings) are " +
+          "printed as a table, with exit code 0. Fails over to another node of --url.",
       )
-      .option("--file <FILE>", "write it there; the file is replaced once all has come")
-      .option(
-        "--context-only",
-        "print the causal context of the read instead, for --context of a write",
-      )
+      .option("--file <FILE>", "write it to this file, replaced only when complete")
+      .option("--context-only", "print only the causal context, for --context of a write")
       .addOption(consistencyOption())
       .addOption(jsonOption())
       .examples(
@@ -38,11 +31,8 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(program, "put <BUCKET/KEY> [VALUE]", "write a key")
       .description("Writes a key: VALUE, or the content of --file, or standard input (also `-`).")
       .option("--file <FILE>", "take the value from a file")
-      .option("--ttl <TIME>", "forget it after this time: 60s, 5m, 2h, 7d, or keep")
-      .option(
-        "--content-type <TYPE>",
-        "media type to store with it (default: by the name of --file)",
-      )
+      .option("--ttl <TIME>", "time to live: 60s, 5m, 2h, 7d, or keep")
+      .option("--content-type <TYPE>", "media type (default: from the name of --file)")
       .addOption(consistencyOption())
       .addOption(contextOption())
       .addOption(jsonOption())
@@ -54,12 +44,12 @@ export const KEY_COMMANDS: Commands = {
       .does(async () => (await import("../keys/keys.ts")).putKey),
 
   patch: (program) =>
-    clientCommand(program, "patch <BUCKET/KEY> <CHANGE>", "change a count, a set or fields")
+    clientCommand(program, "patch <BUCKET/KEY> <CHANGE>", "update a counter, a set or a map")
       .description(
-        "Changes a value that merges by itself, whoever else changes it at the same moment, and " +
-          "prints it. CHANGE is JSON with increment, add, remove, set and delete.",
+        "Updates a counter, set or map (a CRDT) and prints the result. Concurrent updates " +
+          "merge. CHANGE is JSON with increment, add, remove, set or delete.",
       )
-      .option("--ttl <TIME>", "keep it at least so long: 60s, 5m, 2h, 7d")
+      .option("--ttl <TIME>", "minimum time to live: 60s, 5m, 2h, 7d")
       .addOption(consistencyOption())
       .addOption(jsonOption())
       .examples(
@@ -71,7 +61,7 @@ export const KEY_COMMANDS: Commands = {
 
   delete: (program) =>
     clientCommand(program, "delete <BUCKET/KEY>", "delete a key")
-      .description("Deletes a key. A key that is not there is fine.")
+      .description("Deletes a key. Deleting an absent key succeeds.")
       .addOption(consistencyOption())
       .addOption(contextOption())
       .addOption(jsonOption())
@@ -80,14 +70,14 @@ export const KEY_COMMANDS: Commands = {
 
   list: (program) =>
     clientCommand(program, "list <BUCKET>", "list keys in byte order")
-      .description("Lists the keys of a bucket in byte order; those under BUCKET/PREFIX too.")
-      .option("--prefix <TEXT>", "only keys that start with it")
+      .description("Lists the keys of a bucket, or those under BUCKET/PREFIX, in byte order.")
+      .option("--prefix <TEXT>", "only keys with this prefix")
       .option("--start <KEY>", "only keys from this one on")
       .option("--end <KEY>", "only keys before this one")
-      .option("--delimiter <TEXT>", "show what follows it as one folder")
-      .option("--limit <NUMBER>", "at most so many keys (default: 1000)")
+      .option("--delimiter <TEXT>", "group keys by the text before it, like folders")
+      .option("--limit <NUMBER>", "maximum number of keys (default: 1000)")
       .option("--reverse", "from the last key to the first")
-      .option("--values", "with their values")
+      .option("--values", "print the values too")
       .addOption(jsonOption())
       .examples("hutch list demo/user/ --delimiter /", "hutch list demo --values --json")
       .does(async () => (await import("../keys/keys.ts")).listKeys),
@@ -95,14 +85,14 @@ export const KEY_COMMANDS: Commands = {
   watch: (program) =>
     clientCommand(program, "watch <BUCKET>", "show changes as they happen")
       .description(
-        "Shows what changes in a bucket, or under BUCKET/PREFIX, until Ctrl-C. Goes on when a node dies.",
+        "Prints the changes in a bucket, or under BUCKET/PREFIX, until Ctrl-C. Resumes after a node failure.",
       )
-      .option("--prefix <TEXT>", "only keys that start with it")
+      .option("--prefix <TEXT>", "only keys with this prefix")
       .option(
         "--since <TIME>",
-        "begin earlier: 10m, an instant, the id of a line of --json, or 0 for all that is there",
+        "start earlier: 10m, a timestamp, an id from --json, or 0 for all keys",
       )
-      .option("--json", "lines of JSON with the values, and ids to go on from")
+      .option("--json", "print JSON lines with the values, and ids to resume from")
       .examples("hutch watch orders", "hutch watch orders/2026/ --since 10m")
       .does(async () => (await import("../keys/keys.ts")).watchBucket),
 
@@ -110,15 +100,15 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(
       program,
       "lease <BUCKET/KEY> <COMMAND...>",
-      "run a command while nobody else does",
+      "run a command under a distributed lock",
     )
       .description(
-        "Takes a key of a strong bucket, runs COMMAND, and gives the key back. Renews it meanwhile, and " +
-          "stops COMMAND when the lease is lost. HUTCH_FENCING_TOKEN in its environment is greater " +
-          "than that of everybody who had the key before.",
+        "Takes a lock (a lease) on a key of a strong bucket, runs COMMAND, and releases the lock. " +
+          "Renews the lease meanwhile, and stops COMMAND if it is lost. COMMAND gets " +
+          "HUTCH_FENCING_TOKEN, which is greater than that of every earlier holder.",
       )
-      .option("--ttl <TIME>", "how long it lasts without this process: 5s or more", "30s")
-      .option("--wait <TIME>", "while somebody has it, try again for so long", "0s")
+      .option("--ttl <TIME>", "expiry without a renewal: 5s or more", "30s")
+      .option("--wait <TIME>", "how long to wait for the lock", "0s")
       .examples(
         "hutch buckets set locks --strong true",
         "hutch lease locks/report -- ./make-report.sh",
@@ -131,29 +121,25 @@ export const KEY_COMMANDS: Commands = {
       .command("buckets")
       .summary("list buckets, show and set their properties")
       .description(
-        "Lists buckets, shows and sets their properties. A bucket needs no preparation: any name works at once.",
+        "Lists buckets, shows and sets their properties. A bucket needs no creation: any name works at once.",
       )
       .examples("hutch buckets", "hutch buckets show demo", "hutch buckets set demo --ttl 7d");
-    clientCommand(buckets, "list", "list them (what `hutch buckets` alone does)", {
+    clientCommand(buckets, "list", "list the buckets (the default)", {
       isDefault: true,
     })
       .description("Lists the buckets that hold keys or have properties of their own.")
       .addOption(jsonOption())
       .examples("hutch buckets", "hutch buckets list --json")
       .does(async () => (await import("../keys/buckets.ts")).listBuckets);
-    clientCommand(buckets, "show <BUCKET>", "show the properties of one")
+    clientCommand(buckets, "show <BUCKET>", "show the properties of a bucket")
       .description("Shows the properties of a bucket.")
       .addOption(jsonOption())
       .examples("hutch buckets show demo")
       .does(async () => (await import("../keys/buckets.ts")).showBucket);
     addSet(buckets);
-    clientCommand(
-      buckets,
-      "delete <BUCKET>",
-      "forget the properties of an empty one; empty a cache",
-    )
+    clientCommand(buckets, "delete <BUCKET>", "delete an empty bucket, or a cache")
       .description(
-        "Forgets the properties of a bucket that holds no keys, or of a cache with all that is in it.",
+        "Deletes the properties of an empty bucket, or deletes a cache with all its keys.",
       )
       .option(...YES)
       .examples("hutch buckets delete demo --yes")
@@ -163,15 +149,14 @@ export const KEY_COMMANDS: Commands = {
   import: (program) =>
     clientCommand(program, "import <BUCKET> <FILE>", "load a file into a bucket")
       .description(
-        "Loads records into a bucket: tables (CSV), lines or arrays of JSON, exports, listings " +
-          "with values; packed by gzip too. What Redis, etcd, Consul and Workers KV write, and a folder " +
-          "of files. `-` is standard input. Interrupted, it goes on where " +
-          "it was when started again: the position is kept in FILE.hutch-progress.",
+        "Loads CSV, NDJSON, JSON arrays, exports or listings into a bucket, also gzipped. Also " +
+          "reads dumps of Redis, etcd, Consul and Workers KV, and a folder of files. `-` is " +
+          "standard input. An interrupted import resumes from the position in FILE.hutch-progress.",
       )
       .addOption(formatOption())
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
-      .option("--skip-columns <NAMES>", "columns of a table to leave out, with commas")
-      .option("--key <FIELD>", "where rows have their key: id, _id.$oid or user,day")
+      .option("--skip-columns <NAMES>", "CSV columns to leave out, with commas")
+      .option("--key <FIELD>", "the field with the key: id, _id.$oid or user,day")
       .addOption(
         new Option("--mode <MODE>", "merge: only exported records; write: only values")
           .choices(["auto", "merge", "write"])
@@ -188,34 +173,33 @@ export const KEY_COMMANDS: Commands = {
   export: (program) =>
     clientCommand(program, "export <BUCKET> <FILE>", "write a bucket to a file")
       .description(
-        "Writes a bucket to a file: NDJSON with the causal history of each key, or CSV with " +
-          "values and what belongs to them (.tsv: with tabs); packed where the name ends in .gz. " +
-          "`-` is standard output. A file that is there is replaced once all is written. " +
-          "Interrupted, NDJSON goes on where it was when started again: what was written by then " +
-          "is kept in FILE.hutch-part.",
+        "Writes a bucket to a file: NDJSON with the version vector of each key, or CSV with " +
+          "values and metadata (.tsv: with tabs). A name that ends in .gz is compressed, and " +
+          "`-` is standard output. An existing file is replaced when the export is complete. " +
+          "An interrupted NDJSON export resumes from FILE.hutch-part.",
       )
       .addOption(formatOption())
-      .option("--fresh", "begin anew, also where an earlier export was interrupted")
-      .option("--plain-cells", "CSV: also cells as they are that a spreadsheet would run")
+      .option("--fresh", "start over instead of resuming")
+      .option("--plain-cells", "CSV: do not encode cells that look like formulas")
       .examples("hutch export cities cities.ndjson", "hutch export people people.csv")
       .does(async () => (await import("../keys/export.ts")).exportFile),
 };
 
 function addSet(buckets: HutchCommand): void {
   const brief = { without: `${USUALLY.without} cache-policy siblings-max` };
-  clientCommand(buckets, "set <BUCKET>", "set properties of one", { brief })
-    .description("Sets properties of a bucket, on all nodes; what is not named stays.")
-    .option("--n <NUMBER>", "copies of each key, 1 to 15")
-    .option("--conflicts <siblings|lww>", "siblings keeps all, lww the newest")
-    .option("--blind-put <supersede|sibling>", "what a PUT without a context becomes")
-    .option("--consistency <LEVEL>", "of requests that name none")
-    .option("--strict <true|false>", "only owners count, nobody stands in")
-    .option("--strong <true|false>", "one order for each key; of an empty bucket")
-    .option("--cache <SIZE>", "in memory, so much a node: 64MiB, or none")
+  clientCommand(buckets, "set <BUCKET>", "set properties of a bucket", { brief })
+    .description("Sets the named properties of a bucket on all nodes, and keeps the others.")
+    .option("--n <NUMBER>", "replication factor, 1 to 15")
+    .option("--conflicts <siblings|lww>", "keep siblings, or last write wins")
+    .option("--blind-put <supersede|sibling>", "effect of a PUT without a context")
+    .option("--consistency <LEVEL>", "default consistency level")
+    .option("--strict <true|false>", "fallback nodes do not count")
+    .option("--strong <true|false>", "linearizable; needs an empty bucket")
+    .option("--cache <SIZE>", "cache memory on each node: 64MiB, or none")
     .option("--cache-policy <POLICY>", "lru, lfu, fifo, volatile-ttl or no-eviction")
-    .option("--ttl <TIME>", "of writes that name none: 7d, or 0 for none")
+    .option("--ttl <TIME>", "default TTL: 7d, or 0 for none")
     .option("--read-only <true|false>", "only linked clusters write to it")
-    .option("--siblings-max <NUMBER>", "concurrent values of a key, 1 to 1000")
+    .option("--siblings-max <NUMBER>", "most siblings of a key, 1 to 1000")
     .option("--value-bytes-max <SIZE>", "the largest value: 64KiB, 1MiB")
     .addOption(jsonOption())
     .examples(

@@ -9,21 +9,21 @@ import { type Commands, CONFIG_OPTION, clientCommand } from "./command-parts.ts"
 
 export const OTHER_COMMANDS: Commands = {
   env: (program) =>
-    clientCommand(program, "env", "print what a .env file needs")
-      .description("Prints the variables by which programs find the node that runs here.")
+    clientCommand(program, "env", "print the variables for a .env file")
+      .description(
+        "Prints the environment variables with which applications connect to the local node.",
+      )
       .examples("hutch env >> .env")
       .does(async () => (await import("../serve/env.ts")).printEnvironment),
 
   inspect(program) {
     const inspect = program
       .command("inspect")
-      .summary("show what is in a file of a data directory")
-      .description(
-        "Shows what is in a file of a data directory, and whether it is sound. Changes nothing.",
-      );
+      .summary("decode a file of a data directory")
+      .description("Decodes and verifies a file of a data directory, without changing it.");
     for (const [kind, what] of [
       ["wal", "a segment of the write-ahead log"],
-      ["sstable", "a table"],
+      ["sstable", "an SSTable"],
       ["manifest", "a manifest"],
     ] as const)
       inspect
@@ -43,10 +43,8 @@ export const OTHER_COMMANDS: Commands = {
       .description("Shows the configuration.");
     const print = config
       .command("print")
-      .description(
-        "Prints every knob with its value, as a configuration file that would give the same.",
-      )
-      .option("--origin", "say where each value comes from")
+      .description("Prints every setting with its effective value, as a configuration file.")
+      .option("--origin", "show the source of each value")
       .option("--json", "print JSON")
       .option("--config <FILE>", CONFIG_OPTION)
       .examples("hutch config print --origin", "hutch config print --config hutch.toml --json")
@@ -62,7 +60,7 @@ export const OTHER_COMMANDS: Commands = {
       .description(
         "Runs one node on a free port until its standard input ends. Its address is the first line that it prints.",
       )
-      .option("--data-dir <DIR>", "where your data is kept; without it they go away with the node")
+      .option("--data-dir <DIR>", "data directory; a temporary one unless given")
       .examples("hutch dev", "hutch dev --data-dir .hutch/dev")
       .action(runDev),
 
@@ -72,8 +70,7 @@ export const OTHER_COMMANDS: Commands = {
       .addArgument(new Argument("<SHELL>", "bash, zsh or fish").choices(["bash", "zsh", "fish"]))
       .summary("print a completion script for a shell")
       .description(
-        "Prints what lets a shell complete commands and options. It is made from the commands " +
-          "themselves: print it again after an update.",
+        "Prints a script that lets a shell complete commands and options. Generate it again after an upgrade.",
       )
       .examples(
         'eval "$(hutch completions bash)"         # in ~/.bashrc',
@@ -90,7 +87,7 @@ export const OTHER_COMMANDS: Commands = {
       .command("version")
       .summary("print the version")
       .description("Prints the version of the program and of Bun.")
-      .option("--licenses", "instead: the licences of all that this program is made of")
+      .option("--licenses", "print the licences of the bundled libraries instead")
       .action(printVersion),
 };
 

@@ -10,7 +10,7 @@ export const RUN_COMMANDS: Commands = {
     const serve = program
       .command("serve")
       .summary("run one node, or one on each core")
-      .description("Runs one node in the foreground. Alone, without seeds, it is a cluster of one.")
+      .description("Runs one node in the foreground. Without seeds it is a cluster of one.")
       .option("--config <FILE>", CONFIG_OPTION)
       .addOption(new Option("--welcome").hideHelp())
       .addOption(new Option("--shared <ADDRESS>").hideHelp())
@@ -36,28 +36,31 @@ export const RUN_COMMANDS: Commands = {
       .command("cluster")
       .summary("run a local cluster")
       .description("Runs nodes as child processes until Ctrl-C, which stops them cleanly.")
-      .option("--nodes <NUMBER>", "how many, 1 to 64 (default: as many as before, or 3)")
-      .option("--scale <NUMBER>", "make the running cluster grow or shrink to so many")
-      .option("--autoscale <MIN..MAX>", "grow and shrink by itself, by how busy the nodes are")
+      .option("--nodes <NUMBER>", "nodes, 1 to 64 (default: as many as before, or 3)")
+      .option("--scale <NUMBER>", "resize the running cluster to this many nodes")
+      .option("--autoscale <MIN..MAX>", "add and remove nodes according to the load")
       .option(...PER_NODE_OPTION)
       .option(...WINDOW_OPTION)
       .option("--kill <NODE>", "kill a node of the running cluster, as `kill -9` does")
-      .option("--start <NODE>", "start it again")
+      .option("--start <NODE>", "restart a killed node")
       .option("--clusters <NAMES>", "run several clusters (eu,us), with a linked bucket")
-      .option("--distance <TIME>", "between those clusters, there and back", "80ms")
-      .option("--cut <NAME>", "cut one of them off from the others")
-      .option("--mend", "let them hear each other again")
-      .option("--verbose", "on a terminal, show all that the nodes log, not only warnings")
-      .option("--base-port <PORT>", "first port for clients, one a node", "7001")
+      .option("--distance <TIME>", "round-trip time between those clusters", "80ms")
+      .option("--cut <NAME>", "partition one of those clusters from the others")
+      .option("--mend", "heal that network partition")
+      .option("--verbose", "on a terminal, show the whole logs, not only warnings")
+      .option("--base-port <PORT>", "client port of the first node", "7001")
       .option(
         "--peer-base-port <PORT>",
-        "port of the first node for other nodes (default: 100 above --base-port; a cluster keeps its own)",
+        "peer port of the first node (default: 100 above --base-port; an existing cluster keeps its ports)",
       )
-      .option("--data-dir <DIR>", "where the data live", ".hutch")
+      .option("--data-dir <DIR>", "directory for all nodes", ".hutch")
       .option("--fresh", "delete the data of earlier runs first")
-      .option("--secure", "with keys, certificates and tokens of its own")
+      .option("--secure", "generate and use keys, certificates and tokens")
       .option("--racks <NUMBER>", "spread the nodes over this many racks", "3")
-      .option("--restart", "start a node again that died. After 1 s, and 10 times a minute at most")
+      .option(
+        "--restart",
+        "restart crashed nodes. A restart waits 1 s, and happens at most 10 times a minute",
+      )
       .option("--config <FILE>", CONFIG_OPTION)
       .examples(
         "hutch cluster",
@@ -80,10 +83,10 @@ export const RUN_COMMANDS: Commands = {
   tour: (program) =>
     program
       .command("tour")
-      .summary("see what a cluster does: put, quorum, kill, hint, siblings, repair")
+      .summary("demonstrate quorums, a node failure, siblings and repair")
       .description(
-        "Starts a cluster of its own, shows with curl what it does, also while a node is dead, " +
-          "and removes it again. Nothing else is touched.",
+        "Starts a temporary cluster, demonstrates it with curl, also while a node is down, " +
+          "and removes it again.",
       )
       .option("--yes", "do not wait for Enter between the steps")
       .examples("hutch tour", "hutch tour --yes")

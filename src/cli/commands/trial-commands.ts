@@ -11,37 +11,33 @@ export const TRIAL_COMMANDS: Commands = {
     };
     clientCommand(program, "bench", "put load on a cluster and measure it", { brief })
       .description(
-        "Puts load on a cluster and measures it: rates, latencies, errors by their code. Loads " +
-          "its keys first. It writes to its bucket: give it one of its own.",
+        "Measures throughput, latency and errors of a cluster under load. It writes its keys " +
+          "first, so give it a bucket of its own.",
       )
-      .optionsGroup("What is done:")
-      .option("--workload <a|b|c|d|f>", "one of YCSB's", "a")
-      .option("--read-ratio <SHARE>", "instead: this share reads, 0 to 1, the rest writes")
-      .option("--distribution <uniform|zipfian|latest>", "which keys (default: the workload's)")
+      .optionsGroup("Workload:")
+      .option("--workload <a|b|c|d|f>", "YCSB workload", "a")
+      .option("--read-ratio <SHARE>", "share of reads, 0 to 1, instead of a workload")
+      .option(
+        "--distribution <uniform|zipfian|latest>",
+        "key distribution (default: the workload's)",
+      )
       .option("--consistency <LEVEL>", "ONE, QUORUM, ALL, or counts such as r=2, w=2")
-      .option("--bucket <NAME>", "where the keys are", "bench")
-      .option("--keys <NUMBER>", "how many there are", "10000")
-      .option("--value-bytes <BYTES>", "of each value, from 12 on", "1000")
+      .option("--bucket <NAME>", "bucket to use", "bench")
+      .option("--keys <NUMBER>", "number of keys", "10000")
+      .option("--value-bytes <BYTES>", "size of each value, at least 12", "1000")
       .option("--load", "write all keys first", true)
-      .option("--no-load", "take them as an earlier run has left them")
+      .option("--no-load", "use the keys of an earlier run")
       .option("--seed <NUMBER>", "equal seeds draw equal keys and operations", "1")
       .addOption(new Option("--child", "take the load of another process").hideHelp())
-      .optionsGroup("How much:")
-      .option("--duration <TIME>", "how long it is measured", "10s")
-      .option("--warmup <TIME>", "load before that, which does not count", "1s")
-      .option("--connections <NUMBER>", "one request in flight on each", "32")
-      .option(
-        "--rate <NUMBER>",
-        "operations a second, due at even intervals; as many as go unless given",
-      )
-      .option(
-        "--processes <NUMBER>",
-        "share the load, where one core is not enough to make it",
-        "1",
-      )
-      .optionsGroup("What is shown:")
-      .option("--json [FILE]", "JSON into a file, or instead of the table")
-      .option("--compare <FILE>", "ratios to a run that --json has written")
+      .optionsGroup("Load:")
+      .option("--duration <TIME>", "length of the measurement", "10s")
+      .option("--warmup <TIME>", "unmeasured load before it", "1s")
+      .option("--connections <NUMBER>", "connections, one request on each", "32")
+      .option("--rate <NUMBER>", "fixed operations a second; unlimited unless given")
+      .option("--processes <NUMBER>", "load generators, if one core is not enough", "1")
+      .optionsGroup("Output:")
+      .option("--json [FILE]", "write JSON to a file, or print it")
+      .option("--compare <FILE>", "compare with a run that --json saved")
       .examples(
         "hutch bench --workload b --duration 30s",
         "hutch bench --url localhost:7001,localhost:7002,localhost:7003",
@@ -58,34 +54,34 @@ export const TRIAL_COMMANDS: Commands = {
   sim(program) {
     const sim = program
       .command("sim")
-      .summary("try to break a simulated cluster")
+      .summary("test a simulated cluster under faults")
       .description(
-        "Runs whole clusters in virtual time while nodes die, disks fail and networks part, " +
-          "and checks all that clients were told. Equal seeds give equal runs.",
+        "Runs whole clusters in virtual time with crashes, disk faults and network partitions, " +
+          "and checks every response. The same seed gives the same run.",
       )
       .optionsGroup("Runs:")
       .option("--seed <NUMBER>", "the first seed; a fresh one unless given")
-      .option("--seeds <NUMBER>", "how many seeds, one after the other (default: 1)")
-      .option("--for <TIME>", "take new seeds for so long: 90s, 10m, 1h")
+      .option("--seeds <NUMBER>", "number of consecutive seeds (default: 1)")
+      .option("--for <TIME>", "run new seeds for this long: 90s, 10m, 1h")
       .addOption(new Option("--plan <FILE>", "repeat the run of this plan").conflicts(DRAWN))
       .option("--jobs <NUMBER>", "processes (default: one for each core)")
-      .option("--keep-going", "do not stop at the first run that is broken")
+      .option("--keep-going", "continue after a failed run")
       .addOption(new Option("--child", "take runs from another process").hideHelp())
-      .optionsGroup("What happens:")
+      .optionsGroup("Scenario:")
       .option("--length <TIME>", "virtual time for which clients work (default: 12s)")
-      .option("--nodes <NUMBER>", "how many (default: 5; 3 to 6 where the ring changes)")
+      .option("--nodes <NUMBER>", "nodes (default: 5; 3 to 6 with layout changes)")
       .option("--racks <NUMBER>", "spread the nodes over this many racks (default: 1)")
-      .option("--clients <NUMBER>", "how many work at the same time (default: 5)")
+      .option("--clients <NUMBER>", "concurrent clients (default: 5)")
       .option("--faults <KINDS>", "all, none, or some of --list-faults, with commas")
-      .option("--changes <KINDS>", "what people do to the ring: all, none, or some")
-      .option("--set <KNOB=VALUE>", "a knob of the nodes; more than once for more", oneMore)
-      .option("--workload <FILE>", "buckets and what clients ask of them (docs/simulator.md)")
-      .optionsGroup("What is shown:")
-      .option("--shrink", "look for the smallest plan that breaks the same")
-      .option("--save <DIR>", "keep the plan of each run here; of broken ones in .hutch/sim")
-      .option("--trace", "tell all that was done to the cluster, of each run")
-      .option("--words <NUMBER>", "lines of the logs that come with a broken run (default: 40)")
-      .option("--list-faults", "say what can go wrong, and end")
+      .option("--changes <KINDS>", "layout changes: all, none, or some")
+      .option("--set <KNOB=VALUE>", "a setting of the nodes; may be repeated", oneMore)
+      .option("--workload <FILE>", "buckets and client operations (docs/simulator.md)")
+      .optionsGroup("Output:")
+      .option("--shrink", "find the smallest plan with the same failure")
+      .option("--save <DIR>", "save every plan here; failed ones go to .hutch/sim otherwise")
+      .option("--trace", "print every fault and change of each run")
+      .option("--words <NUMBER>", "log lines to print for a failed run (default: 40)")
+      .option("--list-faults", "list the kinds of fault and exit")
       .addOption(jsonOption())
       .optionsGroup("Options:")
       .examples(
@@ -112,8 +108,8 @@ Workloads:
   d  95 % reads, 5 % inserts               latest
   f  50 % reads, 50 % read-modify-writes   zipfian
 
-With --rate a latency counts from when the operation was due, not from when it could be sent:
-a server that stalls is not spared the operations that it kept waiting.
+With --rate, latency counts from the time at which an operation was due, not from the time at
+which it was sent. This avoids coordinated omission when the server stalls.
 `;
 
 /** What a plan says already. */
@@ -123,8 +119,8 @@ const DRAWN = "seed seeds for nodes racks clients length faults changes set work
 
 const EXIT_CODES = `
 Exit codes:
-  0   everything held
-  1   a run is broken; its plan and the command that repeats it are shown
-  64  an option or a file makes no sense, 78 a value cannot be
-  69  too little was answered to prove anything
+  0   all invariants held
+  1   a run failed; its plan and the command that repeats it are shown
+  64  an option or a file is invalid (78: a value is out of range)
+  69  too few requests succeeded to prove anything
 `;

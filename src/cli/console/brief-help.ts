@@ -68,7 +68,7 @@ function shortened<Shown extends Command>(
     return isBrief ? brief(help) : Help.prototype.formatHelp.call(help, shown, help) + more;
   };
   return command
-    .option("--help-all", "show everything that there is")
+    .option("--help-all", "show the complete help")
     .configureHelp({ ...command.configureHelp(), formatHelp })
     .on("option:help-all", () => {
       isBrief = false;

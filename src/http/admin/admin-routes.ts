@@ -36,24 +36,26 @@ const METRICS_FORMS = {
 } as const satisfies Record<MetricsForm, string>;
 
 const SNAPSHOT_BODY = z.strictObject({
-  name: z.string().optional().describe("1 to 63 of a-z, 0-9, . _ -; left out: the time"),
+  name: z.string().optional().describe("1 to 63 of a-z, 0-9, . _ -; the current time by default"),
 });
 const READY_QUERY = z.object({
-  verbose: querySwitch().optional().describe("say what was checked, and why writes are refused"),
+  verbose: querySwitch()
+    .optional()
+    .describe("list the checks, and the reason if writes are refused"),
 });
 
 const OF_A_NODE: readonly Route[] = [
-  adminView("/v1/admin/hints", "Writes held for others", async ({ services }) => {
+  adminView("/v1/admin/hints", "List the hints that wait for other nodes", async ({ services }) => {
     const held = await services.admin.report.hints();
     return {
       targets: held.map(({ oldestMs, ...sums }) => ({ ...sums, oldest: rfc3339(oldestMs) })),
     };
   }),
-  upkeepView("repair", "Repairs under way and done"),
-  upkeepView("scrub", "What was verified on disk"),
+  upkeepView("repair", "Show the progress of anti-entropy"),
+  upkeepView("scrub", "Show the progress of the scrub"),
   adminView(
     "/v1/admin/suspects",
-    "Records held back, as they may have been deleted",
+    "List the records that are held back because they could resurrect deleted keys",
     ({ services }) => ({ suspects: services.admin.suspects() }),
   ),
   {
@@ -61,37 +63,39 @@ const OF_A_NODE: readonly Route[] = [
     path: "/v1/admin/suspects/{id}/accept",
     role: "admin",
     summary: "Accept a record that is held back",
-    answers: { 204: "it is a record like any other now" },
+    answers: { 204: "the record is now stored normally" },
     problems: ["key-not-found"],
     handle: acceptSuspect,
   },
-  adminView("/v1/admin/storage", "The storage engine", ({ services }) => services.admin.storage()),
+  adminView("/v1/admin/storage", "Show the state of the LSM tree", ({ services }) =>
+    services.admin.storage(),
+  ),
   adminView(
     "/v1/admin/jobs",
-    "Long work of this node; under `--cores`, of its machine",
+    "List the jobs of this node, or of its machine under `--cores`",
     machineJobs,
   ),
   {
-    ...get("/v1/admin/jobs/{id}", "One piece of long work, of any node", getJob),
+    ...get("/v1/admin/jobs/{id}", "Show one job of any node", getJob),
     role: "admin",
     problems: ["no-such-job", "unavailable", "not-acceptable"],
   },
-  work("repair", "Compare with the other owners and repair"),
-  work("flush", "Write the memtable to disk"),
-  work("compact", "Compact all levels and collect what is due"),
-  work("scrub", "Verify every byte on disk"),
-  work("drain", "Finish what is under way and take nothing new"),
+  work("repair", "Run anti-entropy with the other replicas now"),
+  work("flush", "Flush the memtable to an SSTable"),
+  work("compact", "Compact all levels, and garbage-collect the entries that are due"),
+  work("scrub", "Verify the checksums of all SSTables"),
+  work("drain", "Finish the requests in flight and refuse new ones"),
   {
     method: "POST",
     path: "/v1/admin/snapshot",
     role: "admin",
-    summary: "Take a snapshot of all that this node has",
+    summary: "Take a snapshot of this node's files",
     body: { ...jsonBody("its name", SNAPSHOT_BODY), isOptional: true },
     answers: { 202: "started; Location has the job" },
     problems: [...JSON_PROBLEMS, "bad-request", "snapshot-conflict", "disk-full"],
     handle: takeSnapshot,
   },
-  adminView("/v1/admin/snapshots", "Snapshots of this node", ({ services }) => {
+  adminView("/v1/admin/snapshots", "List the snapshots of this node", ({ services }) => {
     const snapshots = services.admin.snapshots.list().map(({ name, createdMs, tables, bytes }) => ({
       name,
       created: createdMs === 0 ? null : rfc3339(createdMs),
@@ -105,7 +109,7 @@ const OF_A_NODE: readonly Route[] = [
     path: "/v1/admin/snapshots/{name}",
     role: "admin",
     summary: "Remove a snapshot of this node",
-    answers: { 204: "it is gone" },
+    answers: { 204: "removed" },
     problems: ["bad-request", "no-such-snapshot"],
     handle: removeSnapshot,
   },
@@ -126,7 +130,7 @@ const OF_A_NODE: readonly Route[] = [
     role: "read",
     // Hot keys are of all buckets, so nobody listens whose token is good for some only.
     checksScopes: false,
-    summary: "Nodes, rates, latency, repair and hot keys, once a second, as server-sent events",
+    summary: "Stream rates, latencies, repair and hot keys once a second, as server-sent events",
     answers: { 200: "events of the kind `sample`" },
     problems: ["not-acceptable", "overloaded", "shutting-down"],
     handle: getLive,
@@ -140,11 +144,13 @@ export const adminRoutes: readonly Route[] = OF_A_NODE.map((route) => ({
 
 export const healthRoutes: readonly Route[] = [
   {
-    ...get("/healthz", "Is the process up", (exchange) => jsonAnswer(exchange, { status: "ok" })),
+    ...get("/healthz", "Check that the process is up (liveness)", (exchange) =>
+      jsonAnswer(exchange, { status: "ok" }),
+    ),
     role: "none",
   },
   {
-    ...get("/readyz", "Is the node able to serve", getReadiness),
+    ...get("/readyz", "Check that the node can serve requests (readiness)", getReadiness),
     role: "none",
     query: READY_QUERY,
     problems: ["unavailable"],
@@ -152,7 +158,7 @@ export const healthRoutes: readonly Route[] = [
   {
     ...get(
       "/metrics",
-      "Metrics as Prometheus text, or as OpenMetrics where Accept asks for it",
+      "Get the metrics as Prometheus text, or as OpenMetrics if Accept asks for it",
       getMetrics,
     ),
     role: "metrics",

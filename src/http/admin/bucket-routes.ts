@@ -43,7 +43,9 @@ export const BUCKET_BODY = z.strictObject({
   blindPut: spelledWord("supersede", "sibling").optional(),
   consistency: z.string().optional(),
   strict: spelledSwitch().optional(),
-  strong: spelledSwitch().optional().describe("one order for each key; of an empty bucket only"),
+  strong: spelledSwitch()
+    .optional()
+    .describe("linearizable; can change only while the bucket is empty"),
   ttl: spelledSeconds(
     z
       .number()
@@ -62,15 +64,13 @@ export const BUCKET_BODY = z.strictObject({
     })
     .nullable()
     .optional()
-    .describe("in memory, one copy; of an empty bucket only"),
+    .describe("in memory, without replicas; needs an empty bucket"),
   links: z
     .array(z.string())
     .optional()
-    .describe("clusters that have the bucket too, each as https://HOST:PORT"),
+    .describe("clusters that replicate the bucket, each as https://HOST:PORT"),
   readOnly: spelledSwitch().optional().describe("only linked clusters write to it"),
-  merge: spelledSwitch()
-    .optional()
-    .describe("link also where both sides hold keys; no property, and not kept"),
+  merge: spelledSwitch().optional().describe("link although both clusters hold keys; not stored"),
 });
 
 const BUCKET = `${PREFIX}{bucket}`;
@@ -78,7 +78,7 @@ const SET = {
   path: BUCKET,
   role: "admin",
   body: jsonBody("the properties", BUCKET_BODY),
-  answers: { 200: "properties in force" },
+  answers: { 200: "the effective properties" },
   problems: [
     ...JSON_PROBLEMS,
     "bad-bucket",
@@ -95,26 +95,30 @@ const SET = {
 
 export const bucketRoutes: readonly Route[] = [
   {
-    ...view("/v1/buckets", "Buckets that have properties of their own", listBuckets),
+    ...view("/v1/buckets", "List the buckets with their properties", listBuckets),
     headers: NODE_HEADERS,
     checksScopes: true,
     parameters: z.object({
       complete: z
         .string()
         .optional()
-        .describe("1: every bucket of the cluster that holds a key or has properties, or an error"),
+        .describe(
+          "1 lists every bucket of the cluster that holds a key or has properties, or fails",
+        ),
     }),
     answers: { 200: "names and properties; `problem` instead where this node cannot serve one" },
     problems: ["not-acceptable", "not-implemented", "unavailable"],
   },
   {
-    ...view("/v1/caches", "How buckets that are caches do, on all nodes together", listCaches),
+    ...view("/v1/caches", "Show the statistics of each cache, summed over all nodes", listCaches),
     checksScopes: true,
-    answers: { 200: "keys, memory in use, hits, misses, evictions of each; nodes that are silent" },
+    answers: {
+      200: "keys, memory, hits, misses and evictions, and the nodes that did not respond",
+    },
     problems: ["not-acceptable", "unavailable"],
   },
   {
-    ...view(BUCKET, "The properties of a bucket", (exchange) =>
+    ...view(BUCKET, "Get the properties of a bucket", (exchange) =>
       exchange.services.kv.bucket(bucketOf(exchange, PREFIX)),
     ),
     answers: SET.answers,
@@ -144,8 +148,8 @@ export const bucketRoutes: readonly Route[] = [
     method: "DELETE",
     path: BUCKET,
     role: "admin",
-    summary: "Forget the properties of an empty bucket",
-    answers: { 204: "forgotten" },
+    summary: "Delete the properties of an empty bucket, or a cache with its keys",
+    answers: { 204: "deleted" },
     problems: [
       "bad-bucket",
       "bucket-not-empty",

@@ -43,7 +43,7 @@ const CHANGE = z
       .strictObject({ dc: label.optional(), rack: label.optional(), host: label.optional() })
       .optional(),
     action: z.enum(["join", "leave", "remove", "replace", "none"]).optional(),
-    with: name.optional().describe("of replace: the node that takes its place"),
+    with: name.optional().describe("for replace: the replacement node"),
   })
   .refine(
     ({ action, weight, zone }) =>
@@ -58,7 +58,7 @@ const CHANGE = z
 const STAGE_BODY = z.strictObject({ changes: z.array(CHANGE).min(1).max(NODES_MAX) });
 
 const APPLY_BODY = z.strictObject({
-  version: z.number().int().min(1).describe("the one that the preview showed"),
+  version: z.number().int().min(1).describe("the version that the preview showed"),
   force: spelledSwitch().optional(),
 });
 
@@ -68,18 +68,18 @@ const REPLACE_BODY = z.strictObject({
   force: spelledSwitch().optional(),
 });
 const FORCE_QUERY = z.object({
-  force: querySwitch().optional().describe("1: also where it is refused as unwise"),
+  force: querySwitch().optional().describe("1 overrides the safety checks"),
 });
 const count = spelledNumber(z.number().int().min(1).max(NODES_MAX)).optional();
 const SCALE_QUERY = z.object({
-  min: count.describe("never fewer nodes, 1 where it is not given"),
-  max: count.describe("never more, 1024 where it is not given"),
+  min: count.describe("minimum number of nodes, 1 by default"),
+  max: count.describe("maximum number of nodes, 1024 by default"),
   perNode: spelledNumber(z.number().int().min(1).max(REQUESTS_MAX))
     .optional()
-    .describe("requests a second that a node should have, instead of how busy it is"),
+    .describe("target requests a second for each node, instead of its CPU load"),
   window: spelledSeconds(z.number().min(WINDOW_SECONDS_MIN).max(WINDOW_SECONDS_MAX))
     .optional()
-    .describe("how much of the past counts, 30s to 1h, 30m where it is not given"),
+    .describe("period of load to judge, 30s to 1h, 30m by default"),
 });
 const RING_QUERY = z.object({ key: z.string().optional().describe("bucket/key") });
 
@@ -90,7 +90,7 @@ const LAYOUT_CHANGE = {
   method: "POST",
   role: "admin",
   body: jsonBody("the changes", STAGE_BODY),
-  answers: { 200: "the layout, what is staged, and what that would move" },
+  answers: { 200: "the layout, the staged changes and the data that they would move" },
   problems: CHANGE_PROBLEMS,
 } as const;
 const NEW_VERSION = {
@@ -101,13 +101,13 @@ const NEW_VERSION = {
 } as const;
 
 const NODES_SUMMARY =
-  "The nodes; a slow one has `slow` and `delayMs`, an overloaded one `refusedLastMinute`";
+  "List the nodes; a slow one has `slow` and `delayMs`, an overloaded one `refusedLastMinute`";
 
 export const clusterRoutes: readonly Route[] = [
   {
     ...openView(
       "/v1/cluster",
-      "The cluster at a glance; `closedToWrites` says why the node refuses writes",
+      "Show a summary of the cluster; `closedToWrites` says why the node refuses writes",
       ({ services }) => services.admin.report.cluster(),
     ),
     headers: NODE_HEADERS,
@@ -115,16 +115,19 @@ export const clusterRoutes: readonly Route[] = [
   openView("/v1/cluster/nodes", NODES_SUMMARY, async ({ services }) => ({
     nodes: await services.admin.report.nodes(),
   })),
-  { ...openView("/v1/cluster/ring", "Who owns what", ringOf), query: RING_QUERY },
+  {
+    ...openView("/v1/cluster/ring", "Show the replicas of the partitions, or of one key", ringOf),
+    query: RING_QUERY,
+  },
   openView(
     LAYOUT,
-    "The layout, what is staged, what that would move, and how far a change is",
+    "Show the layout, the staged changes and the progress of rebalancing",
     ({ services }) => services.admin.layout.show(),
   ),
   {
     ...LAYOUT_CHANGE,
     path: `${LAYOUT}/preview`,
-    summary: "What changes would move; nothing is staged",
+    summary: "Preview the data that changes would move, without staging them",
     handle: async (exchange) => {
       const changes = await changesOf(exchange);
       return jsonAnswer(exchange, await exchange.services.admin.layout.preview(changes));
@@ -133,7 +136,7 @@ export const clusterRoutes: readonly Route[] = [
   {
     ...LAYOUT_CHANGE,
     path: `${LAYOUT}/stage`,
-    summary: "Stage changes of the layout",
+    summary: "Stage layout changes",
     handle: async (exchange) => {
       const changes = await changesOf(exchange);
       return told(exchange, "layout_stage", await exchange.services.admin.layout.stage(changes));
@@ -142,7 +145,7 @@ export const clusterRoutes: readonly Route[] = [
   {
     ...NEW_VERSION,
     path: `${LAYOUT}/apply`,
-    summary: "Make what is staged the next version",
+    summary: "Apply the staged changes as the next layout version",
     body: jsonBody("which version", APPLY_BODY),
     problems: VERSION_PROBLEMS,
     handle: applyLayout,
@@ -151,18 +154,18 @@ export const clusterRoutes: readonly Route[] = [
     method: "POST",
     path: `${LAYOUT}/revert`,
     role: "admin",
-    summary: "Drop what is staged; with nothing staged, go back to the layout before",
+    summary: "Discard the staged changes; if there are none, revert the change in progress",
     answers: LAYOUT_CHANGE.answers,
     problems: ["layout-conflict", "unavailable"],
     // A body is not read and not wanted.
     handle: async (exchange) =>
       told(exchange, "layout_revert", await exchange.services.admin.layout.revert()),
   },
-  nodeChange("leave", "Let a node hand over all it holds, and go", LEAVE_BODY),
-  nodeChange("remove", "Remove a node that is gone for good", LEAVE_BODY),
-  nodeChange("replace", "Put another node in the place of one that is gone", REPLACE_BODY),
+  nodeChange("leave", "Decommission a running node", LEAVE_BODY),
+  nodeChange("remove", "Remove a permanently failed node", LEAVE_BODY),
+  nodeChange("replace", "Replace a permanently failed node", REPLACE_BODY),
   {
-    ...openView("/v1/cluster/scale", "How many nodes there should be, and why", (exchange) =>
+    ...openView("/v1/cluster/scale", "Recommend a number of nodes, with the reason", (exchange) =>
       exchange.services.admin.scale.summary(questionOf(exchange)),
     ),
     query: SCALE_QUERY,

@@ -14,7 +14,7 @@ const BODY_BYTES_MAX = 65 * 1024 * 1024;
 
 export const linkRoutes: readonly Route[] = [
   {
-    ...view("/v1/links", "Clusters that buckets are linked to, as this node sees them", showLinks),
+    ...view("/v1/links", "List the linked clusters, as this node sees them", showLinks),
     headers: NODE_HEADERS,
     checksScopes: true,
   },
@@ -22,9 +22,9 @@ export const linkRoutes: readonly Route[] = [
     method: "POST",
     path: `${PREFIX}{bucket}`,
     role: "link",
-    summary: "A question of a linked cluster; for nodes only",
-    body: { mediaType: MEDIA_TYPE, description: "in a form of its own" },
-    answers: { 200: "the answer, in the same form" },
+    summary: "Receive a replication message from a linked cluster; for nodes only",
+    body: { mediaType: MEDIA_TYPE, description: "a binary message" },
+    answers: { 200: "a binary reply" },
     problems: ["bad-bucket", "body-timeout", "value-too-large", "link-conflict", "unavailable"],
     handle: answerLink,
   },

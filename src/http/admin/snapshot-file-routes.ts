@@ -16,10 +16,10 @@ const PROBLEMS = ["bad-request", "no-such-snapshot", "data-corrupt"] as const;
 const OFFSET = /^\d{1,15}$/;
 
 export const snapshotFileRoutes: readonly Route[] = [
-  adminView(FILES, "Names and lengths of the files of a snapshot", (exchange) => ({
+  adminView(FILES, "List the names and sizes of the files of a snapshot", (exchange) => ({
     files: exchange.services.admin.snapshots.source.files(namesIn(exchange).snapshot),
   })),
-  adminView(`${FILES}/{file}/digest`, "A digest of the content of a file", async (exchange) => {
+  adminView(`${FILES}/{file}/digest`, "Get the digest of a file", async (exchange) => {
     const { snapshot, file } = namesIn(exchange);
     return { digest: await exchange.services.admin.snapshots.source.digest(snapshot, file) };
   }),

@@ -69,7 +69,7 @@ export const VALUE_BODY: BodyKind = {
 };
 
 export const PUT_ANSWERS = {
-  204: "acknowledged at the asked level",
+  204: "acknowledged at the requested level",
   200: "acknowledged, with the value",
   300: "acknowledged, with siblings",
 };

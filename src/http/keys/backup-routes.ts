@@ -46,7 +46,7 @@ export const backupRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/backup/{bucket}",
     role: "read",
-    summary: "One key as a line of an export, followed by its large values",
+    summary: "Get one key as an exported line, followed by its large values",
     parameters: z.object({ key: z.string().describe("the key") }),
     answers: { 200: "the line, then the bytes of each large value that it names" },
     problems: ["bad-bucket", "bad-key", "key-not-found", "unavailable", "overloaded"],
@@ -59,7 +59,7 @@ export const backupRoutes: readonly Route[] = [
     summary: "Restore saved keys",
     query: z.object({
       from: SAVED_TIME.describe("the start of the backup, in Unix milliseconds"),
-      until: SAVED_TIME.describe("its end"),
+      until: SAVED_TIME.describe("the end of the backup"),
       mode: spelledWord(...RESTORE_MODES)
         .optional()
         .describe("undelete also restores deleted keys, overwrite also replaces live values"),

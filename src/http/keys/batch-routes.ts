@@ -64,10 +64,10 @@ const OPERATION = z.strictObject({
   value: z
     .unknown()
     .optional()
-    .describe("a text; other JSON is stored as it stands, as `application/json`"),
+    .describe("a string; other JSON is stored unchanged, as `application/json`"),
   valueB64: z.string().optional().describe("base64url or base64, instead of `value`"),
-  contentType: z.string().optional().describe("of a put"),
-  patch: z.unknown().optional().describe("of a patch: the change"),
+  contentType: z.string().optional().describe("for a put"),
+  patch: z.unknown().optional().describe("for a patch: the change"),
   context: z.string().optional(),
   ttl: z.union([z.number(), z.string()]).optional().describe("seconds, or a time such as `5m`"),
   ifMatch: z.string().optional().describe("* or quoted ETags"),

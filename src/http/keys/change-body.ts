@@ -10,7 +10,7 @@ import { type JsonBounds, parseJsonSteps, parseJsonText } from "../text/json-tex
 export const CHANGE_BODY = z.strictObject({
   increment: z.unknown().optional().describe("a number, or one for each of some fields"),
   add: z.unknown().optional().describe("members of a set, or of the sets in some fields"),
-  remove: z.unknown().optional().describe("the same, taken out"),
+  remove: z.unknown().optional().describe("members to remove, in the same form"),
   set: z.unknown().optional().describe("values of some fields"),
   delete: z.unknown().optional().describe("names of fields"),
 });

@@ -46,10 +46,10 @@ export const LIST_QUERY = z.object({
     .string()
     .regex(/^(?:[1-9][0-9]{0,3}|10000)$/, `want 1 to ${LIST_LIMIT_MAX}`)
     .optional()
-    .describe("keys and prefixes of one page, 1000 where it is not given"),
-  cursor: z.string().max(4096).optional().describe("of the page before"),
-  delimiter: z.string().optional().describe("groups keys that share what stands before it"),
-  reverse: querySwitch().optional(),
+    .describe("the most keys and prefixes on one page, 1000 by default"),
+  cursor: z.string().max(4096).optional().describe("the cursor of the previous page"),
+  delimiter: z.string().optional().describe("groups keys by the text before it, like folders"),
+  reverse: querySwitch().optional().describe("lists in descending order"),
   values: querySwitch().optional().describe("adds values to the keys"),
 });
 

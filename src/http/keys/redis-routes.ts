@@ -44,7 +44,7 @@ const TOKEN_PARAMETER = "_token";
 
 const COMMAND = {
   role: "read",
-  answers: { 200: "what the command answers" },
+  answers: { 200: "the reply of the command" },
   problems: [
     ...KEY_PROBLEMS,
     ...JSON_PROBLEMS,
@@ -60,7 +60,7 @@ export const redisRoutes: readonly Route[] = [
   {
     method: "POST",
     path: `${PREFIX}{bucket}`,
-    summary: "Run a command of Redis",
+    summary: "Run a Redis command",
     ...COMMAND,
     body: { mediaType: "application/json", description: 'a list such as ["GET","key"]' },
     handle: postCommand,
@@ -68,7 +68,7 @@ export const redisRoutes: readonly Route[] = [
   {
     method: "POST",
     path: PATH,
-    summary: "Run many commands (pipeline), or the one in the path with the body as its last word",
+    summary: "Run a pipeline, or the command in the path with the body as its last argument",
     ...COMMAND,
     body: { mediaType: "application/json", description: "a list of commands", isOptional: true },
     handle: runPath,
@@ -76,7 +76,8 @@ export const redisRoutes: readonly Route[] = [
   {
     method: "GET",
     path: PATH,
-    summary: "Run the command in the path; to write, with an `Authorization` header of any text",
+    summary:
+      "Run the command in the path; a write needs an `Authorization` header, even without tokens",
     ...COMMAND,
     handle: runPath,
   },

@@ -54,10 +54,12 @@ import { spelledSwitch, spelledWord } from "../text/spelled.ts";
 import { causeFields, keyMember, restCodeOf } from "../text/problem.ts";
 
 export const EXPORT_QUERY = z.object({
-  after: z.string().optional().describe("go on behind this key"),
+  after: z.string().optional().describe("resumes after this key"),
   whole: spelledSwitch()
     .optional()
-    .describe("break off where a key may be missing, not at the end; for retries with after"),
+    .describe(
+      "aborts at the first possible gap instead of at the end, so that a retry can use `after`",
+    ),
 });
 
 const MODES = ["merge", "write"] as const;
@@ -66,10 +68,12 @@ const FORMATS = ["csv", "ndjson"] as const;
 export const IMPORT_QUERY = z.object({
   mode: spelledWord(...MODES)
     .optional()
-    .describe("merge takes only exported records; write makes new writes of them, too"),
+    .describe(
+      "`merge` accepts only exported records; `write` stores exported records as new writes too",
+    ),
   format: spelledWord(...FORMATS)
     .optional()
-    .describe("by the text unless given"),
+    .describe("detected from the content by default"),
   encoding: z
     .string()
     .optional()
@@ -77,8 +81,8 @@ export const IMPORT_QUERY = z.object({
   key: z
     .string()
     .optional()
-    .describe("where rows have their key, such as id or user,day; the row is the value"),
-  "skip-columns": z.string().optional().describe("columns of a table to leave out, with commas"),
+    .describe("the fields that form the key, such as `id` or `user,day`; the row is the value"),
+  "skip-columns": z.string().optional().describe("CSV columns to leave out, with commas"),
 });
 
 /** Of an exported state: it has those of all its siblings, and of their metadata. */

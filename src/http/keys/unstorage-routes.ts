@@ -53,7 +53,7 @@ export const unstorageRoutes: readonly Route[] = [
     method: "DELETE",
     ...WRITTEN,
     summary: "Delete a value, or all below a base",
-    answers: { 204: "deleted, or not there" },
+    answers: { 204: "deleted, or already absent" },
     problems: WRITE_PROBLEMS,
     handle: deleteItem,
   },

@@ -32,7 +32,7 @@ export const WATCH_QUERY = z.object({
   since: z
     .string()
     .optional()
-    .describe("10m, an instant, the last id, or 0 for all that is there; from now unless given"),
+    .describe("`10m`, a timestamp, the last id, or `0` for all keys; now by default"),
   values: querySwitch().optional().describe("adds values to the keys"),
 });
 
