@@ -1,10 +1,10 @@
 /**
- * The memory of one cache: words in blocks of 64 bytes, which the system hands over when they are first written to.
+ * The memory of one cache: words in blocks of 64 bytes, which the operating system commits on first write.
  *
  *   block   next block of the same entry | 15 words
  *
- * An entry is a chain of blocks, so any free ones will do: nothing is ever moved, and no step takes longer than the
- * entry that it is about. For the garbage collector all of it is one object. Block 0 stands for none.
+ * An entry is a chain of blocks, so any free blocks will do. Data never moves, and an operation takes time proportional
+ * to the size of its entry. The garbage collector sees a single object. Block 0 means none.
  */
 import { assert } from "../../base/assert.ts";
 
@@ -13,7 +13,7 @@ export const BLOCK_WORDS = 16;
 /** 0 at the end of a chain. */
 const NEXT = 0;
 const FIRST_WORD = 1;
-/** Bytes pass through here, so many at a time. */
+/** The size of the staging buffer through which bytes are copied. */
 const STAGE_WORDS = 4096;
 const stage = new Int32Array(STAGE_WORDS);
 const stageBytes = new Uint8Array(stage.buffer);
@@ -23,9 +23,9 @@ export class BlockMemory {
   readonly words: Int32Array;
   readonly blockCount: number;
   freeCount: number;
-  /** The first of those that were in use before. */
+  /** The head of the free list. */
   private freed = 0;
-  /** From here on nobody has written yet. */
+  /** The first block that has never been used. */
   private fresh = 1;
 
   constructor(bytesMax: number) {
@@ -36,7 +36,7 @@ export class BlockMemory {
     this.freeCount = this.blockCount;
   }
 
-  /** A chain of `count` blocks, of which that many have to be free. */
+  /** Allocates a chain of `count` blocks. That many must be free. */
   take(count: number): number {
     assert(count <= this.freeCount, "blocks are taken when they are free");
     const { words } = this;
@@ -64,7 +64,7 @@ export class BlockMemory {
   }
 }
 
-/** A place in a chain of blocks, which moves on with what is read and written there. Texts begin at whole words. */
+/** A position in a chain of blocks, which advances with each read and write. Byte strings start at word boundaries. */
 export class BlockCursor {
   private readonly words: Int32Array;
   private at = 0;
@@ -74,7 +74,7 @@ export class BlockCursor {
     this.words = words;
   }
 
-  /** @param headWords of the first block that belong to somebody else */
+  /** @param headWords the words at the start of the first block that the cursor skips */
   begin(block: number, headWords: number): this {
     this.at = block * BLOCK_WORDS + headWords;
     this.end = (block + 1) * BLOCK_WORDS;
@@ -86,7 +86,7 @@ export class BlockCursor {
       const length = Math.min(STAGE_BYTES, bytes.length - from);
       stageBytes.set(length === bytes.length ? bytes : bytes.subarray(from, from + length));
       const count = wordsOf(length);
-      // Equal bytes are equal words.
+      // Zero padding makes equal bytes give equal words.
       stageBytes.fill(0, length, count * 4);
       for (let i = 0; i < count; i++) {
         if (this.at === this.end) this.turn();
@@ -118,7 +118,7 @@ export class BlockCursor {
     }
   }
 
-  /** Is `bytes` what comes next? It is passed where it is. */
+  /** True if `bytes` comes next, in which case the cursor has moved past it. */
   matches(bytes: Uint8Array): boolean {
     assert(bytes.length <= STAGE_BYTES, "keys are short");
     const count = wordsOf(bytes.length);
@@ -141,7 +141,7 @@ export class BlockCursor {
 
 export const wordsOf = (bytes: number): number => (bytes + 3) >>> 2;
 
-/** Blocks of an entry with so many words besides the `headWords` of the first block. */
+/** The number of blocks for an entry with `words` words after the `headWords` of the first block. */
 export function blocksFor(words: number, headWords: number): number {
   const more = words - (BLOCK_WORDS - headWords);
   return more <= 0 ? 1 : 1 + Math.ceil(more / (BLOCK_WORDS - FIRST_WORD));

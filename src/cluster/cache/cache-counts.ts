@@ -1,11 +1,11 @@
-/** What a node says of its caches, as it travels. */
+/** The message in which a node reports the statistics of its caches. */
 import type { CacheSummary } from "../../quorum/administration.ts";
 import { type Message, list, message, struct, text, varint } from "../../base/message-table.ts";
 
-/** On one node, since the cache is what it is. */
+/** The counts of one node, since the cache got its current properties. */
 export type CacheCounts = Omit<CacheSummary, "policy" | "roomBytes">;
 
-/** So many have memory on one node at a time. */
+/** The maximum number of caches with memory on one node. */
 export const CACHES_MAX = 1000;
 const BUCKET_NAME_BYTES_MAX = 63;
 const numbers = { keys: varint, bytes: varint, hits: varint, misses: varint, evictions: varint };

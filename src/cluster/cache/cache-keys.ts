@@ -1,11 +1,11 @@
 /**
- * Keys of buckets that are caches: one copy, in the memory of the node that is first in line for it
- * (`cache/cache-primary.ts`), which decides on every write of it. A key that had to go is as one that never was.
+ * The keys of cache buckets. A key has one replica, in the memory of its primary (`cache/cache-primary.ts`), which
+ * decides every write. An evicted key is indistinguishable from one that never existed.
  *
- *   this node is first    answered at once; a read without a promise
- *   another one is        it is asked, by the same messages as an owner of other keys
+ *   this node is the primary    it responds at once, and a read is synchronous
+ *   another node is             it is asked with the same messages as a replica of an ordinary key
  *
- * While nodes disagree about who is first, a node that is asked in error refuses, and the asker looks again.
+ * While nodes disagree about the primary, a node that is asked in error refuses, and the requester looks it up again.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -36,13 +36,13 @@ import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { Metrics } from "../../base/metrics.ts";
 
-/** Before somebody is asked again. */
+/** The pause before a retry. */
 const AGAIN_MS = 25;
 const ONE_REPLY = { n: 1, ok: 1, primary: 1 };
 const IN_MEMORY = { ...ONE_REPLY, hinted: 0, durable: 0 };
 /**
- * No bucket has as many copies. So a node that has not heard yet that the bucket is a cache refuses the write, and does
- * not put it on its disk.
+ * No bucket has this replication factor. A node that does not know yet that the bucket is a cache therefore rejects the
+ * write, and does not store it on disk.
  */
 const CACHES_ONLY: Consistency = {
   ...{ n: 255, r: 1, w: 255, pr: 0, pw: 0, dw: 0 },
@@ -81,13 +81,13 @@ export class CacheKeys implements KeyProtocol {
   }
 
   private answer(place: KeyPlace, single: Dotted | undefined): KeyAnswer {
-    // What has come to its end was left out by the node that holds it, whose clock decides.
+    // The primary's clock decides on expiry, and the primary has already omitted an expired value.
     const answer = this.node.answers.single(place, single, 0);
     answer.replies = ONE_REPLY;
     return answer;
   }
 
-  /** A cache that has to be waited for is none: a read asks a silent node once more, as a link may have broken. */
+  /** A cache must respond quickly, so a read retries an unresponsive node only once, in case a link has broken. */
   private readElsewhere(place: KeyPlace, request: ReadRequest): Promise<ReadResult> {
     const { internalKey } = place;
     const { trace, waits } = request;
@@ -124,12 +124,12 @@ export class CacheKeys implements KeyProtocol {
     try {
       return await this.atFirst(place, deadlineMonoMs, Infinity, ask);
     } catch (thrown) {
-      // Once somebody may have taken it, no refusal of somebody else makes the outcome certain.
+      // Once a node may have stored the write, a refusal by another node does not make the outcome certain.
       throw doubt ?? thrown;
     }
   }
 
-  /** The newest live value is a new write. Without an expiry of its own it gets that of the bucket. */
+  /** Imports the newest live value as a new write. Without its own expiry, it gets the bucket's default. */
   async import(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean> {
     const saved = importedWrite(record, CACHES_ONLY, this.node.nowMs());
     const isEndless = saved.expiry.kind === "at" && saved.expiry.wallMs === 0;
@@ -146,9 +146,9 @@ export class CacheKeys implements KeyProtocol {
   }
 
   /**
-   * Asks the first node, and the one that is first by then where it says that it is not.
+   * Asks the primary. If that node denies being the primary, it asks the node that is the primary by then.
    *
-   * @param patience how often also where it did not answer: the nodes may give it up meanwhile
+   * @param patience the number of retries after a missing response, because the node may be declared down meanwhile
    */
   private async atFirst<T>(
     { partition, bucket }: KeyPlace,
@@ -179,7 +179,7 @@ export class CacheKeys implements KeyProtocol {
     }
   }
 
-  /** The node that has it, as `explain.ts` says of others what their owners hold. */
+  /** Describes the key at its primary, as `explain.ts` does for the replicas of other keys. */
   async explain(place: KeyPlace): Promise<ExplainAnswer> {
     const { partition } = place;
     const first = this.caches.line.of(partition);
@@ -191,7 +191,7 @@ export class CacheKeys implements KeyProtocol {
     return { partition, owners: [owner], fallbacks: [], equal: true };
   }
 
-  /** Another node reads. */
+  /** Serves a read from another node. */
   recordHere(place: KeyPlace): Uint8Array | undefined {
     this.expectFirst(place);
     return this.caches.read(place)?.record;
@@ -202,7 +202,7 @@ export class CacheKeys implements KeyProtocol {
     throw new HutchError("unavailable", "Cannot answer for the cache: another node has the key");
   }
 
-  /** Decided and done in one turn, also for a write that this node has taken itself. */
+  /** Decides and applies the write in one turn. Writes that this node received itself take this path too. */
   writeForwarded(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite> {
     return this.node.mustYield(write.request) ? this.writeLater(write) : this.writeNow(write);
   }
@@ -249,7 +249,7 @@ export class CacheKeys implements KeyProtocol {
       session: "",
       isReplay: false,
       result,
-      // The sender of a command wants to know what it said, and not the whole value.
+      // The sender of a command needs its result, and not the whole value.
       record: isCommand ? EMPTY_BYTES : record,
       nowMs: this.node.nowMs(),
     };

@@ -1,6 +1,6 @@
 /**
- * What one cache holds on this node, in as many bytes as it was given: blocks, the index and the order of eviction
- * together. It knows keys and records as bytes; whether a record may be shown is for others to say.
+ * The entries of one cache on this node. Blocks, index and eviction order together stay within the memory limit. Keys
+ * and records are opaque bytes here, and the caller decides whether a record is still valid.
  */
 import { assert } from "../../base/assert.ts";
 import type { CachePolicy } from "../../quorum/operation.ts";
@@ -24,15 +24,15 @@ import {
 } from "./cache-entry.ts";
 import { type EvictionOrder, makeOrder, orderBytesOf } from "./eviction-orders.ts";
 
-/** One place in the index for so many bytes, about as an entry has. */
+/** The index has one slot for this many bytes, which is about the size of an entry. */
 const INDEX_SHARE = 256;
-/** One entry takes at most this part of the blocks. */
+/** One entry takes at most this fraction of the blocks. */
 const ENTRY_SHARE = 8;
-/** Entries that have ended and whose turn it is; as many go with each write. */
+/** Each write removes up to this many expired entries from the head of the eviction order. */
 const ENDED_MAX = 2;
 
 export class CacheMemory {
-  /** Hits and misses are for others to say. */
+  /** The caller counts hits and misses. */
   readonly counters = { hits: 0, misses: 0, evictions: 0 };
   entryCount = 0;
   private readonly memory: BlockMemory;
@@ -51,13 +51,13 @@ export class CacheMemory {
     this.cursor = new BlockCursor(this.memory);
   }
 
-  /** Of `bytesMax`, what cannot be written to without an eviction. */
+  /** The part of `bytesMax` that is in use. */
   get bytes(): number {
     const { blockCount, freeCount } = this.memory;
     return Math.round((this.bytesMax * (blockCount - freeCount)) / blockCount);
   }
 
-  /** A copy of the record, and one more for the order; `undefined` for a key that is not there. */
+  /** Returns a copy of the record and counts the access; `undefined` for a missing key. */
   read(key: Uint8Array, hash: number): Uint8Array | undefined {
     const entry = this.find(key, hash);
     if (entry === 0) return undefined;
@@ -72,7 +72,7 @@ export class CacheMemory {
   }
 
   /**
-   * In the place of what the key had. False where nobody may go, or go on going, to make room for it.
+   * Replaces the entry of the key. Returns false if the policy cannot evict enough entries to make it fit.
    *
    * @param expiresAtMs 0 for never
    */
@@ -114,7 +114,7 @@ export class CacheMemory {
     if (entry !== 0) this.remove(entry);
   }
 
-  /** What has ended and comes next anyway makes room before anybody needs it. */
+  /** Frees expired entries at the head of the eviction order before their memory is needed. */
   private dropEnded(nowSeconds: number): void {
     for (let i = 0; i < ENDED_MAX; i++) {
       const entry = this.order.next(nowSeconds);
@@ -158,7 +158,7 @@ export class CacheMemory {
     this.entryCount--;
   }
 
-  /** 0 for none; else the cursor stands at the record. */
+  /** Returns the entry, with the cursor at its record, or 0 if there is none. */
   private find(key: Uint8Array, hash: number): number {
     const { cursor } = this;
     let entry = this.index[this.placeOf(hash)]!;

@@ -1,16 +1,16 @@
 /**
- * The node that has the keys of a partition in caches, and since when: the first on its walk that is up and serving.
- * There is one copy and nobody repairs it, so an old value must not come back. What this node holds may be shown
- * only if
+ * Tracks which node is the cache primary of a partition, and since when. The primary is the first node in the
+ * preference list that is up and serving. A cache has one replica and no repair, so a stale value must never reappear.
+ * This node may return a value only if
  *
- *   1  it is first in line, and has been without a break since the value was written
- *   2  and the value is not from the first moments of that time, once these are over: some nodes had not heard yet who
- *      is first, and may have written the key elsewhere later
+ *   1  it is the primary, and has been without a break since the value was written, and
+ *   2  the value is not from the first moments of that period, once these are over: some nodes did not know the new
+ *      primary yet, and may have written the key elsewhere later.
  *
- * A break is whatever lets others believe that somebody else was first, also for a moment and also where this node's
- * own view never showed it: a start, a refutation, a word of a node before this one that was away, another ring. So a
- * time is noted with each of them, and a value's own dot says whether it is later. Nothing has to be searched for and
- * deleted. Where only the others know of a break, they tell (`cache-reports.ts`).
+ * A *break* is any event after which other nodes may have considered another node the primary, even briefly and even if
+ * this node's own view never showed it: a start, a refutation, an update from an earlier node in the list that was
+ * down, or a layout change. The time of each break is recorded, and the dot of a value shows whether it is later, so no
+ * scan or deletion is needed. If only other nodes know of a break, they report it (`cache-reports.ts`).
  */
 import type { Member, NodeId } from "../../gossip/member.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
@@ -19,21 +19,21 @@ import type { Layout } from "../../ring/layout.ts";
 import { preferenceList } from "../../ring/preference-list.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
-/** News reach a few nodes at once, and all others within some intervals of gossip more. */
+/** An update reaches a few nodes at once, and all others within a few more gossip intervals. */
 const NEWS_INTERVALS = 2;
-/** Somebody waits for it. */
+/** The limit for `settled`, because a request waits for it. */
 const WAIT_MS_MAX = 4000;
 
 export class CachePrimary {
   private readonly node: LocalNode;
-  /** Hybrid clock of the last break that each member was the reason of, this node included. */
+  /** The HLC of the last break that each member caused, including this node. */
   private readonly breaks = new Map<NodeId, number>();
-  /** Of all partitions. */
+  /** The last break that affected all partitions. */
   private lastBreak: number;
   private layout: Layout;
-  /** By partition, where another ring was the reason. */
+  /** For each partition, the last break that a layout change caused. */
   private readonly moved = new Map<number, number>();
-  /** Of the last break of any kind. */
+  /** The last break of any kind. */
   private newest: number;
 
   constructor(node: LocalNode) {
@@ -44,21 +44,21 @@ export class CachePrimary {
     node.events.declaredDown.on(() => this.begin());
   }
 
-  /** `undefined` while nobody serves. */
+  /** The primary of the partition; `undefined` while no node is serving. */
   of(partition: number): NodeId | undefined {
     const { view } = this.node;
     for (const node of view.walk(partition)) if (view.isServing(node)) return node;
     return undefined;
   }
 
-  /** Is it certain that nobody has a later value than the one with this dot? This node is first now. */
+  /** True if certainly no node has a later value than the one with this dot. This node must be the primary. */
   mayShow(partition: number, counter: number): boolean {
     const since = this.sinceOf(partition);
     const settled = since + this.newsMs * HLC_STEPS_PER_MS;
     return counter > settled || (counter > since && hlcOfWallMs(this.node.nowMs()) <= settled);
   }
 
-  /** Settles when the news of the last break have spread: what is written from then on is there to stay. */
+  /** Settles when all nodes have learned of the last break. Entries that are written from then on stay valid. */
   async settled(): Promise<void> {
     const leftMs = wallMsOfHlc(this.newest) + this.newsMs - this.node.nowMs();
     if (leftMs > 0) await this.node.clock.sleep(Math.min(leftMs, WAIT_MS_MAX));
@@ -79,7 +79,7 @@ export class CachePrimary {
     return since;
   }
 
-  /** Others may have written anything since. */
+  /** Invalidates all entries, because other nodes may have written any key. */
   begin(): void {
     this.lastBreak = this.newest = this.node.tick();
     this.breaks.clear();
@@ -96,11 +96,11 @@ export class CachePrimary {
     if (node.view.readLayout !== this.layout) this.followRing(node.view.readLayout);
   }
 
-  /** Where the same nodes stand before this one as they did, nobody else has been first. */
+  /** If the same nodes precede this one as before, no other node has been the primary. */
   private followRing(layout: Layout): void {
     const before = this.layout;
     this.layout = layout;
-    // Of what was between the two, this node knows nothing.
+    // This node does not know the versions in between.
     if (layout.version > before.version + 1) return this.begin();
     const now = (this.newest = this.node.tick());
     for (let partition = 0; partition < layout.q; partition++)
@@ -115,8 +115,8 @@ export class CachePrimary {
 }
 
 /**
- * Equal only where nobody can have taken the member for serving in between who did not before, or the other way round:
- * of one that is away each new word may come from a time when it was not.
+ * Two standings are equal only if no node can have changed its opinion on whether the member is serving. For a member
+ * that is down, each new record may come from a time when it was up.
  */
 function standingOf(member: Member | undefined): string {
   if (member === undefined) return "";

@@ -1,9 +1,10 @@
 /**
- * What nodes tell each other of their caches.
+ * The messages between nodes about their caches.
  *
- * What all hold together, and how well they do: for people, and for a bucket that is to be no cache any more. And that
- * a node has stood in for another one, when that is back: it may have served all the time, cut off, or given up by some
- * for longer than it knows, and others have written its keys meanwhile.
+ * One message collects the statistics of all nodes, for operators and for a bucket that is to stop being a cache.
+ * Another tells a returning node that a fallback node has replaced it. The returning node may have been serving all the
+ * time behind a network partition, or may have been considered down for longer than it knows, while other nodes wrote
+ * its keys.
  */
 import { EMPTY_BYTES, concatBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -16,7 +17,7 @@ import { hear, survey } from "../peers/topics.ts";
 import { type CacheCounts, CACHE_COUNTS } from "./cache-counts.ts";
 import type { Caches } from "./caches.ts";
 
-/** The body of what it is told; an empty one asks how the receiver's caches do. */
+/** Tells the receiver to invalidate its entries. An empty body asks for its statistics instead. */
 const BEGIN_ANEW = new Uint8Array([1]);
 /** Followed by the name of a bucket. An older node takes it for `BEGIN_ANEW`, which evicts its other caches too. */
 const FLUSH = new Uint8Array([2]);
@@ -33,7 +34,7 @@ export class CacheReports {
     node.events.viewChanged.on((changes) => this.follow(changes));
   }
 
-  /** Another node asks for this one's part, or has stood in for it. */
+  /** Handles a request for this node's statistics, a flush, or the notice that a fallback node has replaced it. */
   answer(body: Uint8Array): Uint8Array {
     if (body[0] === FLUSH[0]) this.caches.flush(utf8Text(body.subarray(1)) ?? "");
     else if (body.length > 0) this.caches.line.begin();
@@ -56,7 +57,7 @@ export class CacheReports {
     return { caches, silent };
   }
 
-  /** Empties a cache. Every member has to answer: one that is cut off would go on serving its keys. */
+  /** Empties a cache. Every member has to respond, because an unreachable one would keep serving its keys. */
   async flush(bucket: string): Promise<void> {
     const down = await this.firstSilent(EMPTY_BYTES);
     if (down !== undefined)
@@ -73,7 +74,7 @@ export class CacheReports {
       );
   }
 
-  /** Sends `body` to all other nodes; returns the name of one that has not answered. */
+  /** Sends `body` to all other nodes, and returns the name of one that has not responded. */
   private async firstSilent(body: Uint8Array): Promise<string | undefined> {
     const { view } = this.node;
     const { others } = view;

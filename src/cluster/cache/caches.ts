@@ -1,6 +1,6 @@
 /**
- * The caches that this node has memory for. Each is made at its first write, and let go when its bucket is no such
- * cache any more: deleted, made anew, of another size or policy.
+ * The caches for which this node has allocated memory. Each is created at its first write, and is freed when its bucket
+ * is deleted, recreated, or given another size or policy.
  */
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -20,13 +20,13 @@ import { CachePrimary } from "./cache-primary.ts";
 
 const COUNTED = ["hits", "misses", "evictions"] as const;
 
-/** One bucket's. */
+/** The cache of one bucket. */
 interface Cache {
   readonly memory: CacheMemory;
   readonly properties: CacheProperties;
 }
 
-/** What a key holds, as bytes and as what they say; both belong to the reader. */
+/** The value of a key, encoded and decoded. Both belong to the reader. */
 export interface CachedValue {
   readonly record: Uint8Array;
   readonly single: Dotted;
@@ -36,7 +36,7 @@ export class Caches {
   readonly line: CachePrimary;
   private readonly node: LocalNode;
   private readonly byBucket = new Map<string, Cache>();
-  /** Of caches that are gone. */
+  /** The counts of caches that have been freed. */
   private readonly past = { hits: 0, misses: 0, evictions: 0 };
 
   constructor(node: LocalNode) {
@@ -45,7 +45,7 @@ export class Caches {
     node.events.bucketsChanged.on(() => this.letGo());
   }
 
-  /** A client's read. This node is first in line. */
+  /** Serves a client's read. This node must be the primary. */
   read(place: KeyPlace): CachedValue | undefined {
     const cache = this.byBucket.get(place.bucket.name);
     if (cache === undefined) return undefined;
@@ -55,7 +55,7 @@ export class Caches {
     return value;
   }
 
-  /** What a write is decided on. This node is first in line. */
+  /** The value on which a write is decided. This node must be the primary. */
   held(place: KeyPlace): CachedValue | undefined {
     const cache = this.byBucket.get(place.bucket.name);
     return cache && this.find(cache, place);
@@ -73,7 +73,7 @@ export class Caches {
     return undefined;
   }
 
-  /** Throws `value-too-large`, and `cache-full` where there is no room and nobody may go. */
+  /** Throws `value-too-large`, and `cache-full` if the cache is full and no entry may be evicted. */
   write(place: KeyPlace, single: Dotted): Uint8Array {
     const { bucket } = place;
     const record = encodedSingle(single);
@@ -126,7 +126,7 @@ export class Caches {
     }
   }
 
-  /** Of those that were written to since they are what they are. */
+  /** The counts of the caches that were written to since they got their current properties. */
   counts(): readonly CacheCounts[] {
     return [...this.byBucket].map(([bucket, { memory }]) => {
       const { entryCount: keys, bytes, counters } = memory;

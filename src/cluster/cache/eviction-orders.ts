@@ -1,20 +1,20 @@
 /**
- * Whose turn it is to go when a cache needs room, for each policy. The orders are links and numbers in the entries
- * themselves, so each step takes the same short time however many there are; a heap takes a few more.
+ * The eviction order of each policy. The orders are links and counts inside the entries, so each step takes constant
+ * time, or logarithmic time for a heap.
  */
 import type { CachePolicy } from "../../quorum/operation.ts";
 import { BLOCK_WORDS, type BlockMemory } from "./block-memory.ts";
 import { COUNT, END, NEWER, OLDER } from "./cache-entry.ts";
 
 export interface EvictionOrder {
-  /** @param fame of the entry that had the key before; 0 for none */
+  /** @param fame the access count of the entry that this one replaces; 0 for none */
   add(entry: number, fame: number): void;
-  /** How often it was asked for, where that counts; else 0. */
+  /** The access count of the entry, or 0 if the policy does not count. */
   fameOf(entry: number): number;
-  /** Somebody has read it. */
+  /** Records a read of the entry. */
   asked(entry: number): void;
   remove(entry: number): void;
-  /** The entry that goes next; 0 for none. */
+  /** The next entry to evict; 0 for none. */
   next(nowSeconds: number): number;
 }
 
@@ -68,7 +68,7 @@ class Queue {
     else words[newer * BLOCK_WORDS + OLDER] = older;
   }
 
-  /** All of `other` become newer than those here; `other` is not used any more. */
+  /** Appends all entries of `other` as the newest. `other` must not be used afterwards. */
   append(other: Queue): void {
     if (other.oldest === 0) return;
     const { words, newest } = this;
@@ -79,7 +79,7 @@ class Queue {
   }
 }
 
-/** `lru`: the entry that was not asked for the longest. `fifo`: the one that was written first. */
+/** `lru` evicts the least recently used entry, and `fifo` the entry that was written first. */
 class QueueOrder implements EvictionOrder {
   private readonly queue: Queue;
   private readonly isRenewedByReads: boolean;
@@ -113,15 +113,15 @@ class QueueOrder implements EvictionOrder {
 }
 
 const COUNT_MAX = 0xffff;
-/** Binary digits of a count. */
+/** The number of possible bit lengths of a count. */
 const RANKS = 17;
 
 /**
- * `lfu`: the entry that was asked for least, writes included, and of those that are about equal the one that was asked
- * for first. All counts are halved when as many entries have come as there are, so that old fame fades.
+ * `lfu` evicts the least frequently used entry, counting writes too, and among similar counts the one that was used
+ * first. All counts are halved whenever as many entries have been added as the cache holds, so that old accesses fade.
  *
- * Entries are in queues by the number of binary digits of their counts. Halving takes one digit from each, so it moves
- * the queues and touches no entry: that one knows at which halving its count was written.
+ * Entries are queued by the bit length of their counts. Halving shortens each by one bit, so it shifts the queues and
+ * touches no entry. Each entry records the halving at which its count was written.
  *
  *   COUNT   halvings u16 | count u16
  */
@@ -166,7 +166,7 @@ class CountOrder implements EvictionOrder {
 
   fameOf(entry: number): number {
     const word = this.words[entry * BLOCK_WORDS + COUNT]!;
-    // Nobody stays for 65,536 halvings without being asked for.
+    // No entry survives 65,536 halvings without an access.
     const since = (this.halvings - (word >>> 16)) & 0xffff;
     return since >= RANKS ? 0 : (word & COUNT_MAX) >>> since;
   }
@@ -183,8 +183,8 @@ class CountOrder implements EvictionOrder {
 const rankOf = (count: number): number => 32 - Math.clz32(count);
 
 /**
- * `volatile-ttl`: the entry that ends first, of those that end. `no-eviction`: only one that has ended. A binary heap,
- * whose places are counted from 1.
+ * `volatile-ttl` evicts the entry that expires first, among those with an expiry. `no-eviction` removes only expired
+ * entries. The order is a binary heap with positions from 1.
  */
 class EndOrder implements EvictionOrder {
   private readonly words: Int32Array;

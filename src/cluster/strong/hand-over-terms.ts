@@ -1,18 +1,19 @@
 /**
- * New owners of strong keys get the promises of the old ones with the data: nobody may vote on less than was promised.
+ * Hands the promises of the old replicas of strong keys to the new ones, so that no replica votes below an earlier
+ * promise.
  */
 import { groupOf } from "../../causality/timeline.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { StrongOwners } from "./owners.ts";
 
-/** How many copies strong buckets have, each number once. */
+/** The distinct replication factors of the strong buckets. */
 export function strongCopies({ buckets }: LocalNode): number[] {
   const strong = buckets.names().map((name) => buckets.get(name).properties);
   return [...new Set(strong.filter((each) => each.strong).map(({ n }) => n))];
 }
 
-/** Settles when `target` has them on disk; rejects where it has to be tried again. */
+/** Settles when `target` has the promises on disk. If it rejects, the caller has to retry. */
 export async function handOverTerms(
   node: LocalNode,
   partition: number,

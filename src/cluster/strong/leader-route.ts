@@ -1,8 +1,8 @@
 /**
- * The way of a request to the node that leads its key: whom to ask next, and whether one may ask somebody else at all.
+ * Routes a request to the leader of its key. It decides which node to ask next, and whether a retry is safe at all.
  *
- * An owner that has promised another node, and can reach it, sends a request there, once. A write that somebody may
- * have taken goes to nobody else, unless its repetition would be recognised.
+ * A replica that has promised its term to another reachable node forwards a request there, once. A write that a node
+ * may have accepted goes to no other node, unless a retry of it would be recognised.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -15,10 +15,10 @@ import { isRefusal } from "../replica/replica-rules.ts";
 import { ReplicaSet } from "../view/replica-set.ts";
 import type { StrongCopy } from "./strong-copy.ts";
 
-/** A request is offered to so many nodes at most. */
+/** The maximum number of nodes to which a request is offered. */
 const LEADERS_MAX = 3;
 
-/** Where a request comes from: a client, a node that a client has asked, or an owner that had promised this node. */
+/** The sender of a request: a client, a node that a client has asked, or a replica that has promised this node. */
 export type RequestSource = "client" | "node" | "owner";
 
 export class LeaderRoute {
@@ -30,7 +30,7 @@ export class LeaderRoute {
   private refusal: HutchError | undefined;
   private isInDoubt = false;
 
-  /** @param request left out for a read */
+  /** @param request absent for a read */
   constructor(
     copies: StrongCopy,
     place: KeyPlace,
@@ -56,7 +56,7 @@ export class LeaderRoute {
     this.candidates = [...new Set([...known, ...others])].slice(0, LEADERS_MAX);
   }
 
-  /** What the first of them answers that decides on the key. */
+  /** Asks the candidates in turn, and returns the response of the first that decides on the key. */
   async follow<T>(ask: (node: NodeId, timeoutMs: number) => Promise<T>): Promise<T> {
     for (let node = this.next(); node !== undefined; node = this.next())
       try {
@@ -67,7 +67,7 @@ export class LeaderRoute {
     throw this.failure;
   }
 
-  /** `undefined` where there is nobody left to ask, or no time. */
+  /** Returns `undefined` if no candidate or no time is left. */
   private next(): NodeId | undefined {
     return this.timeoutMs > 0 ? this.candidates.shift() : undefined;
   }
@@ -76,26 +76,26 @@ export class LeaderRoute {
     return this.request === undefined || this.request.idempotencyKey !== "";
   }
 
-  /** For one of them. */
+  /** The timeout of one attempt. */
   private get timeoutMs(): number {
     const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
     const mayGoOn = this.isRepeatable && this.candidates.length > 0;
     return mayGoOn ? Math.min(leftMs, this.attemptMs) : leftMs;
   }
 
-  /** Throws what no other node would answer otherwise, and what must not be asked twice. */
+  /** Rethrows an error that every other node would return too, or after which the request must not be retried. */
   private failed(thrown: unknown): void {
     if (thrown instanceof PeerError) this.isInDoubt ||= thrown.outcome === "unknown";
     else if (!(thrown instanceof HutchError)) throw thrown;
     else if (thrown.code === "write-indeterminate") this.isInDoubt = true;
     else if (isRefusal(thrown)) this.refusal = thrown;
-    // One that was asked before may still find the key as the write wants it.
+    // A node that was asked earlier may still apply the write, so this refusal is not certain.
     else if (this.isInDoubt && this.request !== undefined) throw this.failure;
     else throw thrown;
     if (this.isInDoubt && !this.isRepeatable) throw this.failure;
   }
 
-  /** For the client. */
+  /** The error that the client gets. */
   private get failure(): HutchError {
     if (this.isInDoubt && this.request !== undefined) return notDecidedInTime();
     return this.refusal ?? noLeader();

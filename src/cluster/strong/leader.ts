@@ -2,14 +2,15 @@
  * The leader of strong keys. It runs Paxos-style promise and accept phases for a linearizable register: a term is a
  * ballot, and one promise covers all keys of a group.
  *
- *   promise  take a term, or go on with the one that a majority has promised; where our copy is of an earlier term, a
- *            majority shows its copies, and the latest of them is what the key holds
- *   decide   condition and clock, in the turn in which that is known
- *   accept   in our own log and at the other owners at once; it is done when a majority has it on disk
+ *   promise  Start a term, or continue the one that a majority has promised. If the local version is from an earlier
+ *            term, a majority sends its versions, and the latest one is the state of the key.
+ *   decide   Evaluate the condition and the expiry, in the event loop turn in which the state is known.
+ *   accept   Write to the local log and to the other replicas in parallel. The write is committed when a majority has
+ *            it on disk.
  *
- * A version that was stored and not done may still be the truth: the leader of the next term finds it, or it is gone
- * for good. Nobody is told of it before a later version that holds it is done: a *confirmation* writes the same value
- * once more. There are no heartbeats: the next request replaces a leader that is not there.
+ * A version that was stored but not committed may still win: the leader of the next term either finds it, or it is lost
+ * permanently. No client sees it before a later version that holds it is committed, so a *confirmation* writes the same
+ * value again. There are no heartbeats, and the next request replaces a failed leader.
  */
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -34,57 +35,59 @@ import { type Heard, StrongOwners } from "./owners.ts";
 import { StrongCopy, encodedSingle } from "./strong-copy.ts";
 import { YES } from "./strong-messages.ts";
 
-/** A key that this node is to lead for one request, with its owners in each active layout. */
+/** A key that this node leads for one request, with its replicas in each active layout. */
 export interface LedKey {
   readonly place: KeyPlace;
   readonly sets: OwnerSets;
   readonly deadlineMonoMs: number;
 }
 
-/** A term that is this node's. */
+/** A term in which this node is the leader. */
 export interface Lead {
   readonly term: number;
-  /** Versions that it has given out. */
+  /** The number of versions that it has assigned in the term. */
   count: number;
   /** The time of the latest version from an earlier term whose record may have archived retries; 0 for none. */
   inheritedHlc: number;
 }
 
-/** What a majority has shown that has promised the term. */
+/** The result of the promise phase. */
 interface Shown {
   readonly lead: Lead;
-  /** `undefined` where nobody has a copy. */
+  /** `undefined` if no replica has a version. */
   readonly latest: Dotted | undefined;
 }
 
 export interface Stored {
   readonly single: Dotted;
-  /** Owners that have it on disk. */
+  /** The number of replicas that have the version on disk. */
   readonly acks: number;
-  /** A majority has. */
+  /** True if a majority has it, so that it is committed. */
   readonly isDone: boolean;
 }
 
 const TRIES_MAX = 5;
 const PAUSE_MS = 10;
 const PAUSE_SPREAD_MS = 40;
-/** New terms begin so far behind the clock, so that those after them are not ahead of it. */
+/** A new term starts this far behind the clock, so that the following terms are not ahead of the clock. */
 const LAG_MS_MAX = 60_000;
-/** Counters follow the clock as far as the collection of deletions wants it: these parts of gc-delay. */
+/**
+ * Counters follow the clock as closely as tombstone collection requires. The limits are these fractions of gc-delay.
+ */
 const GC_SHARE_LAG = 8;
 const GC_SHARE_TERM = 4;
 
 export class Leader {
-  /** Terms taken, and values written again to make sure of them. */
+  /** The number of terms started, and of confirmations. */
   readonly counters = { terms: 0, confirmations: 0 };
   private readonly node: LocalNode;
   private readonly copies: StrongCopy;
   private readonly owners: StrongOwners;
-  /** By group; at most one for each that this node owns, as in the next two. */
+  /** By group. This map and the next two have at most one entry for each group that this node replicates. */
   private readonly leads = new Map<number, Lead>();
-  /** Terms that are being taken: of several requests one does it. */
+  /** Terms that are being started. Concurrent requests share one attempt. */
   private readonly taking = new Map<number, Promise<unknown>>();
-  /** The highest term that others have promised to others. */
+  /** The highest term that other replicas have promised to other leaders. */
   private readonly heard = new Map<number, number>();
 
   constructor(copies: StrongCopy, owners: StrongOwners) {
@@ -94,8 +97,8 @@ export class Leader {
   }
 
   /**
-   * Leads the key, and knows what it holds. `decide` is called in the turn in which both are certain, and stores by
-   * `store` before its first `await`. Throws `unavailable` where no majority lets this node lead.
+   * Becomes the leader of the key and learns its state. `decide` is called in the turn in which both are certain, and
+   * must call `store` before its first `await`. Throws `unavailable` if no majority accepts this node as leader.
    */
   async lead<T>(
     key: LedKey,
@@ -116,7 +119,8 @@ export class Leader {
       }
       const shown =
         lead === undefined ? await this.takeTerm(group, key) : await this.askOwners(key, lead);
-      // Others may have gone on with the key, or with the term, since it was shown, and nobody may wait any more.
+      // Since the promise phase, other requests may have advanced the key or the term, and the deadline may have
+      // passed.
       const isInTime = clock.monoMs() < deadlineMonoMs;
       if (shown !== undefined && isInTime && this.leadOf(group) === shown.lead) {
         const latest = later(shown.latest, this.copies.read(place).single);
@@ -125,7 +129,7 @@ export class Leader {
           if (latest !== undefined) inherit(shown.lead, latest);
           return decide(shown.lead, latest);
         }
-        // A hint or a repair has brought a version of a later term, whose promise this node has missed.
+        // A hint or a repair has delivered a version of a later term, whose promise this node has missed.
         this.leads.delete(group);
       }
       await clock.sleep(PAUSE_MS + (random.u32() % PAUSE_SPREAD_MS));
@@ -133,7 +137,7 @@ export class Leader {
     throw noMajority();
   }
 
-  /** A term is over when this node has promised a later one, and before its counters are used up or lag too much. */
+  /** A term ends when this node has promised a later one, and before its counters run out or lag too far behind. */
   private leadOf(group: number): Lead | undefined {
     const lead = this.leads.get(group);
     if (lead === undefined) return undefined;
@@ -160,7 +164,7 @@ export class Leader {
     return taking;
   }
 
-  /** It begins with the promise of this node itself, which comes last, and once. */
+  /** A term begins with this node's own promise, which is made last and only once. */
   private async beginTerm(group: number, key: LedKey): Promise<Shown | undefined> {
     const { place } = key;
     const { silence } = this.copies;
@@ -190,7 +194,7 @@ export class Leader {
     return shown;
   }
 
-  /** `undefined` where no majority promises the term, this node's own promise taken as given. */
+  /** Returns `undefined` if no majority promises the term, counting this node's own promise as given. */
   private async askOwners(
     { place, sets, deadlineMonoMs }: LedKey,
     lead: Lead,
@@ -210,7 +214,7 @@ export class Leader {
     return isEnough(heard) ? { lead, latest } : undefined;
   }
 
-  /** Owners that have promised a later term have ended this one. */
+  /** A replica that has promised a later term ends this one. */
   private learn(group: number, lead: Lead, heard: Heard): void {
     for (const { isYes, promised } of heard.values()) {
       if (isYes || promised.term <= lead.term) continue;
@@ -220,8 +224,8 @@ export class Leader {
   }
 
   /**
-   * The next version of the key, here and at the other owners. To be called in the turn of `decide`; throws where
-   * nothing was stored.
+   * Stores the next version of the key, locally and at the other replicas. It must be called in the turn of `decide`,
+   * and throws if nothing was stored.
    */
   store(
     { place, sets, deadlineMonoMs }: LedKey,
@@ -240,7 +244,7 @@ export class Leader {
     assert(counter > held.counter, "a leader's version is later than its own copy");
     const durable = this.copies.store(place, held, record, undefined);
     lead.count++;
-    // What the others were sent is not here any more: no counter may come twice.
+    // If the local write is rolled back after it was sent, the term ends, so that no counter is assigned twice.
     const own = durable.then(
       () => YES,
       (thrown: unknown) => {
@@ -262,7 +266,7 @@ export class Leader {
       });
   }
 
-  /** Writes what the key holds once more, or its end where that has come. In the turn of `decide`. */
+  /** Writes the value of the key again, or a tombstone if it has expired. It must be called in the turn of `decide`. */
   confirm(key: LedKey, lead: Lead, held: Dotted): Promise<Stored> {
     this.counters.confirmations++;
     const { edition, retries } = markOf(held);
@@ -273,9 +277,9 @@ export class Leader {
     return this.store(key, lead, end, (counter) => ({ edition: counter, retries }));
   }
 
-  /** What the key holds, for certain; `undefined` where nobody has anything of it. */
+  /** Commits and returns the state of the key; `undefined` if no replica has a version. */
   async settle(key: LedKey): Promise<Stored | undefined> {
-    // A term may be over without our knowing it: the next one makes sure of the same value.
+    // The term may have ended unnoticed. The next term then confirms the same value.
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
       const stored = await this.lead(key, (lead, held) => held && this.confirm(key, lead, held));
       if (stored === undefined || stored.isDone) return stored;
@@ -284,7 +288,7 @@ export class Leader {
   }
 }
 
-/** Everybody who owns the key in some layout. */
+/** The replicas of the key in all active layouts. */
 export function holdersOf(sets: OwnerSets): readonly NodeId[] {
   return sets.length === 1 ? sets[0]! : [...new Set(sets.flat())];
 }

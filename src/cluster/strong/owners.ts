@@ -1,4 +1,4 @@
-/** Asks the owners of strong keys, and waits until enough have answered. */
+/** Sends a request to the replicas of a strong key, and waits until enough have responded. */
 import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { OwnerSets } from "../../quorum/agreement.ts";
@@ -16,8 +16,8 @@ import {
 } from "./strong-messages.ts";
 
 /**
- * What an owner said is believed for so long. An owner that has forgotten what it promised waits for longer than that
- * before it speaks again.
+ * A replica's response is valid for this long. A replica that has lost its promises waits longer than this before it
+ * responds again.
  */
 export const ROUND_MS_MAX = 3000;
 
@@ -32,18 +32,18 @@ export class StrongOwners {
     this.node = node;
   }
 
-  /** In each active layout. */
+  /** The replicas of the key in each active layout. */
   setsOf({ bucket, partition }: KeyPlace): OwnerSets {
     const { view } = this.node;
     return view.ownerSets(partition, view.copiesOf(bucket));
   }
 
   /**
-   * What `owners` say, as soon as `isEnough`, or when nobody else will answer. Nothing where that took too long to be
-   * believed.
+   * Returns the responses of `owners` as soon as `isEnough` holds or no more can come. Returns none if the round took
+   * too long for them to be valid.
    *
-   * @param own what this node says itself, if it is asked, too
-   * @param missed hears of each other owner that does not answer, also later
+   * @param own this node's own response, if it is asked too
+   * @param missed called for each other replica that does not respond, even after the round has ended
    */
   async ask(
     question: StrongQuestion,
@@ -54,7 +54,7 @@ export class StrongOwners {
     missed?: (owner: NodeId) => void,
   ): Promise<Heard> {
     const { clock, id } = this.node;
-    own?.catch(() => undefined); // it may fail when nobody waits for it any more
+    own?.catch(() => undefined); // it may fail after the round has ended
     const startedMs = clock.monoMs();
     const leftMs = Math.min(ROUND_MS_MAX, deadlineMonoMs - startedMs);
     const timeoutMs = Math.min(this.attemptMsOf(question), leftMs);
@@ -67,7 +67,7 @@ export class StrongOwners {
     });
     let timer: Timer | undefined;
     await new Promise<void>((resolve) => {
-      // Our own disk may be slow, or hang: then a read goes on to the owners that are left.
+      // The local disk may be slow or hang. A read then continues with the remaining replicas.
       const ownMs = question.kind === "look" && owners.length > 1 ? timeoutMs : leftMs;
       if (own !== undefined) timer = clock.after(ownMs, resolve);
       let open = words.length;
@@ -105,7 +105,7 @@ export class StrongOwners {
     return REPLICA_REPLY.decode(await this.call(owner, body, timeoutMs));
   }
 
-  /** Rejects where there is no answer, or a refusal. */
+  /** Rejects if there is no response, or a refusal. */
   call(owner: NodeId, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return ask(this.node.peers, owner, { topic: "strong", body }, timeoutMs, "replica");
   }

@@ -1,9 +1,9 @@
 /**
- * The way back for an owner that may have forgotten what it promised: its disk was damaged, or put back to an earlier
- * state. It is silent until nobody believes any more what it said before, asks all other owners of its strong keys what
- * they have promised, and goes on from the highest of it: of each majority that it was part of somebody is among them.
+ * Recovers a replica that may have lost its promises, because its disk was damaged or rolled back. The replica stays
+ * silent until its earlier responses have expired. It then asks all other replicas of its strong keys for their
+ * promises, and adopts the highest. This is safe, because they include a member of every majority that it was part of.
  *
- * Without strong buckets nothing is asked.
+ * A node without strong buckets sends no requests.
  */
 import { messageOf } from "../../base/errors.ts";
 import { groupOf } from "../../causality/timeline.ts";
@@ -42,7 +42,7 @@ export class Recall {
     this.timer?.cancel();
   }
 
-  /** Settles when it is on disk that this node has no say. */
+  /** Settles when the node's silence is recorded on disk. */
   async forgotten(): Promise<void> {
     this.timer?.cancel();
     this.timer = undefined;
@@ -51,7 +51,7 @@ export class Recall {
     this.look();
   }
 
-  /** Where it is silent and somebody wants its word, it begins to ask. */
+  /** Starts the recovery if the node is silent and has strong buckets. */
   private look(): void {
     if (!this.node.terms.isSilent || this.timer !== undefined || this.isStopped) return;
     if (strongCopies(this.node).length > 0) this.askAfter(2 * ROUND_MS_MAX);
@@ -82,7 +82,7 @@ export class Recall {
     this.node.logger.info("promises_recalled", { groups: highest.size });
   }
 
-  /** The other owners of this node's groups of keys, each with the groups that it shares. */
+  /** The other replicas of this node's groups of keys, each with the groups that it shares. */
   private groupsByOwner(): ReadonlyMap<NodeId, readonly number[]> {
     const { view, id, identity } = this.node;
     const byOwner = new Map<NodeId, number[]>();
@@ -96,7 +96,7 @@ export class Recall {
     return byOwner;
   }
 
-  /** What this node has promised; it takes over what is higher (`handover.ts`). */
+  /** Adopts any higher promises in the request (`handover.ts`), and returns this node's promises. */
   async answer({ given }: Extract<StrongQuestion, { kind: "terms" }>): Promise<KeptTerms> {
     await this.node.terms.takeOver(given);
     const promises = given.map(({ group }) => ({ group, promised: this.node.terms.of(group) }));

@@ -7,7 +7,7 @@
  *   - A retry leaves the record only when a majority has its entry on disk, or when its window is over.
  *
  *   key     as in `replica/idempotency.ts`, of the digest of the `Idempotency-Key`
- *   value   u8 3 | may go at u64 | a majority has it u8 | the retry (`strong-messages.ts`)
+ *   value   u8 3 | expiry u64 | a majority has it u8 | the retry (`strong-messages.ts`)
  */
 import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -35,7 +35,7 @@ import type { StrongOwners } from "./owners.ts";
 import { RETRY, STRONG_QUESTION } from "./strong-messages.ts";
 
 const FORMAT = 3;
-/** A record with so many retries has its older ones archived, in one message. */
+/** When a record has this many retries, the older ones are archived in one message. */
 const ARCHIVE_FROM = 2 * RETRIES_MIN;
 
 /** `isOnMajority` is set by the leader that has counted the majority. */
@@ -87,7 +87,7 @@ export class RetryArchive {
     return isOnMajority && retry.edition === edition;
   }
 
-  /** What this node has archived under the digest of an `Idempotency-Key`. */
+  /** The retry that this node has archived under the digest of an `Idempotency-Key`. */
   here(place: KeyPlace, digest: string): Retry | undefined {
     return this.#retryIn(this.#node.store.get(entryKeyOf(place, digest))?.value);
   }
@@ -98,7 +98,7 @@ export class RetryArchive {
     return markOf(held).retries.length >= RETRIES_MIN;
   }
 
-  /** What a majority has archived. Throws `unavailable` where no majority answers. */
+  /** Looks the retry up at a majority. Throws `unavailable` if no majority responds. */
   async elsewhere(key: LedKey, digest: string): Promise<Retry | undefined> {
     const internalKey = entryKeyOf(key.place, digest);
     const read = { kind: "read", internalKey, knownDigest: EMPTY_BYTES } as const;
@@ -145,7 +145,7 @@ export class RetryArchive {
       try {
         await this.#owners.call(owner, question, timeoutMs);
       } catch (thrown) {
-        // An older version does not know the question. It remembers the last few retries, as it always did.
+        // An older version does not know this request. It keeps only the last few retries.
         if (!(thrown instanceof HutchError) || thrown.code !== "bad-request") throw thrown;
       }
     });
@@ -164,7 +164,7 @@ export class RetryArchive {
     await this.#node.store.apply(batch);
   }
 
-  /** Settles when `ask` has succeeded at enough other owners to make a majority with this node. */
+  /** Settles when `ask` has succeeded at enough other replicas to form a majority with this node. */
   #atMajority(
     { sets, deadlineMonoMs }: LedKey,
     ask: (owner: NodeId, timeoutMs: number) => Promise<void>,

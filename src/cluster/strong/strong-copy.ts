@@ -1,6 +1,6 @@
 /**
- * An owner's part in the order of strong keys: what it promises, stores and vouches for. Each act reads, decides and
- * writes in one turn, and is answered when all that it tells is on disk.
+ * The acceptor role of a replica of strong keys: it makes promises, stores versions and reports its state. Each
+ * operation reads, decides and writes in one turn, and responds only when everything in the response is on disk.
  */
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -20,13 +20,13 @@ import { decodeStored } from "../keyspace/replica-store.ts";
 import type { Promised } from "../replica/terms.ts";
 import { type ReplicaReply, YES } from "./strong-messages.ts";
 
-/** What an owner has of a key. */
+/** The state of a key at this replica. */
 export interface Copy {
-  /** 0 where it has none. */
+  /** 0 if the replica has no version. */
   readonly counter: number;
   /** Its value and the stored bytes are valid until the next `await`. */
   readonly single: Dotted | undefined;
-  /** Also where it is no version of the key's timeline. */
+  /** The stored record, even if it has no version of the key's timeline. */
   readonly stored: StoreRead | undefined;
 }
 
@@ -53,14 +53,14 @@ export class StrongCopy {
     return node.whenCached(place.internalKey, false, node.terms.keysOf(this.groupOf(place)));
   }
 
-  /** Throws `CorruptionError` where it is lost. What is no version of the key's timeline counts as absent. */
+  /** Throws `CorruptionError` if the key is lost. A record without a version of the key's timeline counts as absent. */
   read(place: KeyPlace): Copy {
     const stored = this.node.replica.read(place);
     const single = stored && this.versionIn(place, stored.value);
     return { counter: single?.counter ?? 0, single, stored };
   }
 
-  /** The newest version of the key's timeline in a record; throws `CorruptionError` for what is none. */
+  /** The newest version of the key's timeline in a record. Throws `CorruptionError` for a malformed record. */
   versionIn(place: KeyPlace, record: Uint8Array): Dotted | undefined {
     if (record.length === 0) return undefined;
     const actor = this.actorOf(place);
@@ -69,7 +69,7 @@ export class StrongCopy {
     return newest && { actor, counter: newest.counter, payload: newest.payload };
   }
 
-  /** Another node that this one, an owner, has promised to follow, if it is there and does not stand aside. */
+  /** The other node to which this replica has promised the term, if it is reachable and does not stand aside. */
   leaderElsewhere(place: KeyPlace): NodeId | undefined {
     const { view, peers, id, aside } = this.node;
     if (!this.node.isOwner(place)) return undefined;
@@ -78,7 +78,7 @@ export class StrongCopy {
     return node !== id && isFit ? node : undefined;
   }
 
-  /** Why its word does not count now; `undefined` where it does. */
+  /** The reason why this replica may not vote now; `undefined` if it may. */
   get silence(): string | undefined {
     const { view, config } = this.node;
     if (!config.isDurable) return "it does not sync what it stores";
@@ -93,7 +93,7 @@ export class StrongCopy {
     throw new HutchError("unavailable", `Cannot answer for a strong key: ${silence}`);
   }
 
-  /** @param from the node that wants to lead; this one, where it begins a term */
+  /** @param from the node that wants to lead, which is this node when it starts a term */
   async promise(place: KeyPlace, term: number, from: NodeId): Promise<ReplicaReply> {
     this.expectWord(place);
     const group = this.groupOf(place);
@@ -107,7 +107,7 @@ export class StrongCopy {
     return word;
   }
 
-  /** A term that the clocks have not come to could keep all others out. */
+  /** A term that is ahead of the clocks could lock out all other leaders. */
   private isAhead(term: number): boolean {
     return term > termOf(this.node.tick());
   }
@@ -118,7 +118,7 @@ export class StrongCopy {
     return this.orTakenBack(group, () => this.node.store.apply(batch));
   }
 
-  /** What the disk refuses, at once or later, was not promised. */
+  /** Withdraws the promise if the disk rejects it, whether at once or later. */
   private orTakenBack(group: number, apply: () => Promise<void>): Promise<void> {
     try {
       const durable = apply();
@@ -152,8 +152,8 @@ export class StrongCopy {
   }
 
   /**
-   * The one way in which a version comes here: with the promise that it implies. Settles when both are on disk; throws
-   * where nothing was stored.
+   * The only way to store a version: together with the promise that it implies. Settles when both are on disk, and
+   * throws if nothing was stored.
    */
   store(
     place: KeyPlace,
@@ -174,7 +174,9 @@ export class StrongCopy {
     );
   }
 
-  /** What may be told when `durable` has settled. Throws where this node has no say, and where its copy is lost. */
+  /**
+   * The response that may be sent once `durable` has settled. Throws if this node may not vote, or has lost the key.
+   */
   show(place: KeyPlace): {
     readonly word: ReplicaReply;
     readonly durable: Promise<void> | undefined;
@@ -203,7 +205,7 @@ export class StrongCopy {
     return { isYes, promised, vouches, isSame: false, record: single && encodedSingle(single) };
   }
 
-  /** Until all that a promise or a version of this moment rests on is on disk. */
+  /** Waits until all writes so far, on which a promise or version may depend, are on disk. */
   private async untilDurable(): Promise<void> {
     const { store } = this.node;
     await store.whenDurable(store.lastSequence);

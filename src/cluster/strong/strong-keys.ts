@@ -2,8 +2,8 @@
  * Keys of strong buckets: the writes, conditions and reads of a key are linearizable, through any node
  * (docs/decisions/strong.md).
  *
- *   a write   goes to the owner that leads the key, normally the first that serves (`strong/leader.ts`)
- *   a read    asks two owners, and the leader only where they differ (`strong/strong-reads.ts`)
+ *   a write   goes to the replica that leads the key, normally the first serving one (`strong/leader.ts`)
+ *   a read    asks two replicas, and the leader only if they differ (`strong/strong-reads.ts`)
  */
 import { defineCounters } from "../../base/counters.ts";
 import { maxHlc } from "../../causality/lww.ts";
@@ -50,9 +50,9 @@ import type { RequestGate } from "../request/request-gate.ts";
 import { RetryArchive } from "./retry-archive.ts";
 import { digestOfKey } from "../../causality/timeline.ts";
 
-/** Nobody waits longer to be told why. */
+/** The timeout for finding the leader in `explain`. */
 const EXPLAIN_MS = 1000;
-/** What ends at the last moment says more than that the time is over. */
+/** A grace period after the deadline, because a late error is more informative than a timeout. */
 const LAST_WORD_MS = 100;
 
 export class StrongKeys implements KeyProtocol {
@@ -167,7 +167,7 @@ export class StrongKeys implements KeyProtocol {
     return this.copies.whenCached(place)?.then(work) ?? work();
   }
 
-  /** Other nodes are asked with a limit of time; our own disk, on which a leader's part rests, may hang. */
+  /** Requests to other nodes have their own timeouts, but the local disk, on which a leader depends, may hang. */
   private inTime<T>(work: Promise<T>, deadlineMonoMs: number, late: () => HutchError): Promise<T> {
     return this.node.deadlines.within(work, deadlineMonoMs + LAST_WORD_MS, late);
   }
@@ -179,14 +179,16 @@ export class StrongKeys implements KeyProtocol {
     return this.writes.write({ ...write, sets: this.owners.setsOf(write.place) });
   }
 
-  /** The record says which entries of the archive a write looks up. Damage is for the write itself to meet. */
+  /**
+   * The record determines which archive entries a write looks up. Corruption is left for the write itself to report.
+   */
   private whenRetriesCached({ place, request }: PendingWrite): Promise<void> | undefined {
     const held = attempt(CorruptionError, () => this.copies.read(place).single);
     const digest = request.idempotencyKey === "" ? undefined : digestOfKey(request.idempotencyKey);
     return held && this.archive.whenCached(place, held, digest);
   }
 
-  /** The disk has room, and programs that know nothing of strong keys leave it alone from now on. */
+  /** Waits until the store admits writes, and raises its format so that versions without strong keys refuse it. */
   private async prepared(): Promise<void> {
     const { store } = this.node;
     await admitted(store);
@@ -254,7 +256,7 @@ export class StrongKeys implements KeyProtocol {
       const single = await this.reads.settle(place, source, deadlineMonoMs);
       return { ...YES, isSame: false, record: single && encodedSingle(single) };
     }
-    // No `await` comes between what an owner has promised and what it stores.
+    // There must be no `await` between checking the promise and storing, so this wait comes first.
     await this.prepared();
     if (question.kind === "archive")
       return this.archive.store(place, question.retries, false).then(() => YES);

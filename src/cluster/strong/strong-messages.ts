@@ -1,14 +1,14 @@
 /**
- * What the owners of strong keys ask of each other (`leader.ts`).
+ * The requests between the replicas of strong keys (`leader.ts`).
  *
- *   promise   hear no leader but me up to this term, and show me your copy of the key
+ *   promise   accept no other leader up to this term, and send your version of the key
  *   accept    store this version, unless you have promised a later term
- *   look      your copy, and whether you vouch for it
- *   write     decide this client's write: you lead the key, or know who does
- *   restore   the same for a value from a backup, which keeps its time
- *   settle    make sure of what the key holds, and tell me
- *   archive   keep these retries, which are about to leave the record of the key
- *   terms     what have you promised? Take over what I have
+ *   look      send your version, and whether you have promised a later term
+ *   write     decide this client's write, or forward it to the leader
+ *   restore   the same for a value from a backup, which keeps its timestamp
+ *   settle    commit the state of the key, and send it
+ *   archive   store these retries, which are about to leave the record of the key
+ *   terms     adopt these promises, and send yours
  */
 import { hex } from "../../base/bytes.ts";
 import {
@@ -40,7 +40,7 @@ import { GIVEN_PROMISE, NO_PROMISE, PROMISED } from "../replica/terms.ts";
 import { decodeWriteRequest, encodeWriteRequest } from "../peers/peer-codec-write.ts";
 
 const BUCKET_BYTES_MAX = 63;
-/** Promises in one message. */
+/** The maximum number of promises in one message. */
 export const TERMS_MAX = 4096;
 
 const write: Field<WriteRequest> = {
@@ -68,7 +68,7 @@ const QUESTION = variants(
     promise: [1, struct({ term: varint, internalKey: bytes })],
     accept: [2, struct({ internalKey: bytes, record: bytes })],
     look: [3, struct({ internalKey: bytes, knownDigest: bytes })],
-    /** `isPassedOn` by an owner that had promised the receiver: it goes no further. */
+    /** `isPassedOn` marks a request from a replica that has promised the receiver. It is not forwarded again. */
     write: [4, struct(FORWARDED)],
     settle: [5, struct({ isPassedOn: flag, internalKey: bytes })],
     terms: [6, struct({ given: list(GIVEN_PROMISE, TERMS_MAX) })],
@@ -83,16 +83,16 @@ export const STRONG_QUESTION: Message<StrongQuestion> = message(QUESTION, 1);
 const COPY = struct({
   isYes: flag,
   promised: PROMISED,
-  /** Has promised no term that is later than the copy's. */
+  /** The replica has promised no term later than that of its version. */
   vouches: flag,
-  /** Equal to what the asker has. */
+  /** The version equals that of the requester. */
   isSame: flag,
-  /** Left out where there is no copy, or an equal one. */
+  /** Absent if the replica has no version, or an equal one. */
   record: optional(bytes),
 });
-/** Of `promise`, `accept`, `look`, `settle` and `archive`. */
+/** The response to `promise`, `accept`, `look`, `settle` and `archive`. */
 export type ReplicaReply = ValueOf<typeof COPY>;
-/** With nothing to show. */
+/** A positive response without a version. */
 export const YES: ReplicaReply = {
   isYes: true,
   promised: NO_PROMISE,
@@ -103,15 +103,15 @@ export const YES: ReplicaReply = {
 export const REPLICA_REPLY: Message<ReplicaReply> = message(COPY);
 
 const KEPT = struct({
-  /** It may have forgotten some. */
+  /** The replica may have lost some promises. */
   isSilent: flag,
   promises: list(GIVEN_PROMISE, TERMS_MAX),
 });
-/** Of `terms`: for each group that was named. */
+/** The response to `terms`, with a promise for each requested group. */
 export type KeptTerms = ValueOf<typeof KEPT>;
 export const KEPT_TERMS: Message<KeptTerms> = message(KEPT);
 
-/** Of `write`. */
+/** The response to `write`. */
 const coordinated: Field<CoordinatedReply> = {
   bytesMin: 1,
   write: encodeReply,

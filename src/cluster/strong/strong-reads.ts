@@ -1,6 +1,6 @@
 /**
- * Reads of strong keys, at any node: what a majority of the owners says alike and vouches for. Where they differ, or a
- * value has come to its end by this node's clock, the leader makes sure of it.
+ * Linearizable reads, at any node. A read returns the version that a majority of the replicas holds without having
+ * promised a later term. If they differ, or the value has expired by this node's clock, the leader confirms the state.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, HutchError } from "../../base/errors.ts";
@@ -35,7 +35,7 @@ export class StrongReads {
     this.leader = leader;
   }
 
-  /** What the key holds; `undefined` where nothing was ever written. */
+  /** The committed state of the key; `undefined` if it was never written. */
   async certain(place: KeyPlace, deadlineMonoMs: number): Promise<Dotted | undefined> {
     const agreed = await this.agreed(place, this.owners.setsOf(place), deadlineMonoMs);
     const isOver = agreed?.single !== undefined && this.isOver(agreed.single);
@@ -43,7 +43,7 @@ export class StrongReads {
     return this.settle(place, "client", deadlineMonoMs);
   }
 
-  /** The leader makes sure of it. */
+  /** Has the leader confirm the state of the key. */
   async settle(
     place: KeyPlace,
     source: RequestSource,
@@ -75,7 +75,7 @@ export class StrongReads {
     return record && this.copies.versionIn(place, record);
   }
 
-  /** The latest promise of the owners that answer, for people. */
+  /** The latest promise among the replicas that respond, for diagnostics. */
   async promised(place: KeyPlace, deadlineMonoMs: number): Promise<Promised> {
     const sets = this.owners.setsOf(place);
     const heard = await this.look(place, holdersOf(sets), deadlineMonoMs);
@@ -88,7 +88,7 @@ export class StrongReads {
     return !payload.isTombstone && isDead(payload, this.node.nowMs());
   }
 
-  /** Two of three owners as a rule, this node first if it is one; the others only where these differ. */
+  /** Normally asks two of three replicas, this node first if it is one. The others are asked only if these differ. */
   private async agreed(
     place: KeyPlace,
     sets: OwnerSets,
@@ -110,7 +110,7 @@ export class StrongReads {
     return undefined;
   }
 
-  /** An owner that has the same as this node sends no copy. */
+  /** A replica with the same version as this node does not send its record. */
   private async look(
     place: KeyPlace,
     asked: readonly NodeId[],
@@ -129,7 +129,7 @@ export class StrongReads {
     return whole;
   }
 
-  /** `undefined` where this node has no say, or has lost its copy: then others have to be enough. */
+  /** Returns `undefined` if this node may not vote, or has lost the key. The other replicas must then suffice. */
   private shownHere(
     place: KeyPlace,
   ): { readonly word: ReplicaReply; readonly told: Promise<ReplicaReply> } | undefined {

@@ -1,9 +1,10 @@
 /**
- * What a client's write makes of a strong key, at the node that leads it.
+ * Applies a client's write to a strong key, at its leader.
  *
- * Conditions are exact: the leader decides on what the key holds, and refuses only on what a majority shows, because
- * its own copy may have a version that nobody will ever be told of. A retry is recognised by the key's record,
- * or by its archive (`retry-archive.ts`), so whichever node leads by then gives the first answer.
+ * Conditional writes are an atomic compare-and-swap. The leader decides on the state of the key, but rejects a write
+ * only on a state that a majority holds, because its own replica may have a version that is never committed. A retry is
+ * recognised by the key's record or by its archive (`retry-archive.ts`), so any later leader returns the original
+ * response.
  */
 import { readU32 } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES, hex, utf8, utf8Text } from "../../base/bytes.ts";
@@ -41,35 +42,35 @@ import type { StrongReads } from "./strong-reads.ts";
 import { encodedSingle } from "./strong-copy.ts";
 import type { RetryArchive } from "./retry-archive.ts";
 
-/** How often a write is decided anew because what refused it was gone a moment later. */
+/** The maximum number of rounds for a write whose reason for rejection has disappeared a moment later. */
 const ROUNDS_MAX = 5;
-/** Of writes with an `Idempotency-Key` that this node knows by heart: some ten thousand. */
+/** The memory for cached writes with an `Idempotency-Key`, which holds about ten thousand. */
 const FIRSTS_BYTES_MAX = 2 * 1024 * 1024;
-/** Of each, without its answer. */
+/** The size of one cached write, without its response. */
 const FIRST_BYTES = 200;
 
-/** With the owners of its key. */
+/** A pending write with the replicas of its key. */
 type StrongWrite = PendingWrite & LedKey;
 
-/** What became of one decision. */
+/** The outcome of one decision. */
 type Outcome =
   | { readonly kind: "stored"; readonly stored: Stored; readonly result: Uint8Array }
-  /** The first attempt was written. */
+  /** The write is a retry, and its first attempt was stored. */
   | { readonly kind: "repeated"; readonly stored: Stored; readonly first: Retry }
-  /** A command has read, and changes nothing; what it read is made sure of. */
+  /** A command has only read. The state that it read is confirmed. */
   | { readonly kind: "unchanged"; readonly stored: Stored | undefined; readonly result: Uint8Array }
   | { readonly kind: "refused" };
 
-/** What has to happen before a write can be decided. */
+/** An obstacle that has to be cleared before a write can be decided. */
 type Obstacle =
   /** A majority has to be asked for its first attempt, once in each term. */
   | { readonly kind: "unknown"; readonly lead: Lead }
-  /** The record has no room for another retry. */
+  /** The record cannot hold another retry. */
   | { readonly kind: "full" }
   /** Other commands have used up this turn of the event loop. */
   | { readonly kind: "busy" };
 
-/** What a majority had archived of a write when `lead` had begun. */
+/** The first attempt of a write, as a majority had archived it when `lead` began. */
 interface Recalled {
   readonly lead: Lead;
   readonly first: Retry | undefined;
@@ -82,7 +83,7 @@ export class StrongWrites {
   private readonly reads: StrongReads;
   private readonly archive: RetryArchive;
   private readonly exact: ExactWrites;
-  /** Writes that are done, with the long answers for which a record has no room. */
+  /** Committed writes, including the long responses that do not fit into a record. */
   private readonly firsts = new SecondChanceCache<string, Retry>(FIRSTS_BYTES_MAX);
 
   constructor(
@@ -100,7 +101,7 @@ export class StrongWrites {
     this.exact = new ExactWrites(node);
   }
 
-  /** This node leads the key, or takes the lead. */
+  /** Runs the write as the leader of the key, and starts a term if necessary. */
   async write(write: StrongWrite): Promise<CoordinatedWrite> {
     const { deadlineMonoMs, request, place } = write;
     for (let round = 0; round < ROUNDS_MAX; round++) {
@@ -110,15 +111,15 @@ export class StrongWrites {
         this.archiveIfDue(write, outcome.stored);
         return this.answer(write, outcome);
       }
-      // A majority may show less than this node has stored in vain: the second look is decided on that, too.
+      // This node may hold an uncommitted version that a majority lacks, so later rounds commit that version first.
       const certain =
         round === 0
           ? await this.reads.certain(place, deadlineMonoMs)
           : (await this.leader.settle(write))?.single;
-      // Whether it has ended is settled, too: our clock has gone on, and others would still see it.
+      // Expiry is already decided. It is not evaluated again, because other nodes would still see the value.
       const shown = this.stateOf(place, certain, 0);
       if (!this.exact.allows(write, shown)) throw preconditionFailed(shown);
-      // Throws where the change does not fit what is there for certain, either.
+      // Throws if the change does not fit the committed state either.
       this.exact.changeOf(write, shown);
     }
     throw new HutchError(
@@ -129,8 +130,8 @@ export class StrongWrites {
   }
 
   /**
-   * A version that too few have taken is still the newest of our own copy. Where the next term finds it there, it is
-   * written once more; where it finds something else, nobody knows what became of it.
+   * An uncommitted version is still the newest one at this replica. If the next term finds it, it is written again. If
+   * that term finds another version, the outcome of the write is unknown.
    */
   private async madeSure(write: StrongWrite, outcome: Outcome): Promise<Outcome> {
     if (outcome.kind === "refused" || outcome.stored?.isDone !== false) return outcome;
@@ -175,7 +176,7 @@ export class StrongWrites {
       }
       const current = this.stateOf(write.place, held);
       if (!this.exact.allows(write, current)) return { kind: "refused" };
-      // None where what is there is of another type, or has no room for it.
+      // `undefined` if the stored value has another type, or the result would be too large.
       const made = attempt(HutchError, () => this.exact.changeOf(write, current));
       if (made === undefined) return { kind: "refused" };
       const { change, result } = made;
@@ -203,7 +204,7 @@ export class StrongWrites {
     this.firsts.set(key, first, FIRST_BYTES + first.answer.length);
   }
 
-  /** In the background. Where it fails, the record keeps its retries and a later write tries again. */
+  /** Runs in the background. After a failure the record keeps its retries, and a later write tries again. */
   private archiveIfDue(write: StrongWrite, stored: Stored | undefined): void {
     if (stored?.isDone !== true || !this.archive.isDue(stored.single)) return;
     const { logger } = this.node;
@@ -227,7 +228,7 @@ export class StrongWrites {
       recalled ??
       (retries.length < RETRIES_MIN ? undefined : this.archive.here(place, key));
     const known = this.firsts.get(hex(idempotencyKeyOf(place.internalKey, idempotencyKey)));
-    // We may know an answer for which the key has no room any more.
+    // The cache may still have a response that no longer fits into the record.
     const first = kept === undefined || kept.edition === known?.edition ? known : kept;
     if (first === undefined || first.body === digestOfBody(request)) return first;
     throw otherBody();
@@ -265,7 +266,7 @@ export class StrongWrites {
   }
 }
 
-/** The first attempt as it was. What has been replaced since is made anew, without the end that it had. */
+/** The value that the first attempt wrote. If it has been replaced since, it is reconstructed without its expiry. */
 function firstAnswer(held: Dotted, { edition, answer }: Retry, request: WriteRequest): Dotted {
   const isPatch = request.kind === "patch";
   if (markOf(held).edition === edition || (isPatch && answer === "")) return held;
