@@ -41,6 +41,8 @@ import type { WritePath } from "./write-path.ts";
 
 export class DiskSnapshots {
   readonly source: SnapshotFileSource;
+  /** Set from the flush for a snapshot until its tables are chosen; never rejects. */
+  flushing: Promise<void> | undefined;
   private readonly tables: TableSet;
   private readonly owner: LogOwner;
   private readonly writePath: WritePath;
@@ -95,12 +97,23 @@ export class DiskSnapshots {
     return this.turns.run(async () => {
       this.refuseUnfit(name);
       try {
-        await this.flushed(name);
-        return await this.write(name, identity);
+        return await this.flushAndWrite(name, identity);
       } catch (error) {
         throw refusalOf(name, error);
       }
     });
+  }
+
+  private async flushAndWrite(name: string, identity: Uint8Array): Promise<SnapshotSummary> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.flushing = promise;
+    try {
+      await this.flushed(name);
+    } finally {
+      this.flushing = undefined;
+      resolve();
+    }
+    return this.write(name, identity);
   }
 
   /** Rejects with `no-such-snapshot`. */

@@ -9,6 +9,7 @@ import type { JobTable } from "../ports/workers.ts";
 import { type MergeJob, type Retain, mergeTables } from "./compaction/merge-tables.ts";
 import { type SalvageJob, salvageTable } from "./compaction/salvage-table.ts";
 import { type VerifyJob, verifyTable } from "./compaction/verify-table.ts";
+import { type IngestJob, writeSortedEntries } from "./ingest/sorted-entries.ts";
 import { type FlushJob, flushMemtable } from "./memory/flush-memtable.ts";
 import type { RetentionParameters } from "./options.ts";
 import { alwaysDue, type DueOf } from "./table/block-summary.ts";
@@ -37,6 +38,11 @@ export function createStorageJobs(
       lane: "background",
       run: (environment, job: CompactJob) =>
         mergeTables(environment, job, compression, retention(job.retention), dueOf),
+    },
+    ingest: {
+      lane: "background",
+      run: (environment, job: IngestJob) =>
+        writeSortedEntries(environment, job, compression, dueOf),
     },
     salvage: {
       lane: "background",

@@ -13,6 +13,7 @@ import { hashKey } from "../kernels/kernels.ts";
 import type { Clock } from "../ports/clock.ts";
 import { EntryLookup, PUT_ENTRY } from "./iterators/entry-iterator.ts";
 import { lostRangeOf } from "./levels/lost-ranges.ts";
+import type { Memtable } from "./memory/memtable.ts";
 import { type StoreView, tableFor } from "./store-view.ts";
 import type { Table } from "./table/table.ts";
 import type { CacheProbe } from "./cold/cache-probe.ts";
@@ -59,6 +60,13 @@ export class ReadPath {
     } catch (thrown) {
       if (!(thrown instanceof CorruptionError)) throw thrown;
     }
+  }
+
+  /** Is there any entry of `key`, a delete entry included? */
+  hasEntry(view: StoreView, key: Uint8Array): boolean {
+    hashKey(key, 0, key.length, this.hash);
+    const isIn = (memtable: Memtable): boolean => memtable.find(key, this.hash[0]!, this.found);
+    return isIn(view.active) || view.frozen.some(isIn) || this.findInTables(view, key);
   }
 
   private find(view: StoreView, key: Uint8Array): StoreRead | undefined {

@@ -25,6 +25,7 @@ import { DiskSnapshots } from "./disk-snapshots.ts";
 import { type FailStop, isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";
 import { Flusher } from "./flusher.ts";
+import { Ingestion } from "./ingest/ingestion.ts";
 import { sumsOf } from "./levels/level-sums.ts";
 import type { LostRange } from "./levels/lost-ranges.ts";
 import type { LogOwner } from "./log/log-format.ts";
@@ -50,6 +51,7 @@ export type { ScanIterator } from "./iterators/scan-iterator.ts";
 export type { VisibleIterator } from "./iterators/visible-iterator.ts";
 export { type LostRange, clipRange, lostRangeOf, removeHealed } from "./levels/lost-ranges.ts";
 export { type ClusterIds, originIdOf } from "./fork.ts";
+export type { Installer, PendingTable } from "./ingest/ingestion.ts";
 export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
 export type { StorePorts } from "./store-ports.ts";
@@ -82,6 +84,8 @@ export class Store {
   private readonly scrubber: Scrubber;
   /** Copies of all of it in the data directory. */
   readonly diskSnapshots: DiskSnapshots;
+  /** Sorted entries straight into tables. */
+  readonly ingestion: Ingestion;
   /** No earlier process has written to it. */
   readonly isNew: boolean;
   private ageTimer: Timer | undefined;
@@ -101,6 +105,7 @@ export class Store {
     this.compactor = new Compactor(tables, this.quarantine, this.admission);
     const { writePath, flusher, space } = this;
     this.diskSnapshots = new DiskSnapshots(tables, owner, writePath, flusher, space);
+    this.ingestion = new Ingestion(tables, writePath, this.compactor, this.diskSnapshots);
     this.onFailure(() => this.admission.wake());
   }
 
@@ -196,7 +201,9 @@ export class Store {
    */
   apply(batch: WriteBatch): Promise<void> {
     this.failStop.refuseStopped();
-    return this.writePath.apply(batch);
+    const durable = this.writePath.apply(batch);
+    this.ingestion.written(batch);
+    return durable;
   }
 
   /** The latest content that the store may hold (`manifest-edit.ts`). */
@@ -235,6 +242,16 @@ export class Store {
    */
   whenDurable(sequence: number): Promise<void> | undefined {
     return this.writePath.log.whenDurable(sequence);
+  }
+
+  /**
+   * As `whenDurable`, for a reader that goes on from `sequence` later: no entry up to it is still to appear. An
+   * ingested table has its sequence before it is visible.
+   */
+  whenComplete(sequence: number): Promise<unknown> | undefined {
+    const durable = this.whenDurable(sequence);
+    const visible = this.ingestion.whenVisible(sequence);
+    return visible === undefined ? durable : Promise.all([durable, visible]);
   }
 
   /** Of the newest entry that was applied. A disk that is full may take back what is not durable yet. */
@@ -321,6 +338,7 @@ export class Store {
     this.quarantine.stop();
     this.scrubber.stop();
     this.diskSnapshots.stop();
+    this.ingestion.stop();
     // A compaction may take minutes more; what it writes after the manifest is closed is an orphan, and removed at the
     // next start.
     const background = this.compactor.stop().then(() => this.tables.changes.ended);

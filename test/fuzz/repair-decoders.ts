@@ -4,6 +4,7 @@ import { concatBytes } from "../../src/base/bytes.ts";
 import * as collect from "../../src/cluster/tombstones/collect-messages.ts";
 import * as exchange from "../../src/cluster/anti-entropy/exchange-codec.ts";
 import * as held from "../../src/cluster/tombstones/held-messages.ts";
+import * as ship from "../../src/cluster/layout/ship-messages.ts";
 import { arbitraryActor } from "../support/arbitrary-record.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
@@ -21,6 +22,10 @@ const gaps = (below: number): fc.Arbitrary<number[]> =>
   fc
     .uniqueArray(fc.nat(below - 1), { maxLength: Math.min(below, 6) })
     .map((list) => list.sort((a, b) => a - b));
+const progress = fc.record({
+  state: fc.constantFrom("more" as const, "busy" as const, "done" as const),
+  cursor: bytes,
+});
 const scanned = fc
   .uniqueArray(fc.uint8Array({ maxLength: 8 }), { selector: (key) => key.toHex(), maxLength: 4 })
   .map((tails) =>
@@ -145,6 +150,40 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
       ),
     decode: exchange.STORE.decode,
     encode: exchange.STORE.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "shipped page",
+    covers: ["cluster/layout/ship-messages.ts SHIP"],
+    valid: fc
+      .record({
+        tree: fc.record({ partition: fc.constant(PARTITION), n: copies }),
+        version: whole,
+        ownedSince: whole,
+        gcFloor: whole,
+        page: fc.option(fc.record({ lower: bytes, upper: bytes, records: scanned }), {
+          nil: undefined,
+        }),
+      })
+      .map(ship.SHIP.encode),
+    decode: ship.SHIP.decode,
+    encode: ship.SHIP.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "progress of a shipment",
+    covers: ["cluster/layout/ship-messages.ts SHIP_PROGRESS"],
+    valid: progress.map(ship.SHIP_PROGRESS.encode),
+    decode: ship.SHIP_PROGRESS.decode,
+    encode: ship.SHIP_PROGRESS.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "saved progress of a shipment",
+    covers: ["cluster/layout/ship-messages.ts SAVED_PROGRESS"],
+    valid: fc.record({ version: whole, progress }).map(ship.SAVED_PROGRESS.encode),
+    decode: ship.SAVED_PROGRESS.decode,
+    encode: ship.SAVED_PROGRESS.encode,
     refusals: ["decode"],
   }),
   decoder({

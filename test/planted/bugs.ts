@@ -14,6 +14,7 @@ import { LARGE } from "./large-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
+import { SHIPPING } from "./ship-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
@@ -49,7 +50,9 @@ export type OwnRun =
   | "kind changes"
   | "large link"
   | "copies"
-  | "restores";
+  | "restores"
+  | "ingestion"
+  | "shipping";
 
 export interface PlantedBug {
   readonly name: string;
@@ -499,7 +502,7 @@ const WATCHING: readonly PlantedBug[] = [
       },
       {
         file: "cluster/watching/change-feed.ts",
-        find: "    await store.whenDurable(here.sequence);\n",
+        find: "    await store.whenComplete(here.sequence);\n",
         replace: "",
       },
       {
@@ -627,4 +630,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...BUCKETS,
   ...COPIES,
   ...RESTORES,
+  ...SHIPPING,
 ];

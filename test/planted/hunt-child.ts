@@ -38,6 +38,8 @@ import { runStrongRetries } from "../support/strong-retries-run.ts";
 import { runCatchUp } from "../support/catch-up-run.ts";
 import { runTimeouts } from "../support/timeouts-run.ts";
 import { runFlood } from "../support/flood-run.ts";
+import { runIngestion } from "../support/ingest-run.ts";
+import { runShipping } from "../support/ship-run.ts";
 import { runSlowNode } from "../support/slow-node-run.ts";
 
 const { values } = parseArgs({
@@ -110,6 +112,8 @@ const OWN_RUNS = {
   "large link": runLargeLink,
   copies: runCopies,
   restores: runRestores,
+  ingestion: runIngestion,
+  shipping: runShipping,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;
 
 async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told" | "story">> {

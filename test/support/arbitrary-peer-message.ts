@@ -153,6 +153,7 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ kind: fc.constant("channels" as const), body: bytes }),
   fc.record({ kind: fc.constant("inventory" as const), body: bytes }),
   fc.record({ kind: fc.constant("floors" as const), body: bytes }),
+  fc.record({ kind: fc.constant("ship" as const), body: bytes }),
   fc.record({ kind: fc.constant("table" as const), body: bytes }),
   fc.record({ kind: fc.constant("fence" as const), body: bytes }),
 );
@@ -225,6 +226,7 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
   fc.record({ kind: fc.constant("channels" as const), body: bytes }),
   fc.record({ kind: fc.constant("inventory" as const), body: bytes }),
   fc.record({ kind: fc.constant("floors" as const), body: bytes }),
+  fc.record({ kind: fc.constant("ship" as const), body: bytes }),
   fc.record({ kind: fc.constant("table" as const), body: bytes }),
   fc.record({ kind: fc.constant("fence" as const), body: bytes }),
   fc.record({

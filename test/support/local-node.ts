@@ -82,6 +82,7 @@ function emptyStore(): Store {
     apply: () => Promise.resolve(),
     admit: () => undefined,
     whenDurable: () => undefined,
+    ingestion: { whenVisible: () => undefined },
   };
   return store as unknown as Store;
 }

@@ -24,7 +24,7 @@ import { ExchangeCalls, type ExchangeOptions, type ExchangeResult } from "./exch
 import { ROOTS, ROOTS_MAX, type TreeId, rootVerdicts } from "./exchange-codec.ts";
 import { ExchangeAnswers } from "./exchange-answers.ts";
 import { ExchangeSide } from "./exchange-side.ts";
-import { isSharedWith, partitionsHeld, treesSharedWith } from "./held-trees.ts";
+import { isBeingFilled, isSharedWith, partitionsHeld, treesSharedWith } from "./held-trees.ts";
 import { MerkleIndex } from "./merkle-index.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Tombstones } from "../tombstones/tombstones.ts";
@@ -67,6 +67,7 @@ export class AntiEntropy implements Mechanism {
   private current: RepairRound | undefined;
   /** Asked for while `current` was under way. */
   private next: { readonly round: RepairRound; readonly finished: Promise<void> } | undefined;
+  private isNextScheduled = false;
   private finished: Promise<void> = Promise.resolve();
   private timer: Timer | undefined;
 
@@ -110,7 +111,7 @@ export class AntiEntropy implements Mechanism {
   private schedule(delayMs: number): void {
     this.timer = this.node.clock.after(delayMs, () => {
       this.schedule(this.intervalMs * (1 - JITTER + 2 * JITTER * this.chance()));
-      if (this.current === undefined) this.runNow();
+      if (this.current === undefined) this.runNow(true);
       else this.log.totals.roundsSkipped++;
     });
   }
@@ -118,8 +119,11 @@ export class AntiEntropy implements Mechanism {
   /**
    * Begins a round, after the one under way where there is one; `finished` never rejects. Asked twice before that, it
    * is one.
+   *
+   * @param isScheduled such a round leaves trees to the handover that is filling their new replica
    */
-  runNow(): { readonly round: RepairRound; readonly finished: Promise<void> } {
+  runNow(isScheduled = false): { readonly round: RepairRound; readonly finished: Promise<void> } {
+    this.isNextScheduled = isScheduled && (this.next === undefined || this.isNextScheduled);
     if (this.next !== undefined) return this.next;
     const startedMs = this.node.clock.wallMs();
     const round = { startedMs, total: 0, done: 0, differing: 0, failed: 0, isFinished: false };
@@ -133,9 +137,11 @@ export class AntiEntropy implements Mechanism {
   private async run(round: RepairRound): Promise<void> {
     this.next = undefined;
     this.current = round;
+    const isScheduled = this.isNextScheduled;
     try {
       const peers = shuffled(this.node.view.others, () => this.chance());
-      for (const peer of peers) if (this.node.view.isUp(peer)) await this.withPeer(peer, round);
+      for (const peer of peers)
+        if (this.node.view.isUp(peer)) await this.withPeer(peer, round, isScheduled);
       this.log.roundEnded();
     } catch (thrown) {
       this.node.logger.error("repair_round_failed", { reason: messageOf(thrown) });
@@ -145,9 +151,11 @@ export class AntiEntropy implements Mechanism {
     }
   }
 
-  private async withPeer(peer: NodeId, round: RepairRound): Promise<void> {
-    const trees = treesSharedWith(this.node, peer).filter(({ partition }) =>
-      this.trees.isReady(partition),
+  private async withPeer(peer: NodeId, round: RepairRound, isScheduled: boolean): Promise<void> {
+    const trees = treesSharedWith(this.node, peer).filter(
+      (tree) =>
+        this.trees.isReady(tree.partition) &&
+        !(isScheduled && isBeingFilled(this.node, peer, tree)),
     );
     round.total += trees.length;
     for (let i = 0; i < trees.length && !this.isStopped; i += ROOTS_MAX)
@@ -165,13 +173,18 @@ export class AntiEntropy implements Mechanism {
     return this.ending.signal.aborted;
   }
 
+  /** Requests that are called off when this node closes. */
+  callsTo(peer: NodeId): ExchangeCalls {
+    return new ExchangeCalls(this.node, peer, this.ending.signal);
+  }
+
   /** Those that differ. */
   private async compareRoots(
     peer: NodeId,
     trees: readonly TreeId[],
     round: RepairRound,
   ): Promise<TreeId[]> {
-    const calls = new ExchangeCalls(this.node, peer, this.ending.signal);
+    const calls = this.callsTo(peer);
     const body = ROOTS.encode(trees.map((tree) => this.side.rootEntry(tree)));
     const verdicts = rootVerdicts(trees.length).decode(await calls.ask("roots", body));
     this.log.addTraffic(calls.result);
@@ -198,7 +211,7 @@ export class AntiEntropy implements Mechanism {
 
   /** One tree with one peer. Never rejects for what the peer does. */
   async exchange(peer: NodeId, tree: TreeId, options: ExchangeOptions): Promise<ExchangeResult> {
-    const calls = new ExchangeCalls(this.node, peer, this.ending.signal);
+    const calls = this.callsTo(peer);
     const exchange = new TreeExchange(this.side, calls, tree, options).run();
     this.underWay.set(exchange, pairName(peer, tree));
     try {

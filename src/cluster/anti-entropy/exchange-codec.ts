@@ -91,7 +91,7 @@ const root: Field<Uint32Array | undefined> = {
 };
 
 /** Keys ascending, all of one partition. */
-const records = (partition: number): Field<readonly ScannedEntry[]> => ({
+export const records = (partition: number): Field<readonly ScannedEntry[]> => ({
   bytesMin: 1,
   write: (writer, entries) => {
     writer.varint(entries.length);
@@ -118,7 +118,7 @@ const records = (partition: number): Field<readonly ScannedEntry[]> => ({
 const tree = { partition: u16, n: varint as Field<ReplicaCount> };
 /** The tree of all keys of a partition whose buckets have `n` copies. */
 export type TreeId = ValueOf<typeof TREE>;
-const TREE = struct(tree);
+export const TREE = struct(tree);
 
 const ROOT = struct({
   ...tree,

@@ -23,6 +23,13 @@ export function isSharedWith({ view, id }: LocalNode, peer: NodeId, tree: TreeId
   return holders.includes(id) && holders.includes(peer);
 }
 
+/** Is this node or `peer` a new replica of the tree, from which no read is served yet? */
+export function isBeingFilled({ view, id }: LocalNode, peer: NodeId, tree: TreeId): boolean {
+  const reading = view.owners(tree.partition, tree.n);
+  const next = view.nextOwners(tree.partition, tree.n);
+  return [id, peer].some((node) => next.includes(node) && !reading.includes(node));
+}
+
 export function treesSharedWith(node: LocalNode, peer: NodeId): TreeId[] {
   const trees: TreeId[] = [];
   for (const n of node.copies.all())

@@ -18,6 +18,8 @@ import type { LocalNode } from "../node/local-node.ts";
 import { admitted } from "../node/take-state.ts";
 import { holdsTree } from "./held-trees.ts";
 import { isSuspectState, notOwner } from "../replica/replica-rules.ts";
+import type { StateSource } from "../replica/merge-gate.ts";
+import type { Suspects } from "../tombstones/suspects.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 
@@ -35,6 +37,13 @@ export interface MergeManyOptions {
   readonly deadlineMs: number;
   readonly isVerified?: boolean;
   readonly isHealing?: boolean;
+  /** Records of keys that are absent here are offered to `table`, and are not durable when the merge ends. */
+  readonly shipping?: { readonly table: RecordTaker; readonly suspects: Suspects } | undefined;
+}
+
+export interface RecordTaker {
+  /** False where the record has to go into a batch. `record` is valid during the call. */
+  take(place: KeyPlace, record: Uint8Array): boolean;
 }
 
 export interface ManyMerged {
@@ -50,6 +59,7 @@ export class ManyMerge {
   private readonly node: LocalNode;
   private readonly entries: readonly ScannedEntry[];
   private readonly options: MergeManyOptions;
+  private readonly source: StateSource;
   private readonly durables: Promise<void>[] = [];
   private readonly unsettled: number[] = [];
   private readonly suspects: number[] = [];
@@ -60,6 +70,7 @@ export class ManyMerge {
     this.node = node;
     this.entries = entries;
     this.options = options;
+    this.source = { node: options.from, purpose: "exchange", ownedSince: options.ownedSince };
   }
 
   /** Settles when all that was merged is durable. Throws where the store takes nothing at all. */
@@ -122,21 +133,25 @@ export class ManyMerge {
     this.durables.push(durable);
   }
 
-  /** `undefined` where the state was here already. */
+  /** `undefined` where the batch has got nothing. */
   private join(batch: WriteBatch, { key, record }: ScannedEntry): KeyPlace | undefined {
     const { replica, store } = this.node;
     const place = this.node.locate(key);
     const { bucket, partition } = place;
     if (!holdsTree(this.node, { partition, n: this.node.view.copiesOf(bucket) }, bucket.name))
       throw new HutchError("not-owner", "Cannot store the state: its key is not this node's");
-    const { isVerified = false, isHealing = false } = this.options;
-    const options = { encoded: record, isFromPeer: true, isVerified, isHealing };
+    const { isHealing = false, shipping } = this.options;
     const incoming = decodeRecord(record);
+    const isVerified =
+      this.options.isVerified === true ||
+      shipping?.suspects.needsNoWitness(place, incoming, this.source) === true;
+    const options = { encoded: record, isFromPeer: true, isVerified, isHealing };
     const joined = replica.join(place, incoming, options);
     if (joined.after === undefined) {
       this.awaitLater(store.whenDurable(joined.stored!.sequence)); // nothing to store: something is stored
       return undefined;
     }
+    if (joined.stored === undefined && shipping?.table.take(place, joined.after)) return undefined;
     // The scratch of `join` is the next record's.
     const after = joined.after === record ? record : joined.after.slice();
     replica.writer.put(batch, place, joined.stored?.value, after);
@@ -152,10 +167,8 @@ export class ManyMerge {
   /** With the other owners' help, so this one waits for each. */
   private async judge(position: number): Promise<void> {
     if (this.isLate) return void this.unsettled.push(position);
-    const { node } = this;
+    const { node, source } = this;
     const { key, record } = this.entries[position]!;
-    const { from, ownedSince } = this.options;
-    const source = { node: from, purpose: "exchange", ownedSince } as const;
     try {
       const place = node.locate(key);
       // The partition may have gone to others, and been dropped here, while this one waited for its turn.

@@ -156,6 +156,33 @@ export class MerkleIndex implements RecordObserver {
     this.markedPartition = held.partition;
   }
 
+  /**
+   * An SSTable of shipped records will be installed after `batch`. The log will not tell of them, so the saved trees
+   * count as behind from this batch on, and none is saved before `endInstall`.
+   */
+  beginInstall(batch: WriteBatch, partition: number): void {
+    const held = this.held.get(partition) ?? this.adopt(partition);
+    held.isBehind = true;
+    held.markIn(batch, this.node.store);
+    held.install = held.isTrusted ? "pending" : "disturbed";
+  }
+
+  /** The table has become visible in this turn. A rebuild that may have passed its keys has to begin anew. */
+  addTable({ partition, n }: TreeId, hashes: MerkleTree): void {
+    const held = this.held.get(partition) ?? this.add(partition);
+    hashes.forEachLeaf((leaf, low, high) => held.forest.toggle(n, leaf, low, high));
+    const isScanned = this.rebuilder.buildOf(partition) !== undefined;
+    if (held.install !== "pending" || isScanned) this.request([held], "shipped table");
+  }
+
+  /** The table is installed, or will never be. A save now spares the partition a rebuild after a crash. */
+  endInstall(partition: number): void {
+    const held = this.held.get(partition);
+    if (held === undefined) return;
+    held.install = "none";
+    void this.saveOne(held);
+  }
+
   /** The first record of a partition that nobody has announced. */
   private adopt(partition: number): MerklePartition {
     const held = this.add(partition);
@@ -241,6 +268,7 @@ export class MerkleIndex implements RecordObserver {
 
   private distrust(held: MerklePartition, reason: string): Promise<void> {
     held.isTrusted = false;
+    if (held.install === "pending") held.install = "disturbed";
     return this.rebuilder.request(held.partition, reason);
   }
 

@@ -24,6 +24,8 @@ export class MerklePartition implements SavedForest {
   /** Unix ms, 0 for never. */
   builtAtMs = 0;
   mark: Mark;
+  /** Is an SSTable of shipped records being installed, and was a rebuild requested since that began? */
+  install: "none" | "pending" | "disturbed" = "none";
   /** From one build to the next, ms. */
   readonly lifetimeMs: number;
 
@@ -61,7 +63,7 @@ export class MerklePartition implements SavedForest {
   }
 
   get isToBeSaved(): boolean {
-    return this.isReady && this.isTrusted && this.isBehind;
+    return this.isReady && this.isTrusted && this.isBehind && this.install === "none";
   }
 
   /** A batch that saves it has been applied. */

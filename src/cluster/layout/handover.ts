@@ -11,15 +11,18 @@
  *                 buckets with fewer copies than their partition. Until that is done nothing is stored there: what was
  *                 left over must not meet what comes when it comes back
  *
- * A push is an exchange of Merkle trees, so one that was interrupted goes on where it was, also after a restart. It
+ * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with an exchange of Merkle trees, which alone
+ * decides that it is complete. One that was interrupted goes on where it was, also after a restart. It
  * begins only when this node keeps no hint for anybody: a hint is data, too, and its target may be about to go.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../ring/partition.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
+import { isSharedWith } from "../anti-entropy/held-trees.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { handOverTerms } from "../strong/hand-over-terms.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
@@ -28,9 +31,12 @@ import type { ReplicaCount } from "../buckets/replica-count.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
 import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
+import { ShipSender } from "./ship-sender.ts";
 
 /** Pushes at once: most of a push is waiting for a disk elsewhere. */
 const PUSHES_MAX = 12;
+/** Of them, those that ship: each keeps a scan and the link busy, and a receiver takes no more. */
+const SHIPMENTS_MAX = 3;
 const DROP_KEYS = 256;
 const DROP_BYTES = 1024 * 1024;
 const EVERYTHING: KeyRange = { lower: EMPTY_BYTES, upper: undefined };
@@ -51,6 +57,7 @@ export class Handover {
   bytesSentEver = 0;
   private readonly node: LocalNode;
   private readonly antiEntropy: AntiEntropy;
+  private readonly shipments = new Semaphore(SHIPMENTS_MAX);
   private hasDropped = false;
   /** Which hints have to be delivered before a version can be handed over to. */
   private awaited = { version: 0, hintsUpToMs: 0 };
@@ -111,13 +118,14 @@ export class Handover {
   private async pushAll(pushes: readonly Push[], mayGoOn: () => boolean): Promise<boolean> {
     let isComplete = true;
     await forEachConcurrently(PUSHES_MAX, pushes, async (push) => {
-      if (mayGoOn() && isComplete && !(await this.push(push))) isComplete = false;
+      if (mayGoOn() && isComplete && !(await this.push(push, mayGoOn))) isComplete = false;
     });
     return isComplete && mayGoOn();
   }
 
-  private async push({ partition, target }: Push): Promise<boolean> {
+  private async push({ partition, target }: Push, mayGoOn: () => boolean): Promise<boolean> {
     try {
+      if (!(await this.ship(partition, target, mayGoOn))) return false;
       const { isComplete, bytesSent } = await this.antiEntropy.push(partition, target);
       if (isComplete) await handOverTerms(this.node, partition, target);
       this.bytesSent += bytesSent;
@@ -129,6 +137,29 @@ export class Handover {
       this.node.logger.info("handover_waits", { partition, target, reason: messageOf(thrown) });
       return false;
     }
+  }
+
+  /** The trees of which `target` is a new replica. False where that has to be tried again. */
+  private async ship(partition: number, target: NodeId, mayGoOn: () => boolean): Promise<boolean> {
+    const { view, copies } = this.node;
+    for (const n of copies.all()) {
+      const tree = { partition, n };
+      if (!isSharedWith(this.node, target, tree) || view.owners(partition, n).includes(target))
+        continue;
+      const calls = this.antiEntropy.callsTo(target);
+      const sender = new ShipSender(
+        this.antiEntropy.side,
+        calls,
+        tree,
+        view.layout.version,
+        mayGoOn,
+      );
+      const hasEnded = await this.shipments.run(() => sender.run());
+      this.bytesSent += calls.result.bytesSent;
+      this.bytesSentEver += calls.result.bytesSent;
+      if (!hasEnded || !mayGoOn()) return false;
+    }
+    return true;
   }
 
   /** Deletes what is this node's in no active layout. */
@@ -155,7 +186,10 @@ export class Handover {
   }
 
   private async dropAll(isForeign: (partition: number, n: ReplicaCount) => boolean): Promise<void> {
-    const { copies, identity, replica } = this.node;
+    const { copies, identity, replica, store } = this.node;
+    // A shipped table that appeared behind the drop would stay.
+    const installing = store.ingestion.whenVisible(store.lastSequence);
+    if (installing !== undefined) await installing;
     for (let partition = 0; partition < identity.q && !this.isStopped; partition++) {
       const foreign = copies.all().filter((n) => isForeign(partition, n));
       if (foreign.length === 0) continue;

@@ -13,21 +13,27 @@ import type { PeerRequest } from "../peers/peer-messages.ts";
 import { Handover } from "./handover.ts";
 import { LayoutJoin } from "./layout-join.ts";
 import { LayoutManager } from "./layout-manager.ts";
+import { ShipReceiver } from "./ship-receiver.ts";
 
 export class RingChange implements Mechanism {
   readonly topics: Topics;
   readonly layouts: LayoutManager;
   readonly handover: Handover;
   private readonly joining: LayoutJoin;
+  private readonly receiver: ShipReceiver;
+  private readonly node: LocalNode;
 
   constructor(node: LocalNode, antiEntropy: AntiEntropy, buckets: BucketExchange) {
     this.handover = new Handover(node, antiEntropy);
     this.layouts = new LayoutManager(node, this.handover, buckets);
     this.joining = new LayoutJoin(node, this.layouts);
-    const { layouts, joining } = this;
+    this.receiver = new ShipReceiver(antiEntropy.side);
+    this.node = node;
+    const { layouts, joining, receiver } = this;
     this.topics = {
       propose: (body) => layouts.votes.answer(body),
       join: (body) => joining.answer(body),
+      ship: (body, from, budgetMs) => receiver.answer(body, from, budgetMs),
       layout: async (body, from) => {
         await layouts.learn(body, from);
         return layouts.current.encode();
@@ -43,6 +49,7 @@ export class RingChange implements Mechanism {
   stop(): void {
     this.joining.stop();
     this.layouts.stop();
+    this.receiver.stop();
   }
 
   /** A node that left the cluster may learn that, and nothing else. Throws `unavailable`. */
@@ -77,6 +84,12 @@ export class RingChange implements Mechanism {
       "hutch_handover_sent_bytes",
       "Bytes sent to new owners of partitions",
       () => handover.bytesSentEver,
+    );
+    const { counters } = this.node.store.ingestion;
+    metrics.count(
+      "hutch_handover_ingested_bytes",
+      "Bytes of the SSTables that this node has written directly from records shipped to it",
+      () => counters.bytes,
     );
   }
 }

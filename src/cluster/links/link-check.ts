@@ -124,7 +124,7 @@ export class LinkCheck {
     if (!this.#far.isUp || cluster === undefined || !view.isServing(id)) return false;
     const beganMs = this.#node.nowMs();
     const reached = store.lastSequence;
-    await store.whenDurable(reached);
+    await store.whenComplete(reached);
     const since = this.#cursors.at(kind);
     let isWhole = true;
     let after: Uint8Array = EMPTY_BYTES;

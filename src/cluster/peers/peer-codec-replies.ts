@@ -62,6 +62,7 @@ export const REPLY_CODES = {
   channels: 150,
   aside: 151,
   strain: 152,
+  ship: 153,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** Entries of one page of a scan. */

@@ -60,6 +60,7 @@ export const REQUEST_CODES = {
   aside: 23,
   strain: 24,
   insist: 25,
+  ship: 26,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

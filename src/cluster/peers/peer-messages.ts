@@ -140,6 +140,8 @@ export const TOPIC_KINDS = {
   inventory: BODY,
   /** How far has the receiver collected the tombstones of a bucket (`node/floor-exchange.ts`)? */
   floors: BODY,
+  /** Sorted records for a new replica to write into SSTables (`layout/ship-messages.ts`). */
+  ship: BODY,
   /** Where does the receiver's bucket table differ from the sender's (`node/bucket-exchange.ts`)? */
   table: BODY,
   /** A step in the change of a bucket's kind (`coordinator/kind-change.ts`). */

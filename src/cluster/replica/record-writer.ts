@@ -36,6 +36,8 @@ export interface RecordObserver {
   ): void;
   /** The disk has refused a batch with such a change. Left out where what was noted of it does no harm. */
   takenBack?(partition: number): void;
+  /** An SSTable of records for new keys has become visible. `diedAtMs` is the least `deathOf` of them. */
+  installed?(partition: number, diedAtMs: number): void;
 }
 
 /** What there is to a write besides its record. What is left out is as for a node alone. */
@@ -116,7 +118,8 @@ export class RecordWriter {
       this.observers[i]!.changing(batch, partition, copies, internalKey, before, after);
   }
 
-  private list(batch: WriteBatch, bucket: Bucket): void {
+  /** Adds the name of a bucket that is not listed yet to a batch that `apply` gets. */
+  list(batch: WriteBatch, bucket: Bucket): void {
     if (!bucket.isListed) this.buckets.listIn(batch, bucket);
   }
 
@@ -143,6 +146,12 @@ export class RecordWriter {
     if (ceiling.stored !== ceilingBefore) durable.catch(() => ceiling.takenBack(ceilingBefore));
     this.unsettled.add(durable, changed);
     return durable;
+  }
+
+  /** To be called in the turn in which an SSTable of shipped records becomes visible. */
+  installed(partition: number, diedAtMs: number): void {
+    this.stamps.allWritten();
+    for (const observer of this.observers) observer.installed?.(partition, diedAtMs);
   }
 
   private takenBack(changed: readonly KeyPlace[]): void {

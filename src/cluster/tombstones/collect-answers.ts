@@ -115,6 +115,8 @@ export class CollectAnswers {
     if (!node.isOwner(item.place) || node.hints.read(item.internalKey) !== undefined)
       return "later";
     if (stored === undefined) {
+      // A shipped record of the key may have passed the merge gate under a lower floor.
+      if (node.store.ingestion.isPending(item.internalKey)) return "later";
       const { partition } = item.place;
       return item.newest <= facts.gcFloorOf(partition) ? "gone" : "other";
     }

@@ -34,6 +34,10 @@ export class CollectionDue implements RecordObserver {
     this.note(partition, diedAtMs + this.gcDelayMs);
   }
 
+  installed(partition: number, diedAtMs: number): void {
+    this.noteDeath(partition, diedAtMs);
+  }
+
   /** A change that is taken back does no harm: too early a sweep finds nothing. */
   changing(
     _batch: unknown,

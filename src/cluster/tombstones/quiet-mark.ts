@@ -36,7 +36,7 @@ export class QuietMark {
     const last = this.#notes.at(-1);
     if (last !== undefined && clock.monoMs() - last.monoMs < this.#quietMs / NOTES) return;
     const sequence = store.lastSequence;
-    await store.whenDurable(sequence);
+    await store.whenComplete(sequence);
     const monoMs = clock.monoMs();
     this.#notes.push({ monoMs, sequence });
     while (this.#notes.length > 1 && monoMs - this.#notes[1]!.monoMs >= this.#quietMs)

@@ -79,6 +79,15 @@ export class Suspects implements MergeGate {
     return incoming.some((entry) => isSuspectEntry(before, entry, floor, nowMs));
   }
 
+  /** Would `consider` merge all of `incoming` without asking another node, whatever is stored here? */
+  needsNoWitness(place: KeyPlace, incoming: Record, source: StateSource): boolean {
+    const floor = this.facts.gcFloorOf(place.partition);
+    return incoming.every(
+      (entry) =>
+        entry.counterMax > floor || this.isVouchedFor(place, this.asked([], entry), source),
+    );
+  }
+
   async consider(place: KeyPlace, incoming: Record, options: MergeOptions): Promise<void> {
     const outcome = await this.weigh(place, incoming, options);
     const isWrite = (options.source?.purpose ?? "write") === "write";

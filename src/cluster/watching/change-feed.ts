@@ -91,6 +91,13 @@ export class ChangeFeed implements RecordObserver {
       if (isPrefixAt(internalKey, waiting.prefix)) waiting.wake();
   }
 
+  /** The notes lack the keys of the table, so the next question is answered from the store. */
+  installed(): void {
+    if (!this.#notes.isOn) return;
+    this.#notes.begin(this.#node.store.lastSequence);
+    for (const { wake } of this.#waiting) wake();
+  }
+
   /** For another node. Throws `DecodeError`. */
   async answerPeer(body: Uint8Array, budgetMs: number): Promise<Uint8Array> {
     const question = CHANGES_QUESTION.decode(body);
@@ -144,7 +151,7 @@ export class ChangeFeed implements RecordObserver {
     const { store, identity } = this.#node;
     const { generation } = identity;
     const here = { ms: this.clock.nowMs(), generation, sequence: store.lastSequence };
-    await store.whenDurable(here.sequence);
+    await store.whenComplete(here.sequence);
     this.clock.note(here.ms, here.sequence);
     return here;
   }

@@ -54,6 +54,7 @@ test("damage that it meets is reported, so that it does not wait until somebody 
     }),
     apply: () => Promise.resolve(),
     admit: () => undefined,
+    ingestion: { whenVisible: () => undefined },
     reportDamage: (thrown: unknown) => reported.push(thrown),
   };
   const clock = new ManualClock();

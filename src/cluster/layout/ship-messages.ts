@@ -1,0 +1,66 @@
+/**
+ * The bodies of the topic `ship`, by which a replica sends a tree's records in key order to a new replica
+ * (`ship-sender.ts`, `ship-receiver.ts`). A request without a page asks where to begin.
+ */
+import {
+  type Message,
+  type ValueOf,
+  bytes,
+  choice,
+  message,
+  optional,
+  struct,
+  varint,
+} from "../../base/message-table.ts";
+import { TREE, records } from "../anti-entropy/exchange-codec.ts";
+
+const HEAD = struct({
+  tree: TREE,
+  /** Of the layout that makes the receiver a replica. */
+  version: varint,
+  /** Since when the sender has held the partition without a gap, an HLC. */
+  ownedSince: varint,
+  /** The highest HLC of any tombstone that was collected in the partition. */
+  gcFloor: varint,
+});
+
+const pageOf = (partition: number) =>
+  struct({
+    /** Inclusive: the cursor of the last response. */
+    lower: bytes,
+    /** Where the next page begins; empty after the last one. */
+    upper: bytes,
+    records: records(partition),
+  });
+export type ShipPage = ValueOf<ReturnType<typeof pageOf>>;
+
+export interface ShipRequest extends ValueOf<typeof HEAD> {
+  readonly page: ShipPage | undefined;
+}
+
+export const SHIP: Message<ShipRequest> = message({
+  bytesMin: HEAD.bytesMin + 1,
+  write: (writer, request) => {
+    HEAD.write(writer, request);
+    optional(pageOf(request.tree.partition)).write(writer, request.page);
+  },
+  read: (reader) => {
+    const head = HEAD.read(reader);
+    return { ...head, page: optional(pageOf(head.tree.partition)).read(reader) };
+  },
+});
+
+const PROGRESS = struct({
+  /**
+   * `more`: the receiver wants the page that begins at `cursor`. `busy`: the sender has to ask again later. `done`: the
+   * receiver wants no page. Frozen: positions travel.
+   */
+  state: choice(["more", "busy", "done"] as const, "state of a shipment"),
+  cursor: bytes,
+});
+export type ShipProgress = ValueOf<typeof PROGRESS>;
+export const SHIP_PROGRESS: Message<ShipProgress> = message(PROGRESS);
+
+const SAVED = struct({ version: varint, progress: PROGRESS });
+/** What the receiver stores of each tree: how far its tables have come, and for which layout. */
+export const SAVED_PROGRESS: Message<ValueOf<typeof SAVED>> = message(SAVED, 1);
