@@ -3,12 +3,13 @@
  * 125 MiB a second.
  *
  *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 3] [--patience 20]
- *     [--beside ../other-checkout] [--checkout ../other-checkout]
+ *     [--expiry-gb-max 1] [--beside ../other-checkout] [--checkout ../other-checkout]
  *
- *   --rows       cold, heap, crash, collect, repair, expiry, fill, warm; all by default
- *   --patience   seconds after which background work is not awaited any longer
- *   --beside     the version with which the warm rates are compared
- *   --checkout   the version that is measured, if not this one
+ *   --rows            cold, heap, crash, collect, repair, fill, expiry, model, flush, warm; all by default
+ *   --patience        seconds after which background work is not awaited any longer
+ *   --expiry-gb-max   the largest store that expires as a whole: its keys take about a minute a GB to collect
+ *   --beside          the version with which the warm rates are compared
+ *   --checkout        the version whose nodes are measured, if not this one
  *
  * It needs Linux, the right to create control groups, and free disk space of three times the largest size.
  */
@@ -39,6 +40,7 @@ const { values: options } = parseArgs({
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "3" },
     patience: { type: "string", default: "20" },
+    "expiry-gb-max": { type: "string", default: "1" },
     beside: { type: "string" },
     checkout: { type: "string", default: THIS_CHECKOUT },
   },
@@ -179,12 +181,11 @@ async function measureLiveStore(column: string, keyCount: number): Promise<void>
   await measure("fill", column, () => fillLines(store));
 }
 
-async function expiryLines(keyCount: number): Promise<Line[]> {
+async function expiryLines(gb: number, keyCount: number): Promise<Line[]> {
+  const what = "disk in use after all has expired";
+  if (gb > Number(options["expiry-gb-max"])) return [[what, `needs --expiry-gb-max ${gb}`, "10 %"]];
   using store = await build(keyCount, true);
-  return await shareLine(
-    "disk in use after all has expired",
-    background.measureExpiry(store, setting),
-  );
+  return await shareLine(what, background.measureExpiry(store, setting));
 }
 
 const LIVE_ROWS: readonly RowName[] = ["cold", "heap", "crash", "collect", "repair", "fill"];
@@ -193,7 +194,7 @@ if (wanted.includes("cold") && KVROCKS === null) console.log(KVROCKS_ADVICE);
 for (const gb of sizes) {
   const keyCount = Math.round((gb * 1e9) / VALUE_BYTES);
   if (LIVE_ROWS.some((name) => wanted.includes(name))) await measureLiveStore(`${gb} GB`, keyCount);
-  await measure("expiry", `${gb} GB`, () => expiryLines(keyCount));
+  await measure("expiry", `${gb} GB`, () => expiryLines(gb, keyCount));
 }
 await measure("warm", "any size", warmLines);
 

@@ -18,6 +18,8 @@ const SHORT_GC_DELAY = [
 ];
 /** Disk use that has not changed for this time is final. */
 const SETTLED_MS = 5000;
+/** The wait for a store in which every key has expired grows with its keys, by this rate. */
+const COLLECTED_PER_SECOND_MIN = 5000;
 const COLLECTED = "hutch_collect_collected_total";
 
 export interface Outcome {
@@ -75,26 +77,22 @@ export async function measureRepair(store: BuiltStore, setting: Setting): Promis
 
 /**
  * Every key of the store has expired, and no client writes. The figure is the share of its disk space that is in use
- * when all keys are collected and the files have stopped changing. The bench is patient as long as keys are collected.
+ * when all keys are collected and the files have stopped changing.
  */
 export async function measureExpiry(store: BuiltStore, setting: Setting): Promise<Outcome> {
   await using node = new DepthNode(store, setting);
   await node.start(SHORT_GC_DELAY);
-  let isFinished = true;
-  for (let collected = 0; isFinished && collected < store.keyCount + SESSION_COUNT;) {
-    const before = collected;
-    const hasProgressed = async (): Promise<boolean> =>
-      (collected = await node.metric(COLLECTED)) > before;
-    isFinished = await node.process.waitFor(hasProgressed, setting.patienceMs);
-    await Bun.sleep(500);
-  }
+  const isCollected = async (): Promise<boolean> =>
+    (await node.metric(COLLECTED)) >= store.keyCount + SESSION_COUNT;
+  const patienceMs = setting.patienceMs + (1000 * store.keyCount) / COLLECTED_PER_SECOND_MIN;
+  let isFinished = await node.process.waitFor(isCollected, patienceMs);
   let last = { bytes: 0, atMs: 0 };
   const hasSettled = (): boolean => {
     const bytes = directoryBytes(node.directory);
     if (bytes !== last.bytes) last = { bytes, atMs: performance.now() };
     return performance.now() - last.atMs >= SETTLED_MS;
   };
-  isFinished &&= await node.process.waitFor(hasSettled, SETTLED_MS + setting.patienceMs);
+  isFinished &&= await node.process.waitFor(hasSettled, SETTLED_MS + patienceMs);
   return { figure: directoryBytes(node.directory) / store.bytes, isFinished };
 }
 

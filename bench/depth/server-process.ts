@@ -7,7 +7,7 @@ import { ControlGroups, type Limit, MIB } from "./limits.ts";
 
 const START_MS_MAX = 120_000;
 const STOP_MS_MAX = 20_000;
-const POLL_MS = 100;
+const POLL_MS = 200;
 const LOG_CHARS_SHOWN = 1000;
 const POSIX_FADV_DONTNEED = 4;
 /** A server that reads less than `QUIET_BYTES` in this time has ended its background work. */
