@@ -1,17 +1,16 @@
 /**
- * What is written down of one bucket, on disk and between nodes.
+ * The stored entry of one bucket, on disk and between nodes.
  *
  *   u8 3 | hlc u64 | node id 8 | u8 deleted | n u8, 0 for unset | since varint | JSON of the other explicitly set
  *     properties
  *   u8 2 | hlc u64 | node id 8 | u8 deleted | JSON of all of them; since 0
- *   u8 1 | JSON, from before there were several nodes: stamped as the first of all
+ *   u8 1 | JSON; it has no stamp, and counts as the earliest entry
  *
- * Frozen: a later version begins as 3 does, and adds to the JSON or changes what stands in its place. What this one
- * does not know of such an entry it keeps as it came and passes on, so that nodes of two versions have the same
- * (`LaterProperties`).
+ * Frozen: a later version starts like version 3, and extends or replaces the JSON. This version keeps the unknown part
+ * of such an entry unchanged and passes it on, so that nodes of two versions converge (`LaterProperties`).
  *
- * Of two entries for one bucket the one with the greater (hlc, node id) is later. Number of copies and all the rest are
- * joined each by itself (`joinEntries`), so all nodes come to the same entry.
+ * Of two entries for one bucket, the one with the greater (hlc, node id) is later. The replication factor and the other
+ * properties are merged separately (`joinEntries`), so all nodes converge on the same entry.
  */
 import { ByteReader, DecodeError, readU32 } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -38,22 +37,22 @@ export interface BucketEntry extends BucketStamp {
   readonly name: string;
   readonly explicit: Partial<BucketProperties>;
   readonly isDeleted: boolean;
-  /** The layout version that has brought its n; 0 where it was set before anything could be in the bucket. */
+  /** The layout version that set its n; 0 if n was set while the bucket was certainly empty. */
   readonly copiesSince: number;
-  /** Where there is something that this version does not know; `explicit` has n alone then. */
+  /** Set if the entry has content that this version does not know. `explicit` then has only n. */
   readonly later?: LaterProperties;
 }
 
 export interface LaterProperties {
-  /** Of the entry. */
+  /** The format version of the entry. */
   readonly version: number;
-  /** All but n, as they came. */
+  /** All properties except n, as received. */
   readonly bytes: Uint8Array;
-  /** What is not known, for people. */
+  /** A description of the unknown part, for messages. */
   readonly unknown: string;
 }
 
-/** Of a bucket that somebody has written to and nobody has set anything of: earlier than every other. */
+/** The stamp of a bucket that was only written to and never configured. It is earlier than every other stamp. */
 export const FIRST_STAMP: BucketStamp = { hlc: 0, node: "00".repeat(NODE_ID_BYTES) };
 
 export function isLater(a: BucketStamp, b: BucketStamp): boolean {
@@ -61,13 +60,13 @@ export function isLater(a: BucketStamp, b: BucketStamp): boolean {
 }
 
 /**
- * Of what two nodes have: all properties of the later entry, but the n that the later layout version has brought. An n
- * that came with no version is as late as its entry.
+ * Merges two entries. The result has the properties of the later entry, and the n of the later layout version. An n
+ * that was set without a layout version is as late as its entry.
  */
 export function joinEntries(a: BucketEntry, b: BucketEntry): BucketEntry {
   const later = isLater(b, a) ? b : a;
   const other = later === a ? b : a;
-  // Two numbers come with one version only where it was forced twice.
+  // One layout version has two values of n only if it was forced twice.
   const hasOtherN =
     other.copiesSince > later.copiesSince ||
     (other.copiesSince === later.copiesSince && later.copiesSince > 0 && nOf(other) > nOf(later));
@@ -108,7 +107,7 @@ export function encodeEntry(entry: BucketEntry): Uint8Array {
   return writer.finish();
 }
 
-/** Throws `DecodeError` for what no version writes. */
+/** Throws `DecodeError` for bytes that no version writes. */
 export function decodeEntry(name: string, bytes: Uint8Array): BucketEntry {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
@@ -141,8 +140,8 @@ function parseExplicit(json: Uint8Array): Partial<BucketProperties> {
 }
 
 /**
- * Of the name and the entry's bytes. Not a CRC: hashes of entries are joined by exclusive or, under which the CRCs of
- * names that differ alike, such as b0, b1, b2, b3, cancel out.
+ * The hash of the name and the entry's bytes. It is not a CRC, because entry hashes are combined by XOR, under which
+ * the CRCs of similar names such as b0, b1, b2 and b3 cancel out.
  */
 export function entryHash(entry: BucketEntry): number {
   const writer = new ByteWriter(128);

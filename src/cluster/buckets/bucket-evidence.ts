@@ -1,5 +1,5 @@
 /**
- * What stored keys reveal about their bucket, for a bucket whose entry is missing.
+ * Infers the properties of a bucket from its stored keys, if its entry is missing.
  *
  * Chunks show that the bucket takes large values. Records that carry only the timeline actor of their own partition
  * show that it is strong, and the actor contains n. All other properties are lost with the entry.
@@ -32,7 +32,7 @@ export const bucketEvidence: Field<BucketEvidence> = struct({
 
 const INFERRED_HLC_MAX = 2 * COPIES_MAX + 1;
 
-/** Joins `evidence` with what `byName` already has for its bucket. */
+/** Joins `evidence` with the entry that `byName` already has for its bucket. */
 export function addEvidence(byName: Map<string, BucketEvidence>, evidence: BucketEvidence): void {
   const known = byName.get(evidence.name) ?? evidence;
   const counts = [known.strongCopies, evidence.strongCopies];

@@ -17,7 +17,10 @@ import { OwnTable } from "../keyspace/own-table.ts";
 import { type Attempt, type Ballot, STORED_VOTE } from "./fence-messages.ts";
 
 export const VOTES = new OwnTable("vote/");
-/** Buckets that change their kind at the same time. A further change waits, and then fails with `unavailable`. */
+/**
+ * The maximum number of buckets that change their kind at the same time. A further change waits, and then fails with
+ * `unavailable`.
+ */
 const FENCES_MAX = 1024;
 
 export interface Fence {
@@ -33,7 +36,7 @@ export class BucketFences {
   /** The number of ordinary changes in flight, by bucket. */
   readonly #holds = new Map<string, number>();
 
-  /** A vote that damage has taken counts as never given. */
+  /** A vote that was lost to damage counts as never given. */
   constructor(store: Store) {
     this.#store = store;
     VOTES.read(store, (_, value) => {

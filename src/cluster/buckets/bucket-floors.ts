@@ -16,18 +16,20 @@ import { type Store, WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 
 export const FLOORS = new OwnTable("floor/");
-/** Further buckets share the entry `OTHER_BUCKETS`, which makes a restore into them more careful than needed. */
+/** Further buckets share the entry `OTHER_BUCKETS`, which makes a restore into them more cautious than necessary. */
 export const FLOORS_MAX = 20_000;
 /** The entry that counts for every bucket without one of its own. */
 export const OTHER_BUCKETS = "*";
 
 /** Hybrid timestamps; 0 for never. */
 export interface Floors {
-  /** The newest collected deletion that this cluster made itself. */
+  /** The newest collected tombstone that this cluster created. */
   readonly ownHlc: number;
-  /** The newest collected deletion that came with a backup, or the start of the newest backup that was restored. */
+  /** The newest collected tombstone that came from a backup, or the start of the newest backup that was restored. */
   readonly foreignHlc: number;
-  /** When an import or a restore found the bucket unused: all older deletions came with the imported data. */
+  /**
+   * The time at which an import or a restore found the bucket unused. All older tombstones came with the imported data.
+   */
   readonly baselineHlc: number;
 }
 
@@ -40,7 +42,7 @@ export const FLOOR_FIELDS: Field<Floors> = struct({
 export const FLOOR_ENTRY: Message<Floors> = message(FLOOR_FIELDS, 1);
 
 export class BucketFloors {
-  /** Damage has taken some entries. */
+  /** Some entries were lost to damage. */
   readonly isIncomplete: boolean;
   readonly #store: Store;
   readonly #entries = new Map<string, Floors>();
@@ -64,7 +66,7 @@ export class BucketFloors {
     return this.#entries;
   }
 
-  /** Puts the entry even where it does not rise: the disk may yet take back the batch that raised it. */
+  /** Writes the entry even if it does not rise, because the disk may still roll back the batch that raised it. */
   raiseIn(batch: WriteBatch, bucket: string, floors: Partial<Floors>): void {
     const hasRoom = this.#entries.has(bucket) || this.#entries.size < FLOORS_MAX;
     const name = hasRoom ? bucket : OTHER_BUCKETS;

@@ -1,9 +1,9 @@
 /**
- * How many entries the bucket table takes.
+ * The size limits of the bucket table.
  *
- * Invariant: a limit applies where an entry is made, and never where it is merged, so all nodes converge on one table.
- * Nodes that take the last place at the same time exceed a limit together, by at most the limit for each node. Each
- * class of entry has its own limit, so that neither listed names nor deletions take the room of properties.
+ * Invariant: a limit applies when an entry is created, and never when it is merged, so all nodes converge on one table.
+ * Nodes that take the last slot concurrently exceed a limit together, by at most the limit for each node. Each class of
+ * entry has its own limit, so neither listed names nor deletions can crowd out properties.
  */
 import { HutchError } from "../../base/errors.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";

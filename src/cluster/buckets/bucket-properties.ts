@@ -1,15 +1,16 @@
 /**
- * The properties of every bucket, and which buckets there are.
+ * The list of buckets, with their properties.
  *
- * A bucket exists for everybody at once with the defaults. It is written down, with what was set explicitly, when
- * properties are set or at the first write into it (in that write's own batch), so that a list of buckets is complete
- * after a restart.
+ * Every bucket exists implicitly, with the default properties. Its entry, which holds the explicitly set properties, is
+ * stored when properties are set or in the batch of its first write. The list of buckets is therefore complete after a
+ * restart.
  *
  *   key     system key `bucket/<name>`        value   an entry of `bucket-entry.ts`
  *
- * Nodes exchange their entries (`bucket-exchange.ts`); of two for one bucket the later one stands, a deletion being one
- * like any other, but n, which comes with layout versions (docs/decisions/bucket-copies.md) and outlasts a deletion.
- * `hash` says whether two nodes have the same. `bucket-limits.ts` says how many entries there may be.
+ * Nodes exchange their entries (`bucket-exchange.ts`). Of two entries for one bucket the later one wins, and a deletion
+ * is an entry like any other. The exception is n, which changes with layout versions (docs/decisions/bucket-copies.md)
+ * and survives a deletion. `hash` shows whether two nodes have the same entries, and `bucket-limits.ts` limits their
+ * number.
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
@@ -45,30 +46,31 @@ import { checkProperties } from "./property-rules.ts";
 import { type BucketKind, kindOf } from "../../quorum/bucket-kind.ts";
 
 export const BUCKETS = new OwnTable("bucket/");
-/** Buckets kept in memory that nobody has written to. */
+/** The maximum number of cached buckets that have never been written to. */
 const UNLISTED_BUCKETS_MAX = 10_000;
 
 /**
- * One bucket as operations meet it: the name's bytes are made once. Replaced, never changed, when properties change.
+ * A bucket as operations use it, with its name encoded once. It is immutable, and is replaced when its properties
+ * change.
  */
 export interface Bucket {
   readonly name: string;
   readonly prefix: Uint8Array;
   readonly properties: BucketProperties;
   readonly kind: BucketKind;
-  /** `properties` as people see them: a cache has one copy, however many the bucket has without it. */
+  /** `properties` as users see them: a cache shows one replica, whatever n the bucket has otherwise. */
   readonly shown: BucketProperties;
   readonly explicit: Partial<BucketProperties>;
-  /** Or never to be: it belongs to another one. */
+  /** Also true for a chunk bucket, which belongs to another bucket and is never listed. */
   readonly isListed: boolean;
   /**
-   * What a later version has set of it and this one does not know; "" for nothing. No client is served then
-   * (`LocalNode.bucket`), but its copies here go on following those of others: `properties` has what that takes.
+   * Describes the properties of a later version that this one does not know; "" if there are none. Such a bucket serves
+   * no clients (`LocalNode.bucket`), but its local replicas keep replicating, and `properties` has enough for that.
    */
   readonly unknown: string;
 }
 
-/** A key, with its bucket and where it lives. */
+/** A key with its bucket and partition. */
 export type KeyPlace = KeyAddress<Bucket>;
 
 export class Buckets {
@@ -77,19 +79,19 @@ export class Buckets {
   private readonly store: Store;
   private readonly newStamp: () => BucketStamp;
   private readonly onChange: () => void;
-  /** What is written down, deletions included. */
+  /** The stored entries, including deletions. */
   private readonly entries: BucketIndex = this.table.entries;
   private readonly listed = new Map<string, Bucket>();
   private readonly unlisted = new Map<string, Bucket>();
 
-  /** Some of what was written down cannot be read: a bucket that is not listed may have had properties. */
+  /** Some stored entries are unreadable, so an unlisted bucket may have had properties. */
   private isIncomplete: boolean;
   /** Buckets whose own entry cannot be read. */
   private readonly damaged = new Set<string>();
 
   /**
-   * @param newStamp later than all that this node gave out before
-   * @param onChange entries are not what they were
+   * @param newStamp returns a stamp later than all earlier ones of this node
+   * @param onChange called when the entries have changed
    */
   constructor(
     store: Store,
@@ -113,17 +115,17 @@ export class Buckets {
     }
   }
 
-  /** 32 bits over all entries; equal where the entries are. */
+  /** A 32-bit hash of all entries. */
   get hash(): number {
     return this.table.hash;
   }
 
-  /** The reading at the start met damage, and the table has not been healed since. */
+  /** Loading at startup met damage, and the table has not been healed since. */
   get isPartlyRead(): boolean {
     return this.isIncomplete;
   }
 
-  /** Whether damage may have taken entries that are not in memory either. */
+  /** Whether damage may have destroyed entries that are not in memory either. */
   get isDamaged(): boolean {
     return this.isIncomplete || this.damaged.size > 0;
   }
@@ -158,7 +160,7 @@ export class Buckets {
     return this.listed.has(name) || this.listed.size < LISTED_BUCKETS_MAX || !areDefaults(explicit);
   }
 
-  /** The inferred entries that have properties, and as many of the others as the list has room for. */
+  /** The inferred entries that have properties, and as many of the others as fit into the list. */
   thoseWithRoom(entries: readonly BucketEntry[]): readonly BucketEntry[] {
     let room = LISTED_BUCKETS_MAX - this.listed.size;
     return entries.filter(
@@ -183,7 +185,7 @@ export class Buckets {
     return bucket;
   }
 
-  /** Written down nowhere: it belongs to another one, and has as many copies. */
+  /** A chunk bucket has no entry. It belongs to another bucket, and has the same replication factor. */
   private chunkBucket(name: string): Bucket | undefined {
     const owner = bucketOfChunks(name);
     return owner === undefined
@@ -201,7 +203,7 @@ export class Buckets {
     return makeBucket(name, this.copiesLeft(name), false, "");
   }
 
-  /** What a deletion leaves of the properties: what is still in the bucket has its owners. */
+  /** A deletion keeps n, so that any remaining keys keep their replicas. */
   private copiesLeft(name: string): Partial<BucketProperties> {
     const n = this.entries.get(name)?.explicit.n;
     return n === undefined ? {} : { n };
@@ -222,7 +224,7 @@ export class Buckets {
     return entry.node === FIRST_STAMP.node && (entry.hlc === 0 || entry.hlc < savedHlc);
   }
 
-  /** Somebody has set something of the bucket, written to it, or deleted it. */
+  /** True if the bucket has been configured, written to, or deleted. */
   isKnown(name: string): boolean {
     return this.entries.has(name) || this.entries.size >= LISTED_BUCKETS_MAX;
   }
@@ -252,13 +254,13 @@ export class Buckets {
   }
 
   /**
-   * Adds the bucket's own entry to the batch of its first write, unless it has been set or listed since that began.
-   * Undo with `forget` if the batch is taken back.
+   * Adds the bucket's entry to the batch of its first write, unless it has been set or listed since that write began.
+   * Undo it with `forget` if the batch is rolled back.
    */
   listIn(batch: WriteBatch, { name, explicit }: Bucket): void {
     if (this.listed.has(name) || this.listed.size >= LISTED_BUCKETS_MAX) return;
     const known = this.entries.get(name);
-    // After a deletion the bucket is there again only under a later stamp; anything that is set of it is later still.
+    // A deleted bucket reappears only under a later stamp. Any explicit change of its properties is later still.
     const stamp = known === undefined ? FIRST_STAMP : { ...FIRST_STAMP, hlc: known.hlc + 1 };
     const copiesSince = known?.copiesSince ?? 0;
     const entry = { ...stamp, name, explicit, isDeleted: false, copiesSince };
@@ -286,7 +288,7 @@ export class Buckets {
     return entry;
   }
 
-  /** Changes nothing. Throws `bad-property` for what no bucket can have, and `too-many-buckets`. */
+  /** Changes nothing. Throws `bad-property` for invalid properties, and `too-many-buckets`. */
   entryAfterSet(
     name: string,
     mode: "put" | "patch",
@@ -321,7 +323,7 @@ export class Buckets {
     throw tooManyBuckets("delete", name, reason);
   }
 
-  /** @param keepsCopies its n is not changed: layouts say it */
+  /** @param keepsCopies keeps its n, which the layouts determine */
   async delete(name: string, keepsCopies = false): Promise<BucketEntry> {
     const entry = this.entryAfterDelete(name, keepsCopies);
     await this.write([entry]);
@@ -343,7 +345,7 @@ export class Buckets {
     return { ...this.stampAfter(name, stamp), name, explicit, isDeleted, copiesSince };
   }
 
-  /** The bucket has `n` copies since that layout version; settles when that is on disk. */
+  /** Records that the bucket has replication factor `n` since that layout version. Settles when that is on disk. */
   async adoptCopies(name: string, n: number, since: number): Promise<void> {
     const known = this.entries.get(name) ?? {
       ...FIRST_STAMP,
@@ -355,14 +357,14 @@ export class Buckets {
     if (known.copiesSince < since) await this.write([withCopies(known, n, since)]);
   }
 
-  /** Later than what is known of the bucket, however far ahead the clock was that stamped it. */
+  /** A stamp later than the bucket's known entry, however far ahead the clock of that entry was. */
   private stampAfter(name: string, stamp: BucketStamp = this.newStamp()): BucketStamp {
     const known = this.entries.get(name);
     if (known === undefined || isLater(stamp, known)) return stamp;
     return { ...stamp, hlc: known.hlc + 1 };
   }
 
-  /** Takes over what is later than our own; settles when that is durable. */
+  /** Adopts the entries that are later than the local ones. Settles when they are durable. */
   async merge(entries: readonly BucketEntry[]): Promise<void> {
     const news: BucketEntry[] = [];
     for (const entry of entries) {
@@ -374,8 +376,8 @@ export class Buckets {
   }
 
   /**
-   * Damage took what was written down; what is known by now, from others as well, is all that there is. Settles when it
-   * is on disk.
+   * Stores all known entries again after damage, including those learned from other nodes, and treats them as complete.
+   * Settles when they are on disk.
    */
   async rewrite(): Promise<void> {
     if (this.entries.size > 0) await this.write(this.all());
@@ -383,10 +385,10 @@ export class Buckets {
     this.damaged.clear();
   }
 
-  /** Visible at once; taken back where the disk refuses it. */
+  /** The entries are visible at once, and are rolled back if the disk rejects them. */
   private async write(entries: readonly BucketEntry[]): Promise<void> {
     const { store } = this;
-    // Programs that know nothing of chunks would count their copies wrongly: they refuse the disk from now on.
+    // Versions without chunks would get their replication factor wrong, so the new format makes them refuse the store.
     if (store.format < CHUNK_FORMAT && entries.some(takesChunks))
       await store.raiseFormat(CHUNK_FORMAT);
     const batch = new WriteBatch();

@@ -1,7 +1,7 @@
 /**
- * The chunks of a bucket's large values lie in a bucket of their own, which no client can name: "~media" for "media".
- * So whatever moves, compares, repairs and counts copies by their bucket does so with chunks. It has as many copies as
- * its bucket, is written down nowhere, and is in no list. Frozen: the names are on disk.
+ * The chunks of a bucket's large values are stored in a separate bucket that no client can name: "~media" for "media".
+ * All code that moves, compares, repairs and counts replicas by bucket thus handles chunks too. A chunk bucket has the
+ * replication factor of its bucket, has no entry, and is never listed. Frozen: the names are on disk.
  */
 import { WHOLE_VALUE_BYTES_MAX } from "../../quorum/whole-value.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
@@ -14,7 +14,7 @@ const BUCKET_AT = 2;
 
 export const chunkBucketOf = (bucket: string): string => MARK + bucket;
 
-/** The bucket whose chunks lie in the one called `name`; `undefined` where that is an ordinary one. */
+/** The bucket whose chunks are stored in the bucket `name`; `undefined` if `name` is an ordinary bucket. */
 export function bucketOfChunks(name: string): string | undefined {
   return name.startsWith(MARK) ? name.slice(MARK.length) : undefined;
 }
@@ -23,7 +23,7 @@ export function isChunkKey(internalKey: Uint8Array): boolean {
   return internalKey[BUCKET_AT] === MARK_CODE;
 }
 
-/** Does the bucket take values that are more than a whole one? */
+/** True if the bucket accepts values that need chunks. */
 export function takesChunks({ explicit }: BucketEntry): boolean {
   const { valueBytesMax = 0 } = explicit;
   return valueBytesMax > WHOLE_VALUE_BYTES_MAX;

@@ -16,7 +16,7 @@ import { NAME_BYTES_MAX, namedEntry } from "./bucket-entry.ts";
 
 const VOTERS_MAX = 65_536;
 
-/** What a node may hold of the bucket if the change is to go through. */
+/** The content of the bucket that a node may hold without blocking the change. */
 const allowed = choice(["nothing", "tombstones", "anything"] as const, "allowed content");
 export type AllowedContent = ValueOf<typeof allowed>;
 

@@ -1,4 +1,4 @@
-/** What a bucket's properties may be in this version. */
+/** Validates bucket properties by the rules of this version. */
 import { HutchError } from "../../base/errors.ts";
 import {
   type BucketProperties,
@@ -13,16 +13,16 @@ export const SIBLINGS_MAX_MAX = 1000;
 const MIB = 1024 * 1024;
 export const VALUE_BYTES_MAX_MAX = MIB * MIB;
 const TTL_MAX_SECONDS = 10 * 365 * 86_400;
-/** A smaller one holds too few values to be of use. */
+/** A smaller cache holds too few values to be useful. */
 export const CACHE_BYTES_MIN = 64 * 1024;
-/** Places in a cache are numbers of 32 bits with a sign. */
+/** Positions in a cache are signed 32-bit integers. */
 export const CACHE_BYTES_MAX = 2048 * MIB;
-/** Other clusters of one bucket, and the addresses of one of them together, in characters. */
+/** The maximum number of linked clusters of a bucket, and the maximum length of the address list of one cluster. */
 export const LINKS_MAX = 8;
 const LINK_CHARACTERS_MAX = 320;
 /** An origin: no user, no path. */
 const ORIGIN = /^https?:\/\/[^\s/?#@,"\\]+$/;
-/** Of a value that a message quotes. */
+/** The maximum length of a value that a message quotes. */
 const QUOTED_CHARACTERS_MAX = 40;
 
 /** Throws `bad-property` for values that no bucket can have. */
@@ -74,12 +74,12 @@ function checkLinks(properties: BucketProperties): void {
     throw badProperty("links", "none: the keys of a strong bucket have one order, in one cluster");
   if (cache !== null && (links.length > 0 || readOnly))
     throw badProperty("links", "none: what a cache forgets another cluster would bring back");
-  // Larger ones lie in chunks, which stay where they are.
+  // Larger values are stored in chunks, which are not replicated to other clusters.
   if (valueBytesMax > WHOLE_VALUE_BYTES_MAX && (links.length > 0 || readOnly))
     throw badProperty("valueBytesMax", "at most 16MiB where the bucket is linked or read-only");
 }
 
-/** Addresses of one cluster, with commas between them. */
+/** A link is a comma-separated list of addresses of one cluster. */
 function isLink(link: string): boolean {
   return link.length <= LINK_CHARACTERS_MAX && link.split(",").every((one) => ORIGIN.test(one));
 }
@@ -101,15 +101,14 @@ export function badProperty(name: string, expected: string, cause?: unknown): Hu
 }
 
 /**
- * Which of the properties that somebody has written down this version does not know, with its value; "" where it knows
- * them all. Names that it does not know are no reason.
+ * Describes a stored property whose value this version does not understand; "" if there is none. Unknown property names
+ * are ignored.
  */
 export function unknownIn(explicit: Partial<BucketProperties>): string {
   const { n = 1 } = explicit;
   try {
     checkInteger("n", n, 1, N_MAX);
-    // n and the others may have been set by two people who did not know of each other. What is too much for n is
-    // clamped where it is used.
+    // n and the other properties may have been set concurrently. A count that exceeds n is clamped where it is used.
     checkProperties({ ...DEFAULT_BUCKET_PROPERTIES, ...explicit, n: N_MAX });
     return "";
   } catch (thrown) {

@@ -1,14 +1,14 @@
 /**
- * How many copies the keys of a bucket have, as one number that stands for it everywhere: in the names of trees, in
- * messages, in maps.
+ * The replication factor of a bucket, including a change in progress, encoded as one number for the names of trees, for
+ * messages and for maps.
  *
- *   below 32     that many, in every active layout
+ *   below 32     that replication factor, in every active layout
  *   otherwise    n is changing (docs/decisions/bucket-copies.md): `before` in layouts older than `since`, `n` from that
  *                version on
  *
  *      n  +  before x 32  +  since x 1024
  *
- * Keys of one partition with equal numbers have the same owners in every layout, so whatever is done with owners is
+ * Keys of one partition with the same number have the same replicas in every layout, so all work on replica sets is
  * done once for each number.
  */
 import type { CopiesChange, Layout } from "../../ring/layout.ts";
@@ -23,21 +23,21 @@ export function changingCopies({ n, before }: CopiesChange, since: number): Repl
   return n + before * N_END + since * N_END * N_END;
 }
 
-/** The number of copies in one layout. */
+/** The replication factor in one layout. */
 export function copiesIn({ version }: Layout, copies: ReplicaCount): number {
   if (copies < N_END) return copies;
   const since = Math.floor(copies / (N_END * N_END));
   return version >= since ? copies % N_END : Math.floor(copies / N_END) % N_END;
 }
 
-/** What the active layouts say of one bucket. */
+/** The replication factor of one bucket according to the active layouts. */
 export interface CopiesNow {
   readonly copies: ReplicaCount;
-  /** What is wanted, and will be everywhere. */
+  /** The requested replication factor, which applies after the change. */
   readonly n: number;
 }
 
-/** By bucket; of the others the layouts say nothing, and their properties do. */
+/** The buckets that the layouts mention. For all others, their properties give the replication factor. */
 export function copiesByBucket(layouts: readonly Layout[]): ReadonlyMap<string, CopiesNow> {
   const [oldest] = layouts;
   const byBucket = new Map<string, CopiesNow>();

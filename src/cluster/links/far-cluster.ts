@@ -1,13 +1,13 @@
 /**
- * Another cluster that one bucket is linked to, as this node sees it: where it is, whether it answers, and whether the
- * two have the bucket in the same way.
+ * A remote cluster to which one bucket is linked, as this node sees it: its addresses, whether it responds, and whether
+ * the two buckets are compatible.
  *
- *   waiting   it has not been met yet, or does not name this cluster in turn
- *   down      none of its addresses answers
+ *   waiting   there was no contact yet, or it does not name this cluster
+ *   down      none of its addresses responds
  *   refused   the two cannot be linked like this; `why` says what to do
- *   up        states may go there, and come from there
+ *   up        states may be sent in both directions
  *
- * It is greeted every few seconds. One address is used until it fails, then the next.
+ * The node sends it a greeting every few seconds. It uses one address until that fails, and then the next.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -34,36 +34,36 @@ const GREET_TIMEOUT_MS = 3000;
 
 export type FarState = "waiting" | "down" | "refused" | "up";
 
-/** It did not do what it was asked for: no answer, or one that says no. Nobody knows what became of the question. */
+/** A request to the remote cluster got no response or a refusal. Its outcome is unknown. */
 export class FarFailure extends Error {
   override readonly name = "FarFailure";
 }
 
 export class FarCluster {
   readonly bucket: string;
-  /** As the property names it. */
+  /** The entry of the bucket property `links`. */
   readonly link: string;
   greeting: Greeting | undefined = undefined;
   state: FarState = "waiting";
-  /** Why it is refused, or does not answer; "" for neither. */
+  /** The reason why the link is refused or down; "" otherwise. */
   why = "";
-  /** Hears when it comes up. */
+  /** Called when the link comes up. */
   onUp: () => void = () => undefined;
-  /** Hears each time when it has answered a greeting and is up. */
+  /** Called after each successful greeting while the link is up. */
   onMet: () => void = () => undefined;
-  /** Bytes of questions. */
+  /** The bytes of all requests. */
   sentBytes = 0;
   readonly #node: LocalNode;
   readonly #outbound: Outbound;
   readonly #addresses: readonly string[];
   #at = 0;
-  /** The cluster that was met here first; another one is not taken for it. */
+  /** The id of the first cluster that responded here. A different cluster is not accepted in its place. */
   #known: Uint8Array | undefined;
   readonly greetings: Routine;
-  /** Questions under way, by how they fail: when it goes down they need not wait for their time to be up. */
+  /** The reject functions of the requests in flight, so that they fail at once when the link goes down. */
   readonly #asking = new Set<(failure: FarFailure) => void>();
 
-  /** @param known nodes that an earlier life of this one has met there */
+  /** @param known the cluster id that this node saw at these addresses before its restart */
   constructor(
     node: LocalNode,
     outbound: Outbound,
@@ -84,12 +84,12 @@ export class FarCluster {
     return this.state === "up";
   }
 
-  /** As people know it. */
+  /** The display name. */
   get name(): string {
     return this.greeting?.name ?? this.link;
   }
 
-  /** Asks each address until one answers. Never rejects. */
+  /** Tries each address until one responds. Never rejects. */
   async greet(looks = false): Promise<Greeting | undefined> {
     let why = "";
     for (let tries = 0; tries < this.#addresses.length; tries++) {
@@ -118,7 +118,7 @@ export class FarCluster {
     if (namesUs && !this.greetings.isStopped) this.onMet();
   }
 
-  /** What keeps the two from being linked like this; "" for nothing. */
+  /** The reason why the two buckets cannot be linked; "" if they can. */
   #objection({ cluster, conflicts, nowMs }: Greeting): string {
     const { identity, config, buckets } = this.#node;
     if (equalBytes(cluster, identity.clusterId))
@@ -146,12 +146,12 @@ export class FarCluster {
     if (state === "up") this.onUp();
   }
 
-  /** Rejects with `FarFailure` or `DecodeError`, as all that follow. */
+  /** Rejects with `FarFailure` or `DecodeError`, as do the following methods. */
   async offer(keys: readonly Offered[], timeoutMs: number): Promise<readonly LinkWord[]> {
     return linkWords(keys.length).decode(await this.#ask({ kind: "offer", keys }, timeoutMs));
   }
 
-  /** Is it done with these deletions? */
+  /** Asks whether the remote cluster allows these tombstones to be garbage-collected. */
   async forget(keys: readonly Offered[], timeoutMs: number): Promise<readonly boolean[]> {
     const words = linkWords(keys.length).decode(
       await this.#ask({ kind: "forget", keys }, timeoutMs),
@@ -159,7 +159,7 @@ export class FarCluster {
     return words.map((word) => word === "same");
   }
 
-  /** @param readAtMs when the oldest of them was read, Unix ms */
+  /** @param readAtMs the time at which the oldest state was read, in Unix ms */
   async store(
     states: readonly LinkedState[],
     readAtMs: number,
@@ -190,7 +190,7 @@ export class FarCluster {
       if (status === 200) return body;
       throw new FarFailure(`${origin} answers ${status}${reasonIn(body)}`);
     } catch (thrown) {
-      // Others may have moved on already.
+      // A concurrent request may have switched the address already.
       if (this.#at === at) this.#at = (at + 1) % this.#addresses.length;
       if (thrown instanceof FarFailure) throw thrown;
       throw new FarFailure(`${origin} does not answer: ${messageOf(thrown)}`);
@@ -205,7 +205,7 @@ export class FarCluster {
   }
 }
 
-/** What the problem document of a refusal says; it may come from anybody. */
+/** Extracts the detail of a problem document, which is untrusted input. */
 function reasonIn(body: Uint8Array): string {
   const [, detail] = /"detail":"([^"\\]{1,200})/.exec(utf8Text(body) ?? "") ?? [];
   return detail === undefined ? "" : `: ${detail}`;

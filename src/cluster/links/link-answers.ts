@@ -1,4 +1,4 @@
-/** What this cluster says to others that have a bucket, too. */
+/** Handles the requests of linked clusters. */
 import { readSent } from "../../base/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -20,7 +20,7 @@ import {
 import type { LinkTable } from "./link-table.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
-/** States of one message that are merged at once. */
+/** The number of states of one message that are merged concurrently. */
 const MERGES_AT_ONCE = 64;
 export class LinkAnswers {
   readonly #node: LocalNode;
@@ -43,7 +43,7 @@ export class LinkAnswers {
     this.#table = table;
   }
 
-  /** Answers `POST /v1/links/{bucket}`. Throws `bad-request` and `link-conflict`. */
+  /** Handles `POST /v1/links/{bucket}`. Throws `bad-request` and `link-conflict`. */
   async answer(bucketName: string, body: Uint8Array): Promise<Uint8Array> {
     const question = readSent(() => LINK_QUESTION.decode(body));
     const { ask } = question;
@@ -86,7 +86,10 @@ export class LinkAnswers {
     };
   }
 
-  /** Both sides have to name each other. What was read too long ago may be what was deleted and forgotten since. */
+  /**
+   * Both sides have to name each other. A state that was read too long ago is rejected, because its key may since have
+   * been deleted and garbage-collected.
+   */
   #expectLinked(bucketName: string, { cluster, readAtMs }: LinkQuestion): void {
     const { linkTimeoutMs, driftMaxMs } = this.#node.config;
     const link = this.#table
@@ -128,7 +131,7 @@ export class LinkAnswers {
     } catch (thrown) {
       if (!(thrown instanceof HutchError)) throw thrown;
       const { logger } = this.#node;
-      // Damage is healed; everything else for which trying again is no use stays as it is.
+      // Corruption is temporary, because it gets healed. Every other error that cannot be retried is permanent.
       const isPassing = thrown.retry !== "no" || thrown.code === "data-corrupt";
       if (!isPassing)
         logger.warn("linked_state_refused", { bucket: bucketName, code: thrown.code });

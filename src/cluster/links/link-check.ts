@@ -1,19 +1,19 @@
 /**
- * Finds what another cluster lacks of a bucket, and sends it. The same is the first copy, the way back after a cut, and
- * what makes good for writes that the stream has let go.
+ * Anti-entropy between clusters: finds the states of a bucket that another cluster lacks, and sends them. The same
+ * check makes the initial copy, recovers from a network partition, and repairs the writes that the stream has dropped.
  *
- *   1. Walk what has changed in the own store since the cursor.
- *   2. Offer keys with the digests of their states, a page at a time; the other cluster says which it does not have.
- *   3. Send those states, as they are by now.
- *   4. When all of them are there, the cursor moves to the sequence that was on disk when the check began. Broken off,
- *      or with a state that could not be taken now, it stays.
+ *   1. Scan the changes in the local store since the cursor.
+ *   2. Offer keys with the digests of their states, a page at a time. The other cluster says which ones it lacks.
+ *   3. Send the current states of those keys.
+ *   4. When the other cluster has all of them, move the cursor to the sequence that was on disk when the check began.
+ *      The cursor stays if the check is interrupted, or if a state could not be stored now.
  *
- * Each node checks often what it is the first owner of, so that a change is offered once; and seldom all that it owns,
- * because the first owner may be lost with what only it had to offer, or hand it over. That waits while the ring
- * changes.
+ * Each node frequently checks the keys for which it is the first replica, so that a change is offered once. It rarely
+ * checks all keys that it replicates, because a first replica may be lost or replaced before it has offered a change.
+ * That full check waits during a layout change.
  *
- * A key that the other cluster refuses holds up no other key. It is offered again at every check, and the cursor of the
- * seldom check stays before it, so that the node finds it again after a restart.
+ * A key that the other cluster refuses does not block other keys. It is offered again at every check, and the cursor of
+ * the full check stays before it, so that the node finds it again after a restart.
  */
 import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
@@ -31,23 +31,23 @@ import type { CheckKind, LinkCursors } from "./link-cursors.ts";
 import { type LinkOutcome, type LinkedState, type Offered, STATES_MAX } from "./link-messages.ts";
 import type { LinkStream } from "./link-stream.ts";
 
-/** Checks of what the node is the first owner of, for each one of all that it owns. */
+/** The number of frequent checks for each full check. */
 const CHECKS_PER_WHOLE = 60;
-/** Entries and bytes that are looked at in one turn. */
+/** The limits for the entries and bytes that are scanned in one turn. */
 const TURN_ENTRIES_MAX = 512;
 const TURN_BYTES_MAX = 512 * 1024;
-/** Of states in one message. */
+/** The limit for the states in one message. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
-/** Before the first check after one that failed; each further pause is twice as long. */
+/** The pause after a failed check. It doubles with each further failure. */
 const AGAIN_MS = 1000;
-/** Behind so many the cursor moves, even where no key of the bucket is among them. */
+/** The cursor moves after this many entries, even if none of them is a key of the bucket. */
 const OWN_ENTRIES_MAX = 4096;
-/** Refused keys that are remembered. Further ones are found again when these have been taken or deleted. */
+/** The number of refused keys that are remembered. Further ones are found again when these are accepted or deleted. */
 const REFUSED_KEYS_MAX = 100;
 
 export class LinkCheck {
   readonly counters = { offered: 0, sent: 0, refused: 0, checks: 0, failed: 0 };
-  /** Unix ms at which the last one that came to its end began; 0 for none. */
+  /** The start of the last completed check, in Unix ms; 0 for none. */
   checkedMs = 0;
   readonly #node: LocalNode;
   readonly #far: FarCluster;
@@ -56,9 +56,9 @@ export class LinkCheck {
   readonly #refused = new Map<string, Uint8Array>();
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
-  /** Checks that did not come to their end, one after the other; Infinity where the last one did. */
+  /** The number of consecutive incomplete checks; Infinity if the last one completed. */
   #failures = Infinity;
-  /** Until all is looked at. */
+  /** The number of checks until the next full check. */
   #checksLeft = 0;
   #isStopped = false;
 
@@ -79,7 +79,7 @@ export class LinkCheck {
     this.#timer?.cancel();
   }
 
-  /** Begins now, and then again and again. */
+  /** Runs a check now, and then periodically. */
   run(): Promise<void> {
     this.#timer?.cancel();
     this.#running ??= this.#checkAll().finally(() => {
@@ -90,7 +90,7 @@ export class LinkCheck {
     return this.#running;
   }
 
-  /** What could not be taken, or asked for, mostly can a moment later. */
+  /** A failed request or store mostly succeeds a moment later, so the first retries are quick. */
   get #pauseMs(): number {
     return Math.min(this.#node.config.linkCheckMs, AGAIN_MS * 2 ** this.#failures);
   }
@@ -104,7 +104,8 @@ export class LinkCheck {
       this.#failures = Infinity;
       if (hadRefused) await this.#offerRefused();
       if (hadRefused && this.#refused.size === 0) this.#checksLeft = 0;
-      // What a node gets before it owns it would be passed over for good, and its old owners are gone then.
+      // Data that arrives before this node is its replica would be skipped permanently, and its old replicas are gone
+      // by then.
       if (--this.#checksLeft > 0 || this.#node.view.isChanging) return;
       if (await this.#check("all")) this.#checksLeft = CHECKS_PER_WHOLE;
     } catch (thrown) {
@@ -117,7 +118,7 @@ export class LinkCheck {
     }
   }
 
-  /** True when the other cluster has all that was there when it began. */
+  /** Returns true if the other cluster has everything that existed when the check began. */
   async #check(kind: CheckKind): Promise<boolean> {
     const { store, view, id } = this.#node;
     const cluster = this.#far.greeting?.cluster;
@@ -148,7 +149,7 @@ export class LinkCheck {
     this.checkedMs = beganMs;
     this.#stream.checked(beganMs);
     if (kind === "all" && this.#refused.size > 0) return true;
-    // Where nothing has changed but entries of the node itself, it costs little to pass them again.
+    // If only internal entries of the node have changed, scanning them again is cheap.
     const isNews = since === 0 || this.counters.offered > offeredBefore;
     if (isNews || reached - since > OWN_ENTRIES_MAX)
       await this.#cursors.move(kind, reached, cluster);
@@ -169,7 +170,7 @@ export class LinkCheck {
     return deathOf(record) <= this.#node.nowMs();
   }
 
-  /** One turn of the walk. `after` is where the next one begins; empty at the end. */
+  /** One turn of the scan. `after` is the start of the next turn, and is empty at the end. */
   #look(
     kind: CheckKind,
     since: number,
@@ -185,7 +186,7 @@ export class LinkCheck {
       if (entries >= TURN_ENTRIES_MAX || bytes >= TURN_BYTES_MAX)
         return { after: scan.passed, bytes };
       bytes += scan.key.length + scan.valueLength;
-      // What has come since then is not on disk yet, and the next check finds it.
+      // Later entries may not be on disk yet, and the next check finds them.
       const isNew = scan.sequence > since && scan.sequence <= reached;
       if (isNew && this.#isOurs(kind, scan.key))
         offered.push(this.#offerOf(scan.key.slice(internalPrefixBytes(prefix)), scan.value));
@@ -194,7 +195,7 @@ export class LinkCheck {
     return { after: EMPTY_BYTES, bytes };
   }
 
-  /** What a stand-in has is not for it to offer. */
+  /** A fallback node does not offer the keys that it holds. */
   #isOurs(kind: CheckKind, internalKey: Uint8Array): boolean {
     const { view, id, buckets } = this.#node;
     const owners = view.owners(
@@ -234,7 +235,7 @@ export class LinkCheck {
     return isWhole;
   }
 
-  /** States as they are now, as many as go into one message. */
+  /** Reads the current states, as many as fit into one message. */
   #read(keys: readonly Uint8Array[], from: number) {
     const { store, buckets } = this.#node;
     const bucket = buckets.get(this.#far.bucket);
@@ -252,7 +253,7 @@ export class LinkCheck {
     return { states, count };
   }
 
-  /** False where a state has to be sent again. A refused key is counted when it is new. */
+  /** Returns false if a state has to be sent again. A refused key is counted only once. */
   #count(states: readonly LinkedState[], outcomes: readonly LinkOutcome[]): boolean {
     let refused = 0;
     for (const [at, { key, record }] of states.entries()) {

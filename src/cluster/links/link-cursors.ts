@@ -1,11 +1,11 @@
 /**
- * How far the checks of a link have come, in sequences of the node's own store.
+ * The progress of a link's checks, as sequence numbers of the local store.
  *
  *   link/<bucket> <addresses>     version u8 | cluster 16 | since u64 | first varint | all varint | whole varint
  *
- * The entry lies in the store that it counts: lost with it, put back with it, never ahead of it. It is about the
- * properties that were set at `since`; once they are set anew all begins from the start, and so it does now and then
- * without a reason (`wholeDueMs`).
+ * The entry is kept in the store to which it refers, so it is lost or restored with that store, and is never ahead of
+ * it. It belongs to the properties that were set at `since`. When the properties are set again, the checks restart from
+ * the beginning. They also restart periodically (`wholeDueMs`).
  */
 import { WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
@@ -25,18 +25,18 @@ import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
 const LINKS = new OwnTable("link/");
 const VERSION = 1;
 const DAY_MS = 86_400_000;
-/** Between two checks of everything, and up to so much more, so that the nodes do not do it all at once. */
+/** The interval between two checks from the beginning, with jitter so that the nodes do not all run one at once. */
 const WHOLE_EVERY_MS = 14 * DAY_MS;
 const WHOLE_SPREAD_MS = 4 * DAY_MS;
 
 const FIELDS = struct({
-  /** The one that was met there. */
+  /** The id of the remote cluster. */
   cluster: raw(CLUSTER_ID_BYTES),
   /** `Buckets.stampOf` when the entry began. */
   since: u64,
-  /** Up to here the node has checked what it is the first owner of. */
+  /** The node has checked the keys for which it is the first replica up to this sequence. */
   first: varint,
-  /** And what it owns at all. */
+  /** The same for all keys that it replicates. */
   all: varint,
   /** Unix ms. */
   wholeDueMs: varint,
@@ -58,7 +58,9 @@ export class LinkCursors {
     this.#now = this.#read();
   }
 
-  /** Damaged, of a later version, or of other properties: the check begins from the start. */
+  /**
+   * If the entry is damaged, has a later version or belongs to other properties, the check restarts from the beginning.
+   */
   #read(): Cursors | undefined {
     const { store, buckets } = this.#node;
     try {
@@ -70,25 +72,25 @@ export class LinkCursors {
     }
   }
 
-  /** The nodes that an earlier life of this one has met there. */
+  /** The id of the remote cluster, as this node has stored it. */
   get cluster(): Uint8Array | undefined {
     return this.#now?.cluster;
   }
 
-  /** Has a first check come to its end? */
+  /** True if a first check has completed. */
   get hasBegun(): boolean {
     return this.#now !== undefined && this.#now.first > 0;
   }
 
-  /** Everything in the store that is newer has to be looked at. */
+  /** The check has to scan all entries above this sequence. */
   at(kind: CheckKind): number {
     const { store } = this.#node;
     if (this.#now === undefined || this.#now.wholeDueMs < this.#node.nowMs()) return 0;
-    // Behind damage the store may have begun to count anew.
+    // After damage, the store may have restarted its sequence numbers.
     return this.#now[kind] > store.lastSequence ? 0 : this.#now[kind];
   }
 
-  /** Settles when it is on disk. */
+  /** Settles when the cursor is on disk. */
   async move(kind: CheckKind, to: number, cluster: Uint8Array): Promise<void> {
     const { buckets, random } = this.#node;
     const nowMs = this.#node.nowMs();
@@ -99,7 +101,7 @@ export class LinkCursors {
       isWhole && before.wholeDueMs < nowMs
         ? nowMs + WHOLE_EVERY_MS + Math.floor((WHOLE_SPREAD_MS * random.u32()) / 2 ** 32)
         : before.wholeDueMs;
-    // The other kind has not looked at everything yet.
+    // The other kind of check has not scanned from the beginning yet.
     const rest = wholeDueMs === before.wholeDueMs ? before : { first: 0, all: 0 };
     const now = { ...rest, cluster, since, wholeDueMs, [kind]: to };
     await this.#node.store.apply(new WriteBatch().put(this.#key, CURSORS.encode(now)));
@@ -107,7 +109,7 @@ export class LinkCursors {
   }
 }
 
-/** Entries of links that have ended. */
+/** Deletes the cursors of links that no longer exist. */
 export async function forgetLinks(
   node: LocalNode,
   isThere: (bucket: string, link: string) => boolean,

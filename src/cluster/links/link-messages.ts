@@ -1,13 +1,13 @@
 /**
- * What two clusters say to each other about one bucket: the body of `POST /v1/links/{bucket}`, and of its answer.
+ * The messages between two clusters about one bucket: the request and response bodies of `POST /v1/links/{bucket}`.
  *
- *   greet    who are you, and how do you have this bucket?
+ *   greet    identify yourself, and describe your bucket
  *   offer    do you have these states?                        one word for each
- *   store    take these states                                one outcome for each
- *   read     what does a quorum of yours have of this key?
- *   forget   are you done with these deletions?               one word for each: `same` for yes, `later` for no
+ *   store    store these states                               one outcome for each
+ *   read     read this key from a quorum
+ *   forget   may these tombstones be garbage-collected?       one word for each: `same` for yes, `later` for no
  *
- * Keys travel without their partition: the other cluster may have another number of them.
+ * Keys are sent without their partition, because the other cluster may have a different number of partitions.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import {
@@ -34,12 +34,12 @@ import { LINKS_MAX } from "../buckets/property-rules.ts";
 
 const VERSION = 1;
 const NAME_BYTES_MAX = 256;
-/** States that are offered, or sent, in one message. */
+/** The maximum number of states that one message offers or sends. */
 export const STATES_MAX = 1024;
 
 const clusterId = raw(CLUSTER_ID_BYTES);
 
-/** As long as any that there can be; it becomes part of a key of the store. */
+/** The maximum length of any key. It is checked because the key becomes part of a key of the store. */
 const KEY_BYTES_MAX = 1024;
 const key: Field<Uint8Array> = {
   ...bytes,
@@ -50,10 +50,10 @@ const key: Field<Uint8Array> = {
   },
 };
 
-/** A state, without its bytes. */
+/** The summary of a state, without its record. */
 const OFFERED = struct({
   key,
-  /** Of a state in which nothing is alive its newest dot; 0 for all others. */
+  /** The newest dot of a state without live values; 0 for all other states. */
   newest: varint,
   /** `stateDigest` of its record. */
   digest: raw(16),
@@ -65,7 +65,7 @@ export type LinkedState = ValueOf<typeof STATE>;
 
 const ASK = variants(
   {
-    /** `looks`: into the bucket as well. */
+    /** `looks`: also report whether the bucket is empty. */
     greet: [1, struct({ looks: flag })],
     offer: [2, struct({ keys: list(OFFERED, STATES_MAX) })],
     store: [3, struct({ states: list(STATE, STATES_MAX) })],
@@ -77,9 +77,9 @@ const ASK = variants(
 export type LinkAsk = ValueOf<typeof ASK>;
 
 const QUESTION = struct({
-  /** The one that asks. */
+  /** The id of the requesting cluster. */
   cluster: clusterId,
-  /** When what is in it was read, Unix ms by the asker's clock. */
+  /** The time at which the states were read, in Unix ms by the requester's clock. */
   readAtMs: whole,
   ask: ASK,
 });
@@ -91,28 +91,28 @@ const GREETING_FIELDS = struct({
   name: text(NAME_BYTES_MAX),
   nowMs: whole,
   conflicts: choice(["siblings", "lww"] as const, "mode of conflicts"),
-  /** Deletions count as well. */
+  /** Tombstones count as content. */
   holds: choice(["unsaid", "nothing", "something"] as const, "content"),
-  /** Clusters that the bucket is linked to, those of them that have been met. */
+  /** The ids of the bucket's linked clusters, as far as they are known. */
   links: list(clusterId, LINKS_MAX),
 });
 export type Greeting = ValueOf<typeof GREETING_FIELDS>;
 export const GREETING: Message<Greeting> = message(GREETING_FIELDS, VERSION);
 
 /**
- * Frozen: positions travel; append only.
+ * Frozen: indexes are on the wire; append only.
  *
- *   same    a quorum of owners has exactly this
- *   gone    it is dead, and they have let go of it
- *   other   they have something else, or nothing
- *   later   nobody can tell now
+ *   same    a quorum of replicas has exactly this state
+ *   gone    the state is dead, and the replicas have garbage-collected it
+ *   other   they have another state, or none
+ *   later   the answer is unknown for now
  */
 const WORDS = ["same", "gone", "other", "later"] as const;
 export type LinkWord = (typeof WORDS)[number];
 export const linkWords = (count: number): Message<readonly LinkWord[]> =>
   message(answers(choice(WORDS, "word"), count), VERSION);
 
-/** Frozen in the same way. `refused`: it can never be taken. */
+/** Frozen in the same way. `refused`: the state can never be stored. */
 const OUTCOMES = ["stored", "later", "refused"] as const;
 export type LinkOutcome = (typeof OUTCOMES)[number];
 export const linkOutcomes = (count: number): Message<readonly LinkOutcome[]> =>

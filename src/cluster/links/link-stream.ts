@@ -1,10 +1,10 @@
 /**
- * Writes on their way to another cluster, as soon as they are acknowledged here.
+ * Streams writes to another cluster as soon as they are acknowledged here.
  *
- * As many requests are under way as there are slots; what comes meanwhile waits, and goes together with the next free
- * one. What is too much, or fails, is let go: its record grows old, and of its key only so many are remembered. Those
- * are read anew when the other cluster answers again (`catchUp`); the check finds all others (`link-check.ts`). Only a
- * client that asked for a quorum in each cluster waits for any of it.
+ * The number of requests in flight is limited. Further writes wait, and are sent together in the next free slot. A
+ * write that exceeds the queue or fails is dropped, because its record would grow stale, and a limited number of such
+ * keys is remembered. These keys are read again when the other cluster responds (`catchUp`), and the check finds all
+ * others (`link-check.ts`). Only a client that asked for `EACH_QUORUM` waits for the stream.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -17,24 +17,24 @@ import { type LinkedState, type LinkOutcome, STATES_MAX } from "./link-messages.
 const SLOTS = 16;
 const BATCH_BYTES_MAX = 1024 * 1024;
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
-/** Keys of writes that did not get there. Beyond them the check does the work. */
+/** The maximum number of remembered keys whose writes did not arrive. The check repairs the rest. */
 const MISSED_MAX = 4096;
 const READS_AT_ONCE = 16;
 const READ_TIMEOUT_MS = 2000;
 
 export interface ReadState extends LinkedState {
-  /** When it was what the key held, Unix ms. */
+  /** The time at which the state was read, in Unix ms. */
   readonly readAtMs: number;
 }
 
 interface Waiting extends ReadState {
-  /** `undefined`: nobody knows what became of it. */
+  /** `undefined` means that the outcome is unknown. */
   readonly settle: (outcome: LinkOutcome | undefined) => void;
 }
 
 export class LinkStream {
   readonly counters = { sent: 0, dropped: 0 };
-  /** Unix ms since which something may be missing there; 0 where nothing is. */
+  /** The Unix ms since which the other cluster may lack writes; 0 if it lacks none. */
   behindSinceMs = 0;
   readonly #node: LocalNode;
   readonly #coordinator: Coordinator;
@@ -43,7 +43,7 @@ export class LinkStream {
   #waitingBytes = 0;
   #underWay = 0;
   #missed: Uint8Array[] = [];
-  /** Unix ms at which a write was missed last of which the key is not remembered. */
+  /** The Unix ms of the last missed write whose key is not remembered. */
   #forgotMs = 0;
   #isCatchingUp = false;
 
@@ -53,12 +53,12 @@ export class LinkStream {
     this.#far = far;
   }
 
-  /** Its bytes belong to the stream from now on. `undefined` where nobody knows whether it has arrived. */
+  /** The stream takes ownership of the bytes. Resolves to `undefined` if it is unknown whether the state arrived. */
   deliver(state: ReadState): Promise<LinkOutcome | undefined> {
     return new Promise((settle) => this.#add({ ...state, settle }));
   }
 
-  /** The other cluster answers: what it has missed goes there as it is by now. Never rejects. */
+  /** Sends the current states of the missed keys, once the other cluster responds again. Never rejects. */
   async catchUp(): Promise<void> {
     if (this.#missed.length === 0 || this.#isCatchingUp) return;
     this.#isCatchingUp = true;
@@ -80,7 +80,7 @@ export class LinkStream {
     }
   }
 
-  /** A check that began then has found everything. */
+  /** Records that a check which began at `beganMs` has completed. */
   checked(beganMs: number): void {
     if (this.#forgotMs >= beganMs) return;
     this.#forgotMs = 0;

@@ -1,4 +1,4 @@
-/** The links that the properties of buckets name, each with what goes on there. */
+/** The running links of this node, as the bucket properties define them. */
 import type { LinkSummary } from "../../quorum/administration.ts";
 import { isLinked } from "../buckets/bucket-entry.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
@@ -23,7 +23,7 @@ export class LinkTable {
     node.events.bucketsChanged.on(() => this.#follow());
   }
 
-  /** Settles when entries of links that are no more are gone from the disk. */
+  /** Settles when the cursors of removed links are deleted from the disk. */
   async start(): Promise<void> {
     this.#isRunning = true;
     this.#follow();
@@ -45,7 +45,7 @@ export class LinkTable {
     return this.#links.get(bucket) ?? [];
   }
 
-  /** Every bucket that is new asks for it, so those without links cost little. */
+  /** This runs for every new bucket, so buckets without links must cost little. */
   #follow(): void {
     const { buckets, outbound } = this.#node;
     if (!this.#isRunning || outbound === undefined) return;
@@ -58,7 +58,7 @@ export class LinkTable {
       if (this.#restored.holdsBack(stamp)) continue;
       const own = links.map((address) => {
         const known = before.get(name)?.find(({ far }) => far.link === address);
-        // Set anew, all is checked from the start.
+        // If the properties were set again, a new link checks everything from the beginning.
         if (known?.stamp === stamp) return known;
         return new Link(this.#node, this.#coordinator, outbound, name, address);
       });

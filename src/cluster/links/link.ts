@@ -1,4 +1,4 @@
-/** One bucket and one other cluster: what goes there at once, and what finds the rest. */
+/** The link of one bucket to one remote cluster: the stream for new writes, and the check for everything else. */
 import { hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
 import type { LinkSummary } from "../../quorum/administration.ts";
@@ -13,7 +13,7 @@ export class Link {
   readonly far: FarCluster;
   readonly stream: LinkStream;
   readonly check: LinkCheck;
-  /** Of the properties that it comes from. */
+  /** The stamp of the properties that define the link. */
   readonly stamp: number;
   readonly #node: LocalNode;
   readonly #cursors: LinkCursors;

@@ -1,15 +1,15 @@
 /**
- * Buckets that several clusters have (docs/decisions/links.md): each goes on by itself, and they tell each other what
- * they hold.
+ * Active-active replication of buckets between clusters (docs/decisions/links.md). Each cluster works independently,
+ * and the clusters exchange their states.
  *
- *   link-table.ts     which there are
- *   far-cluster.ts    whether the other side is there, and has the bucket in the same way
- *   link-stream.ts    every write at once; may lose some
- *   link-check.ts     what the other side lacks; finds all
- *   link-answers.ts   what the other side asks
- *   owners-word.ts    what the owners here have, for the other side's check
+ *   link-table.ts     the running links
+ *   far-cluster.ts    whether the other cluster is reachable, and its bucket is compatible
+ *   link-stream.ts    sends every write at once, and may lose some
+ *   link-check.ts     finds and sends everything that the other cluster lacks
+ *   link-answers.ts   handles the requests of the other cluster
+ *   owners-word.ts    asks the local replicas on behalf of the other cluster's check
  *
- * States travel whole and are merged, never minted: what is known already writes nothing, and so echoes end.
+ * States are sent whole and merged, and never get a new version. Merging a known state writes nothing, so loops end.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { hex } from "../../base/bytes.ts";
@@ -128,7 +128,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     }
   }
 
-  // For the collection of deletions.
+  // For the garbage collection of tombstones.
 
   async doneWith(name: string, records: readonly DeadRecord[]): Promise<readonly DeadRecord[]> {
     const links = this.#table.of(name);
@@ -149,7 +149,9 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     }
   }
 
-  /** Does each of them name all others? One that only some know could bring back what these forget. */
+  /**
+   * True if each cluster names all others. A cluster that only some know could resurrect the keys that these collect.
+   */
   #areAllNamed(links: readonly Link[]): boolean {
     const met = links.flatMap(({ far }) => (far.isUp ? (far.greeting ?? []) : []));
     const all = new Set(
@@ -164,16 +166,16 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     );
   }
 
-  // For other clusters, and for people who link them.
+  // For other clusters, and for operators who link them.
 
-  /** Answers `POST /v1/links/{bucket}`. Throws `bad-request` and `link-conflict`. */
+  /** Handles `POST /v1/links/{bucket}`. Throws `bad-request` and `link-conflict`. */
   answer(bucket: string, question: Uint8Array): Promise<Uint8Array> {
     return this.#answers.answer(bucket, question);
   }
 
   /**
-   * May the bucket be linked to these clusters too? Throws `unavailable` where a new one does not answer, and
-   * `link-conflict` where both sides hold something: each would get what the other one has deleted.
+   * Checks that the bucket may be linked to these clusters. Throws `unavailable` if a new one does not respond, and
+   * `link-conflict` if both sides hold data, because each would receive keys that the other has deleted.
    */
   async expectFree(
     bucketName: string,
@@ -206,7 +208,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     throw new HutchError("link-conflict", `Cannot link bucket "${bucketName}" to ${link}: ${why}`);
   }
 
-  // For people.
+  // For operators.
 
   summaries(): readonly LinkSummary[] {
     return this.#table.summaries();

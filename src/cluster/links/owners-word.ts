@@ -1,8 +1,8 @@
 /**
- * What the owners of some keys have of them, asked all at once for another cluster.
+ * Asks the local replicas of a batch of keys for their states, on behalf of another cluster.
  *
- * A question goes to every owner of its keys that serves, a list for each; a word counts when a quorum of the owners
- * says it. One copy would not do: what only one owner has taken of an old state the others may yet refuse (provenance).
+ * Each serving replica gets one request with its keys, and an answer counts when a quorum of the replicas gives it. One
+ * replica is not enough, because the others may still reject an old state that only it has accepted (provenance).
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { attempt, HutchError } from "../../base/errors.ts";
@@ -30,7 +30,7 @@ const VERSION = 1;
 const QUESTION = variants(
   {
     states: [1, struct({ states: list(COLLECT_ITEM, STATES_MAX) })],
-    /** Were your data ever put back to an earlier time, and nobody has vouched for them (`restored.ts`)? */
+    /** Asks whether the receiver's data is free of an unconfirmed rollback (`restored.ts`). */
     intact: [2, struct({})],
   },
   "question about linked keys",
@@ -44,7 +44,7 @@ const INTACT_TIMEOUT_MS = 1000;
 export class OwnersWord {
   readonly #node: LocalNode;
   readonly #facts: PartitionFacts;
-  /** What this node says of itself. */
+  /** This node's own answer to `intact`. */
   isIntact: () => boolean = () => true;
 
   constructor(node: LocalNode, facts: PartitionFacts) {
@@ -93,7 +93,7 @@ export class OwnersWord {
     return (await this.#hear(owner, { kind: "states", states }, answer, timeoutMs)) ?? nothing;
   }
 
-  /** False where it does not say so. */
+  /** Returns false unless the node confirms it. */
   async askIntact(node: NodeId): Promise<boolean> {
     return (await this.#hear(node, { kind: "intact" }, INTACT, INTACT_TIMEOUT_MS)) ?? false;
   }
@@ -108,7 +108,7 @@ export class OwnersWord {
     return hear(this.#node.peers, node, asked, answer, timeoutMs, "repair");
   }
 
-  /** Answers topic `link`. */
+  /** Handles the topic `link`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const question = OWNERS_QUESTION.decode(body);
     if (question.kind === "intact") return INTACT.encode(this.isIntact());
@@ -116,7 +116,7 @@ export class OwnersWord {
     return linkWords(states.length).encode(await this.#wordsOn(states));
   }
 
-  /** Settles when what they say is on disk. */
+  /** Settles when the states on which the answers depend are on disk. */
   async #wordsOn(states: readonly CollectItem[]): Promise<readonly LinkWord[]> {
     await this.#node.store.whenAllCached(states.map(({ internalKey }) => internalKey));
     const { store, id, view } = this.#node;
@@ -144,7 +144,7 @@ export class OwnersWord {
   }
 }
 
-/** Some may hold it still and others have let go of it. */
+/** Some replicas may still hold a tombstone that others have garbage-collected. */
 function agreed(words: readonly LinkWord[], quorum: number): LinkWord {
   const count = (...wanted: readonly LinkWord[]): number =>
     words.filter((word) => wanted.includes(word)).length;

@@ -1,12 +1,13 @@
 /**
- * Keeps the links of a cluster off that was put back to an earlier time as a whole: what it holds may have been deleted
- * since, and forgotten by all others with its own word.
+ * Keeps the links of a cluster off after the whole cluster was rolled back. It may hold keys that were deleted since,
+ * and whose tombstones the other clusters have garbage-collected with its consent.
  *
- *   link-restored     version u8 | hybrid time u64      this node began with data from a copy, and nobody has vouched
+ *   link-restored     version u8 | hybrid time u64      this node started from restored data that is still unconfirmed
  *
- * A node that is put back alone fetches what it lacks from the others before it serves, so one member that was not put
- * back is enough. Where there is none, links count that somebody has set since then: he has been told what that means.
- * The links of a fork stay off for good, because they lead to the clusters that the original cluster is linked to.
+ * A single restored node fetches its missing data from the others before it serves, so one member that was not rolled
+ * back is enough. Without such a member, only links that an operator has set since the restore are active, because the
+ * operator has been warned of the consequences. The links of a fork stay off permanently, because they lead to the
+ * clusters to which the original cluster is linked.
  */
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
@@ -21,11 +22,11 @@ export const RESTORED_AT: Message<number> = message(u64, 1);
 const ASK_EVERY_MS = 2000;
 
 export class Restored {
-  /** Hears when somebody has vouched. */
+  /** Called when the restored data has been confirmed. */
   onVouched: () => void = () => undefined;
   readonly #node: LocalNode;
   readonly #owners: OwnersWord;
-  /** Hybrid time; 0 where all is well. */
+  /** The HLC of the restore; 0 if there is no unconfirmed restore. */
   #since: number;
   readonly #asking: Routine;
 
@@ -39,7 +40,7 @@ export class Restored {
     );
   }
 
-  /** Damaged: it was there, and may have been of any time. */
+  /** A damaged entry did exist, and may have had any time. */
   #stored(): number {
     const { store } = this.#node;
     try {

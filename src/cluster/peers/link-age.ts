@@ -1,22 +1,22 @@
 /**
- * How long a message was under way, by two clocks that do not agree.
+ * Measures how long a message was in flight, with two unsynchronized clocks.
  *
  *   sender     dials at S ----- sends at S + sentAt ------.
  *   receiver        accepts at A                           `--- arrives      lag = (arrives - A) - sentAt
  *
- * The lag is the time under way less what the dial took, and so never more than it; the least lag that was ever seen is
- * that of a message that went straight through. What a lag has above it is the message's age: it was kept by a network
- * that was cut and has healed. Without it a request that nobody waits for any more would be carried out then, over what
- * has been written since.
+ * The lag is the time in flight minus the time that the dial took, so it never exceeds the time in flight. The least
+ * lag ever seen belongs to a message without delay. The excess over it is the *age* of a message, for example one that
+ * was held up by a network partition that has healed. Without this check, such a request would be applied after its
+ * deadline, over newer writes.
  *
- * Two quartz clocks drift apart, so the least lag is forgotten slowly. Where the clock of the sender stood still, as
- * that of a virtual machine does that is moved, every message looks old from then on, and no network keeps all of them
- * for as long: `isOff` says so, and where requests starve of it a new link measures anew.
+ * Two quartz clocks drift apart, so the least lag decays slowly. If the sender's clock has stopped for a while, as
+ * during the migration of a virtual machine, every later message looks old, which no network delay explains. `isOff`
+ * detects that, and if requests expire because of it, a new link measures again.
  */
 
 /** Above the drift of any two clocks: 1,000 ppm. */
 const FORGET_SHARE = 0.001;
-/** Nothing that came within this time was younger than that. */
+/** The clocks count as off if all messages for `OFF_FOR_MS` were older than `OFF_BY_MS`. */
 const OFF_FOR_MS = 2000;
 const OFF_BY_MS = 100;
 /** Both ends count whole milliseconds. */
@@ -26,7 +26,7 @@ export class LinkAge {
   private readonly acceptedMs: number;
   private leastLagMs = 0;
   private lastMs: number;
-  /** Since when all messages have been old; -1 where the last one was not. */
+  /** The time since which all messages have been old; -1 if the last one was not. */
   private oldSinceMs = -1;
 
   /** @param acceptedMs monotonic, like all times here */
@@ -35,7 +35,7 @@ export class LinkAge {
     this.lastMs = acceptedMs;
   }
 
-  /** At least 0. @param sentAtMs modulo 2^32, which the difference does not mind */
+  /** The age of a message, at least 0. @param sentAtMs modulo 2^32, which does not affect the difference */
   ageOf(sentAtMs: number, arrivedMs: number): number {
     const lagMs = (Math.floor(arrivedMs - this.acceptedMs) - sentAtMs) | 0;
     const forgottenMs = (arrivedMs - this.lastMs) * FORGET_SHARE;
@@ -47,7 +47,7 @@ export class LinkAge {
     return ageMs;
   }
 
-  /** Has everything been old for so long that it must be the clocks? */
+  /** True if all messages have been old for so long that the clocks must be the cause. */
   isOff(arrivedMs: number): boolean {
     return this.oldSinceMs >= 0 && arrivedMs - this.oldSinceMs >= OFF_FOR_MS;
   }

@@ -1,15 +1,15 @@
 /**
- * A circuit breaker for one peer: when requests keep failing, nobody waits for that peer for a while, then one request
- * finds out.
+ * A circuit breaker for one peer. When requests keep failing, further ones fail at once for a while, and then one
+ * request probes the peer.
  *
  *   closed --5 failures in a row, or more than half of the last 20--> open --wait--> half-open: one probe
  *     ^                                                                 ^-------------- it fails
  *     +---------------------------- any success ------------------------------------------- it succeeds
  *
- * The first wait is `FIRST_OPEN_MS`: a peer that has only stalled may be needed for every quorum, and all requests fail
- * while the breaker is open. After a probe that failed it is `OPEN_MS`.
+ * The first wait is the short `FIRST_OPEN_MS`, because a peer that has only stalled may be needed for every quorum, and
+ * all requests fail while the breaker is open. After a failed probe, the wait is `OPEN_MS`.
  *
- * Local to this node: it says nothing about membership (Nygard, "Release It!").
+ * The breaker is local to this node, and does not affect membership (Nygard, "Release It!").
  */
 
 const CONSECUTIVE_MAX = 5;
@@ -22,7 +22,7 @@ export const OPEN_MS = 1000;
 export class Breaker {
   private state: "closed" | "open" | "probing" = "closed";
   private consecutive = 0;
-  /** One bit an outcome, the newest lowest, 1 for a failure. */
+  /** One bit for each outcome, the newest in the lowest bit; 1 for a failure. */
   private outcomes = 0;
   private outcomeCount = 0;
   private openUntilMs = 0;
@@ -36,7 +36,7 @@ export class Breaker {
     return this.state === "closed" || (this.state === "open" && nowMs >= this.openUntilMs);
   }
 
-  /** Call after `allows`: where it is not closed, the request that starts is the probe. */
+  /** Call it after `allows`. If the breaker is not closed, the starting request is the probe. */
   begin(): void {
     if (this.state !== "closed") this.state = "probing";
   }
@@ -56,7 +56,7 @@ export class Breaker {
     }
   }
 
-  /** The probe ended and says nothing about the peer: the next request is one. */
+  /** The probe ended without a result, so the next request is a probe too. */
   probeAbandoned(): void {
     if (this.state === "probing") this.state = "open";
   }

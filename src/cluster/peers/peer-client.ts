@@ -1,10 +1,10 @@
 /**
- * Asks other nodes: one link per peer, opened by the first call and again after it ended; what goes out on it is
- * `peer-link.ts`.
+ * The client side of peer requests. It keeps one link per peer, which the first call opens and a later call reopens.
+ * `peer-link.ts` handles the requests on a link.
  *
- * Nothing is tried twice here (retries have one place, and this is below it). Every call ends: with a reply, or with a
- * `PeerError` that says whether the peer can have seen it. One timer looks after all deadlines, `EXPIRE_EVERY_MS`
- * apart, while something waits.
+ * This layer never retries, because retries belong to one layer above it. Every call ends with a reply, or with a
+ * `PeerError` that says whether the peer may have received it. While calls are pending, one timer checks all deadlines
+ * every `EXPIRE_EVERY_MS`.
  */
 import { defineCounters } from "../../base/counters.ts";
 import { definePeerTimes } from "./peer-times.ts";
@@ -34,7 +34,7 @@ const EXPIRE_EVERY_MS = 10;
 export interface PeerClientOptions extends ConnectionPorts {
   /** See `FlushTurn`. */
   readonly scheduleFlush?: (run: () => void) => void;
-  /** Where it is left out nothing is traced. */
+  /** Without a tracer, nothing is traced. */
   readonly tracer?: Tracer;
 }
 
@@ -43,7 +43,7 @@ export class PeerClient implements Peers {
   readonly times = newPeerTimes();
   /** As in `LinkContext`. */
   onLate: (node: NodeId) => void = () => undefined;
-  /** Questions outside of links go the same way. */
+  /** Requests outside the links use the same options. */
   readonly options: PeerClientOptions;
   private readonly context: LinkContext;
   /** Bounded by the nodes that have an address. */
@@ -96,7 +96,7 @@ export class PeerClient implements Peers {
   private addLink(node: NodeId): PeerLink | undefined {
     const { addressOf } = this.options;
     if (addressOf(node) === undefined) return undefined;
-    // Those of nodes that have left give way, once their last requests are done.
+    // Drops the links of nodes that have left, once their last requests are done.
     for (const [id, { isBusy }] of this.links)
       if (!isBusy && addressOf(id) === undefined) this.forget(id);
     const link = new PeerLink(node, this.context);
@@ -140,14 +140,14 @@ export class PeerClient implements Peers {
   }
 
   /**
-   * Asks a node that is known by its address only to be let into its cluster, on a link of its own that ends with the
-   * answer.
+   * Asks a node, of which only the address is known, for admission to its cluster. The request uses its own link, which
+   * ends with the response.
    */
   knock(address: PeerAddress, message: KnockMessage, timeoutMs: number): Promise<KnockAnswer> {
     return knock(this.context, address, message, timeoutMs);
   }
 
-  /** A node that is back is tried at once. No link of an earlier process leads to it, though one may look open. */
+  /** A returning node is tried at once. A link to its earlier process is dropped, even if it looks open. */
   membersChanged(changes: readonly MemberChange[]): void {
     for (const { id, before, after } of changes) {
       const wasUp = before !== undefined && before.liveness !== "down";
@@ -156,13 +156,13 @@ export class PeerClient implements Peers {
     }
   }
 
-  /** Ends its link; the next one knows nothing of it. */
+  /** Closes the link to the node. The next link starts with fresh state. */
   forget(node: NodeId): void {
     this.links.get(node)?.close();
     this.links.delete(node);
   }
 
-  /** After a pause of this process nothing is known of what is under way. */
+  /** After a pause of this process, the state of all requests in flight is unknown. */
   dropAllLinks(): void {
     for (const { connection } of this.links.values()) connection.drop("this node was paused");
   }

@@ -9,7 +9,7 @@
  *   scan          flags u8: bit 0 more, bit 1 incomplete | count varint | key, record ...
  *   failed        retry u8 | code text | message text | data text (JSON)
  *
- * Everything without a width is a byte string with a varint length. The others are tables, in `peer-messages.ts`.
+ * A field without a width is a byte string with a varint length. The other replies are tables in `peer-messages.ts`.
  */
 import { assert } from "../../base/assert.ts";
 import { type ByteReader, DecodeError } from "../../base/byte-reader.ts";
@@ -36,7 +36,7 @@ import {
   type ScanReply,
 } from "./peer-messages.ts";
 
-/** Frozen: they travel. The high bit says that it is a reply. */
+/** Frozen: the codes are on the wire. The high bit marks a reply. */
 export const REPLY_CODES = {
   record: 129,
   stored: 130,
@@ -65,7 +65,7 @@ export const REPLY_CODES = {
   ship: 153,
 } as const satisfies Record<PeerReply["kind"], number>;
 
-/** Entries of one page of a scan. */
+/** The maximum number of entries in one page of a scan. */
 export const SCAN_ENTRIES_MAX = 65_536;
 
 const STATES: readonly RecordReply["state"][] = ["absent", "same", "present"];
@@ -134,7 +134,7 @@ function encodeScanReply(writer: ByteWriter, reply: ScanReply): void {
   }
 }
 
-/** Throws `DecodeError` for a kind that this version does not know too: nobody answers with what was not asked for. */
+/** Also throws `DecodeError` for an unknown kind, because a peer sends only the kinds that were requested. */
 export function decodeReply(code: number, reader: ByteReader): PeerReply {
   switch (code) {
     case REPLY_CODES.record:

@@ -8,7 +8,7 @@
  *   coordinate   bucket text | key | write (`peer-codec-write.ts`)
  *   insist       as coordinate
  *
- * Everything without a width is a byte string with a varint length. The others are tables, in `peer-messages.ts`.
+ * A field without a width is a byte string with a varint length. The other requests are tables in `peer-messages.ts`.
  */
 import type { ByteReader } from "../../base/byte-reader.ts";
 import type { ByteWriter } from "../../base/byte-writer.ts";
@@ -33,7 +33,7 @@ import {
   type SideEntry,
 } from "./peer-messages.ts";
 
-/** Frozen: they travel. 0 is never used; from 128 on they are replies. */
+/** Frozen: the codes are on the wire. 0 is never used, and codes from 128 on are replies. */
 export const REQUEST_CODES = {
   read: 1,
   merge: 2,

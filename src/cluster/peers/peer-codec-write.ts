@@ -1,5 +1,5 @@
 /**
- * A client's write on its way to the node that mints it, whole: what the REST face understood travels as it is.
+ * The encoding of a client's write that is forwarded to its coordinator. It carries the whole parsed request.
  *
  *   flags u8          bit 0 delete · bit 1 sloppy · bits 2-3 expiry kind · bits 4-5 condition kind, "command" from
  *                     version 3 on · bit 6 condition "*" · bit 7 patch, from version 2 of the protocol on
@@ -32,10 +32,10 @@ import {
   writeWhole,
 } from "../../base/message-fields.ts";
 
-/** Of a condition; the REST face stops long before, at 16 KiB of headers. */
+/** The limit for one condition. The REST API's limit of 16 KiB of headers applies long before it. */
 const ETAGS_MAX = 4096;
 
-/** Frozen: positions travel; append only. */
+/** Frozen: indexes are on the wire; append only. */
 const LEVELS: readonly Consistency["level"][] = ["", "ONE", "QUORUM", "ALL", "STRONG"];
 const EXPIRIES: readonly Expiry["kind"][] = ["default", "after", "at", "keep"];
 const CONDITIONS: readonly Condition["kind"][] = ["none", "if-match", "if-none-match", "command"];
@@ -76,7 +76,7 @@ function flagsOf({ kind, consistency, expiry, condition }: WriteRequest): number
 
 function writeConsistency(writer: ByteWriter, consistency: Consistency): void {
   const { level } = consistency;
-  // The node that takes the write from its client sees to the other clusters; here it is a quorum of owners.
+  // The node that received the write handles the other clusters. For the coordinator, the level is a strict quorum.
   writeChoice(writer, LEVELS, level === "EACH_QUORUM" ? "QUORUM" : level);
   writer.varint(consistency.n);
   writer.varint(consistency.r);

@@ -1,12 +1,12 @@
 /**
- * Our link to one peer: opened when somebody wants it, checked, and opened again after it ended.
+ * The outgoing connection to one peer. It is opened on demand, verified, and reopened after it has ended.
  *
  *   idle --poke--> connecting --hello is right--> open
  *     ^                |                           |
  *     +-- backing off -+<--------- ended ----------+        only failed attempts back off
  *
- * After failed attempt n the next one starts no sooner than random(0, min(2 s, 50 ms x 2^n)) later, when somebody asks
- * (full jitter). The other side has to be the node that we meant: addresses are used again by others.
+ * After failed attempt n, the next one starts on demand, no sooner than random(0, min(2 s, 50 ms x 2^n)) later (full
+ * jitter). The other side must be the intended node, because addresses get reused.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -46,15 +46,15 @@ export interface ConnectionPorts {
   readonly random: Random;
   readonly logger: Logger;
   readonly transport: Transport;
-  /** What this node says of itself now, as a member. */
+  /** This node's current hello, as a member. */
   hello(): Hello;
   /** Where the node was last seen, or `undefined`. */
   addressOf(node: NodeId): PeerAddress | undefined;
-  /** What the layouts call the node, which its certificate has to name. */
+  /** The node's name in the layouts, which its certificate has to contain. */
   nameOf?(node: NodeId): string | undefined;
 }
 
-/** What the owner hears: the `PeerLink`. */
+/** The events that the owning `PeerLink` receives. */
 export interface ConnectionEvents {
   opened(): void;
   /** An attempt failed. */
@@ -72,21 +72,21 @@ interface Attempt {
 export class PeerConnection {
   /** Whether the last attempt failed; nothing is known before the first. */
   hasFailed = false;
-  /** The last attempt was answered by a machine without such a process. */
+  /** The last attempt was refused, because no process listens at the address. */
   isRefused = false;
-  /** What the peer has said that it speaks, when it last wanted us. */
+  /** The protocol versions that the peer announced when it last accepted a link. */
   peerVersions: VersionRange | undefined;
-  /** Of the batches on the link. */
+  /** The protocol version of the batches on the link. */
   version = 0;
   /** When the last attempt began. */
   dialedMs = 0;
   private readonly node: NodeId;
   private readonly ports: ConnectionPorts;
   private readonly events: ConnectionEvents;
-  /** The one that counts; those that it replaced are closed when they turn up. */
+  /** The current attempt. Superseded attempts are closed when they complete. */
   private attempt: Attempt | undefined;
   private link: Link | undefined;
-  /** Why the peer does not want us. */
+  /** The reason why the peer rejected the link. */
   private refusal: Refusal | undefined;
   private failures = 0;
   private retryAtMs = -1;
@@ -105,17 +105,14 @@ export class PeerConnection {
     return this.link?.bufferedBytes ?? 0;
   }
 
-  /** Starts to connect where that is due. False while backing off: there is no hope of a link now. */
+  /** Starts to connect if that is due. Returns false during a backoff, when no link can be expected. */
   poke(nowMs: number): boolean {
     if (this.attempt !== undefined) return true;
     if (nowMs < this.retryAtMs) return false;
     return this.connect();
   }
 
-  /**
-   * The peer is said to be there: what was held against it is forgotten, and a link to an address that is no longer its
-   * own ended.
-   */
+  /** Clears the failures because the peer is reported up, and closes a link to its former address. */
   retryNow(): void {
     this.failures = 0;
     this.retryAtMs = -1;
@@ -125,12 +122,12 @@ export class PeerConnection {
     if (this.attempt !== undefined && this.attempt.address !== address) this.drop("has moved");
   }
 
-  /** The link should give way to a new one. */
+  /** True if the link should be replaced. */
   get isWorn(): boolean {
     return this.link?.isWorn === true;
   }
 
-  /** Replaces the link, on which nothing is under way; nobody is told that it ended. */
+  /** Replaces an idle link, without reporting that it ended. */
   renew(): void {
     const { attempt } = this;
     this.attempt = undefined;
@@ -153,7 +150,7 @@ export class PeerConnection {
     else if (attempt !== undefined) this.events.failed();
   }
 
-  /** False where nobody knows where the peer is. */
+  /** Returns false if the peer's address is unknown. */
   private connect(): boolean {
     const { transport, clock, addressOf, hello } = this.ports;
     const address = addressOf(this.node);
@@ -217,7 +214,7 @@ export class PeerConnection {
     this.refusal = refusal;
     this.isRefused = false;
     const { status, code } = refusal;
-    // A peer that is still starting says so at every start of a cluster: no news for anybody.
+    // Peers that are still starting refuse links at every start of a cluster, which is not worth a warning.
     const level = code === "unavailable" ? "debug" : "warn";
     if (isNews) this.ports.logger[level]("peer_link_refused", { peer: this.node, status, code });
     this.giveUp(attempt);
@@ -245,10 +242,7 @@ export class PeerConnection {
   }
 }
 
-/**
- * A machine that says that nobody listens there, as opposed to one that says nothing: by error code or, where there is
- * none, by its words.
- */
+/** Distinguishes a refused connection from a silent host, by the error code or else by the message. */
 export function isConnectionRefused(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   if ("code" in error && error.code === "ECONNREFUSED") return true;

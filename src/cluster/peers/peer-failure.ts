@@ -1,6 +1,6 @@
 /**
- * A `HutchError` on its way from the node that threw it to the node that asked: code, message, retry and data survive
- * the way, whatever else was thrown does not (it is logged where it happened).
+ * Transfers a `HutchError` from the node that threw it to the requesting node. Its code, message, retry and data are
+ * preserved. Any other error is only logged where it happened.
  */
 import { type ByteReader, DecodeError } from "../../base/byte-reader.ts";
 import type { ByteWriter } from "../../base/byte-writer.ts";
@@ -18,10 +18,10 @@ import type { FailedReply } from "./peer-messages.ts";
 
 /** Longer messages are cut. */
 const MESSAGE_LENGTH_MAX = 2048;
-/** Facts whose JSON is longer stay behind. */
+/** Error data with longer JSON is dropped. */
 const DATA_LENGTH_MAX = 8192;
 
-/** Frozen: positions travel; append only. */
+/** Frozen: indexes are on the wire; append only. */
 const RETRIES: readonly Retry[] = ["safe", "safe-with-idempotency-key", "no"];
 const CODES = new Set<string>([...REST_CODES, ...PROCESS_CODES, ...PEER_CODES]);
 
@@ -31,7 +31,7 @@ export function failedReply(code: ErrorCode, message: string): FailedReply {
   return failedReplyOf(new HutchError(code, message));
 }
 
-/** What the asker is told of anything that a handler threw. */
+/** The reply for anything that a handler threw. */
 export function failedReplyOf(thrown: unknown): FailedReply {
   if (!(thrown instanceof HutchError))
     return failedReply("internal", "Cannot answer: the node failed, its log says why");
@@ -51,7 +51,7 @@ export function encodeFailed(writer: ByteWriter, reply: FailedReply): void {
   writeText(writer, jsonOf(reply.data));
 }
 
-/** "" for no facts, and for what is too long or cannot be told. */
+/** Returns "" if the data is empty, too long, or not serializable. */
 function jsonOf(data: Readonly<Record<string, unknown>>): string {
   try {
     const text = JSON.stringify(data);

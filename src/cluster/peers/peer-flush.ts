@@ -1,18 +1,18 @@
 /**
- * When what waits on links is sent: everything that came up in one turn goes together, at its end. A link that is
- * backed up is looked at again a little later, and by then more has gathered for the same batch.
+ * Schedules the sending on links. All frames of one event loop turn are sent together at its end. A link that is backed
+ * up is checked again a little later, by which time more frames have joined the batch.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
 
-/** How often a link that is backed up is looked at. */
+/** The interval at which a backed-up link is checked. */
 const BACKED_UP_LOOK_MS = 1;
-/** A link with more than this in its buffers is backed up: what waits here can still be put in order of priority. */
+/** A link with more than this in its buffers is backed up. Frames that wait here can still be ordered by priority. */
 export const BACKED_UP_BYTES = 256 * 1024;
-/** Batches are filled up to here; a longer frame travels alone. */
+/** Batches are filled up to this size. A longer frame is sent alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
 
 export interface Flushable {
-  /** Set while it is in the list; nobody else touches it. */
+  /** Set while the item is in the list. Only `FlushTurn` writes it. */
   isDirty: boolean;
   flush(): void;
 }

@@ -1,22 +1,21 @@
 /**
- * Frames that wait to travel, in the order they came: written once into one buffer, copied once into the batch that
- * takes them along.
+ * A FIFO queue of frames. Each frame is written once into one buffer, and copied once into its batch.
  *
  *   buffer   | gone | frame | frame | frame | ...            each frame has an owner
  *                   ^ head
  *
- * Neighbours leave in one copy. An owner may not want its frame to travel any more; then it is passed over. Its
- * owner bounds it.
+ * Adjacent frames are moved in one copy. A frame that its owner has withdrawn is skipped. The owner of the queue bounds
+ * its size.
  */
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { BATCH_HEAD_BYTES } from "./peer-protocol.ts";
 
 const BUFFER_BYTES_START = 1024;
-/** A longer buffer is given back when its frames have left. */
+/** A longer buffer is released when its frames have been sent. */
 const BUFFER_BYTES_KEPT = 256 * 1024;
 
 export class FrameQueue<Owner> {
-  /** To write the next frame into, from its end on. */
+  /** The next frame is appended to this writer. */
   writer = new ByteWriter(BUFFER_BYTES_START);
   private readonly owners: Owner[] = [];
   private readonly starts: number[] = [];
@@ -30,18 +29,18 @@ export class FrameQueue<Owner> {
     return this.count === 0 ? 0 : this.writer.length - this.starts[this.head]!;
   }
 
-  /** What was written from `start` on is a frame of `owner`. */
+  /** Records the bytes from `start` on as a frame of `owner`. */
   push(owner: Owner, start: number): void {
     this.owners.push(owner);
     this.starts.push(start);
   }
 
   /**
-   * Moves frames into `batch` while it is not longer than `bytesMax`, at most `countMax`; the first one into an empty
-   * batch however long it is.
+   * Moves at most `countMax` frames into `batch`, as long as it stays within `bytesMax`. An empty batch takes the first
+   * frame whatever its size.
    *
-   * @param leaves whether the frame, which starts at `start` of `writer`, is to travel; it may still change it
-   * @returns how many travel
+   * @param leaves whether to send the frame that starts at `start` of `writer`; it may still modify the frame
+   * @returns the number of frames that were moved
    */
   moveInto(
     batch: ByteWriter,
@@ -74,7 +73,7 @@ export class FrameQueue<Owner> {
     return index < this.starts.length ? this.starts[index]! : this.writer.length;
   }
 
-  /** Calls `visit` with each owner that waits. */
+  /** Calls `visit` with the owner of each waiting frame. */
   forEach(visit: (owner: Owner) => void): void {
     for (let i = this.head; i < this.owners.length; i++) visit(this.owners[i]!);
   }
@@ -84,7 +83,7 @@ export class FrameQueue<Owner> {
     this.compact();
   }
 
-  /** Gives room back: all of it when nothing waits, else what is gone when it is the greater part. */
+  /** Frees buffer space: all of it if no frame waits, and otherwise the sent part once it is the larger one. */
   private compact(): void {
     const gone = this.startAt(this.head);
     if (this.count > 0 && gone * 2 < this.writer.length) return;

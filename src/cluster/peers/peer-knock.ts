@@ -1,7 +1,7 @@
 /**
- * A *knock* is a question to a node of which only the address is known: who are you, and may I come in? It needs no
- * cluster that both share, and a link of its own, which ends with the answer. What a node says that wants to be let in
- * is a join request (`formation.ts`).
+ * A *knock* is a request to a node of which only the address is known, to learn its identity or to join its cluster. It
+ * needs no common cluster, and uses its own link, which ends with the response. A node that wants to join sends a join
+ * request (`formation.ts`).
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import type { Link, PeerAddress } from "../../ports/transport.ts";
@@ -21,11 +21,11 @@ import {
 import { objection } from "./peer-refusal.ts";
 
 const REQUEST_ID = 1;
-/** Asks for nothing; the hello that comes back says who is there. */
+/** Requests nothing. The returned hello identifies the node. */
 export const EMPTY_KNOCK: KnockMessage = { kind: "knock", body: new Uint8Array(0) };
 
 export interface KnockAnswer {
-  /** Of the node that answered. */
+  /** The hello of the responding node. */
   readonly hello: Hello;
   readonly reply: KnockReply | FailedReply;
 }
@@ -41,7 +41,7 @@ export async function knock(
   const hello: Hello = { ...ports.hello(), purpose: "knock" };
   const deadlineMs = clock.monoMs() + timeoutMs;
   const answer = Promise.withResolvers<Uint8Array>();
-  answer.promise.catch(() => undefined); // the link may end before anybody waits for it
+  answer.promise.catch(() => undefined); // the link may end before this is awaited
   let link = undefined as Link | undefined; // set by a callback
   const welcome = await transport.connect(address, encodeHello(hello), timeoutMs, (opened) => {
     link = opened;
@@ -60,7 +60,7 @@ export async function knock(
   }
 }
 
-/** The version of the link. */
+/** Returns the protocol version of the link. */
 function agree(ours: Hello, theirs: Hello): number {
   const refusal = objection(ours, theirs);
   const version = commonVersion(ours.versions, theirs.versions);

@@ -1,13 +1,13 @@
 /**
- * How long one peer takes to answer reads: the 95th percentile says when to hedge, the mean whom to ask first. A read
- * that timed out counts with the time that was waited.
+ * The read latency of one peer. The 95th percentile determines when to hedge, and the mean which peer to ask first. A
+ * read that timed out counts with the time that was waited.
  *
- * A peer that is slow is asked less and would stay slow for ever in the eyes of a node that does not ask it: without
- * new replies the mean halves every ten seconds, until it is tried again.
+ * A slow peer is asked less, and would look slow forever to a node that never asks it. Without new replies, the mean
+ * therefore halves every ten seconds until the peer is tried again.
  */
 
 const SAMPLES_MAX = 128;
-/** Fewer say nothing of a 95th percentile. */
+/** Fewer samples give no meaningful 95th percentile. */
 const SAMPLES_MIN = 20;
 const RECOMPUTE_EVERY_MS = 100;
 /** Weight of the newest reply. */

@@ -1,14 +1,13 @@
 /**
- * The requests of this node to one peer: they wait by priority, leave in batches, and are matched with the replies that
- * come back.
+ * This node's requests to one peer. They are queued by priority, sent in batches, and matched with their replies.
  *
  *   call -> queue (replica | client | repair) -> batch -> in flight -> reply
  *              |                                   |
  *              `- not-sent: the peer cannot have seen it    `- unknown: it may have
  *
- * A request is encoded when it is made: what it refers to need not outlive the call. Bounds: `WAITING_COUNT_MAX` and
- * `WAITING_BYTES_MAX` wait (lower priorities may use a part of that, so that quorums can always finish),
- * `IN_FLIGHT_MAX` are out; at a bound calls fail, `overloaded`.
+ * A request is encoded at once, so its data need not outlive the call. Bounds: the queues hold `WAITING_COUNT_MAX`
+ * requests and `WAITING_BYTES_MAX` bytes, and `IN_FLIGHT_MAX` requests are in flight. Lower priorities may use only a
+ * part of the queues, so that quorums can always finish. At a bound, calls fail as `overloaded`.
  *
  * Invariant: a call that is neither settled nor in a queue is in `inFlight`.
  */
@@ -44,9 +43,9 @@ import {
 export const WAITING_COUNT_MAX = 4096;
 export const WAITING_BYTES_MAX = 4 * 1024 * 1024;
 export const NODE_WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** What a server takes from one link. */
+/** The number of concurrent requests that a server accepts from one link. */
 export const IN_FLIGHT_MAX = 8192;
-/** A request that was given less time than this says nothing about the peer when it fails. */
+/** The failure of a request with a shorter timeout does not count against the peer. */
 const TELLING_TIMEOUT_MS = 100;
 
 /** The part of the bounds that a priority may fill. */
@@ -55,7 +54,7 @@ const SHARES = { replica: 1, client: 0.75, repair: 0.5 } as const satisfies Reco
   number
 >;
 
-/** Rare requests are answered with their own kind. */
+/** The reply to an infrequent request has the kind of the request. */
 const REPLY_TO: Readonly<Record<FrequentRequest["kind"], PeerReply["kind"]>> = {
   read: "record",
   merge: "stored",
@@ -71,28 +70,28 @@ export class PeerCounters {
   bytesOut = 0;
   bytesIn = 0;
   timeouts = 0;
-  /** Requests under way on a link that ended. */
+  /** Requests that were in flight on a link that ended. */
   lost = 0;
-  /** Refused for want of room. */
+  /** Requests that were rejected because a queue was full. */
   overloaded = 0;
-  /** Refused because the peer is out of reach. */
+  /** Requests that were rejected because the peer was unreachable. */
   unreachable = 0;
-  /** Messages that were not of the protocol. */
+  /** Messages that violated the protocol. */
   badFrames = 0;
-  /** Of all links, now. */
+  /** The current total of all links. */
   waitingBytes = 0;
 }
 
 const LATE_MS = 20;
 
-/** From a request to its reply, or to the end of its time. */
+/** The time from a request to its reply or timeout. */
 export type PeerTimes = Readonly<Record<PeerRequest["kind"], Histogram>>;
 
 export interface LinkContext extends ConnectionPorts {
   readonly counters: PeerCounters;
   readonly times: PeerTimes;
   readonly turn: FlushTurn;
-  /** Hears of a node whose reply to a write has taken `LATE_MS`, or has not come. */
+  /** Called for a node whose reply to a write has taken `LATE_MS`, or has not come. */
   readonly onLate?: (node: NodeId) => void;
 }
 
@@ -129,7 +128,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
   /** A call with more than `BYTES_PER_TIMEOUT`; the next one replaces it once it is settled. */
   private largeCall: Call | undefined;
   private lastId = 0;
-  /** Of this link in `counters.waitingBytes`. */
+  /** This link's part of `counters.waitingBytes`. */
   private accountedBytes = 0;
   private lastHeardMs = -1;
 
@@ -139,12 +138,12 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.connection = new PeerConnection(node, context, this);
   }
 
-  /** Something waits for its time to run out. */
+  /** True if any call is queued or in flight. */
   get isBusy(): boolean {
     return this.inFlight.size > 0 || this.waitingCount > 0;
   }
 
-  /** False where nothing should wait for this peer now. Asking keeps attempts to connect going. */
+  /** False if no request should wait for this peer now. Calling it keeps the connection attempts going. */
   isReachable(nowMs: number): boolean {
     if (this.connection.hasFailed) {
       this.connection.poke(nowMs);
@@ -217,7 +216,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.context.turn.add(this);
   }
 
-  /** One message that is larger than the bound passes where nothing else waits. */
+  /** A message that exceeds the bound is accepted if nothing else waits. */
   private fits(bytes: number): boolean {
     if (bytes > FRAME_BYTES_MAX) return false;
     const { waitingBytes } = this.context.counters;
@@ -241,10 +240,10 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.accountedBytes = bytes;
   }
 
-  /** Sends what waits, as much as the link takes. */
+  /** Sends the waiting requests, as far as the link accepts them. */
   flush(): void {
     const nowMs = this.context.clock.monoMs();
-    // What waits goes out on the new link, when that is open.
+    // The waiting requests go out on the new link, once it is open.
     if (this.inFlight.size === 0 && this.connection.isWorn) this.connection.renew();
     while (this.connection.isOpen && this.waitingCount > 0 && this.inFlight.size < IN_FLIGHT_MAX) {
       if (this.connection.bufferedBytes > BACKED_UP_BYTES) {
@@ -289,7 +288,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     if (this.waitingCount > 0) this.context.turn.add(this);
   }
 
-  /** A reply whose call has timed out is passed over; one to nothing that was ever asked is garbage. */
+  /** A reply to a call that has timed out is ignored. A reply to an id that was never used is a protocol error. */
   private match(frames: FrameReader, nowMs: number): void {
     if (!frames.isReply || frames.id > this.lastId)
       throw new DecodeError("Cannot take message: it answers nothing that was asked");
@@ -307,14 +306,14 @@ export class PeerLink implements ConnectionEvents, Flushable {
     call.resolve(reply);
   }
 
-  /** A peer that sends garbage counts as failed, and nothing it sends counts as an answer. */
+  /** A peer that violates the protocol counts as failed, and none of its frames counts as a reply. */
   private garbled(error: DecodeError): void {
     this.context.counters.badFrames++;
     this.context.logger.warn("peer_bad_frame", { peer: this.node, reason: error.message });
     this.connection.drop("sent a bad frame");
   }
 
-  /** Ends the calls whose time is up. */
+  /** Fails the calls whose deadline has passed. */
   expire(nowMs: number): void {
     let isSilent = false;
     for (const call of this.inFlight.values()) {
@@ -328,8 +327,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
       queue.forEach((call) => {
         if (!call.isSettled && call.deadlineMs <= nowMs) this.timedOut(call, "not-sent", nowMs);
       });
-    // A link that said nothing for the whole life of a call may be dead while TCP still waits: the probe gets a new
-    // one.
+    // A link that was silent for a whole call may be dead while TCP still waits, so the probe gets a new link.
     if (isSilent && !this.breaker.isClosed) this.connection.drop("silent");
     if (this.waitingCount > 0) this.context.turn.add(this);
   }
@@ -347,7 +345,9 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.settleWith(call, new PeerError(outcome, "timeout", this.node));
   }
 
-  /** A call that waits behind a large record says nothing about the peer, and must not cost that record its link. */
+  /**
+   * The timeout of a call behind a large record does not count against the peer, and must not close that record's link.
+   */
   private isBehindLarge(call: Call): boolean {
     const { largeCall } = this;
     return largeCall !== undefined && largeCall !== call && !largeCall.isSettled;
@@ -373,13 +373,13 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.rejectAll("unreachable");
   }
 
-  /** One link that is lost is one failure, however many calls were on it. */
+  /** A lost link counts as one failure, however many calls were on it. */
   ended(): void {
     if (this.inFlight.size > 0) this.breaker.failed(this.context.clock.monoMs());
     this.rejectAll("unreachable");
   }
 
-  /** @param reason of those that were not sent */
+  /** @param reason the reason for the calls that were not sent */
   private rejectAll(reason: "unreachable" | "closed"): void {
     const lost = [...this.inFlight.values()];
     this.inFlight.clear();
@@ -398,13 +398,13 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.settleWith(call, new PeerError(outcome, reason, this.node));
   }
 
-  /** The node has come up: nothing that was held against it counts any more. */
+  /** Clears all failures, because the node has come up. */
   retryNow(): void {
     this.connection.retryNow();
     this.breaker.reset();
   }
 
-  /** Nothing is asked of this peer any more. */
+  /** Fails all calls and closes the link. */
   close(): void {
     this.rejectAll("closed");
     this.connection.drop("closed");

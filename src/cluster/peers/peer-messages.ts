@@ -1,8 +1,8 @@
 /**
- * What nodes ask of each other and what they answer, as values; `peer-protocol.ts` turns them into bytes. The verbs of
- * a replica are three: *coordinate* (which may mint), *merge* and *read*; everything else is about the cluster itself.
+ * The requests and replies between nodes, as values. `peer-protocol.ts` encodes them. A replica has three verbs:
+ * *coordinate* (which may assign a version), *merge* and *read*. All other messages are about the cluster itself.
  *
- * Keys are internal keys (`ring/partition.ts`), so bucket and partition travel with them. Records are encoded states
+ * Keys are internal keys (`ring/partition.ts`), so they include bucket and partition. Records are encoded states
  * (`causality/record.ts`).
  */
 import type { TraceContext } from "../../base/trace-context.ts";
@@ -24,7 +24,7 @@ import {
 import type { NodeId } from "../../gossip/member.ts";
 import type { WriteResult, WriteRequest } from "../../quorum/operation.ts";
 
-/** A small entry that is stored beside the record: the memory of an `Idempotency-Key` (`idempotency.ts`). */
+/** A small entry that is stored beside the record, for an `Idempotency-Key` (`idempotency.ts`). */
 export interface SideEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -32,22 +32,21 @@ export interface SideEntry {
 
 /** A part of a client's operation. */
 interface Traced {
-  /** Where the operation is traced (`peer-trace.ts`). */
+  /** Set if the operation is traced (`peer-trace.ts`). */
   trace?: TraceContext | undefined;
 }
 
-/** The key's state at this replica. */
+/** Reads the key's state at the receiving replica. */
 export interface ReadMessage extends Traced {
   readonly kind: "read";
   readonly internalKey: Uint8Array;
   /**
-   * `stateDigest` of the record that the asker holds, 16 bytes; an equal state is answered without its bytes. Empty for
-   * none.
+   * The 16-byte `stateDigest` of the requester's record, or empty. If the state is equal, the reply omits its bytes.
    */
   readonly knownDigest: Uint8Array;
 }
 
-/** A state to join with this replica's; mints nothing, twice is once. */
+/** A state to merge into the replica's own. It creates no version, and is idempotent (twice is once). */
 export interface MergeMessage extends Traced {
   readonly kind: "merge";
   readonly internalKey: Uint8Array;
@@ -59,13 +58,13 @@ export interface MergeMessage extends Traced {
   readonly side: SideEntry | undefined;
 }
 
-/** A state to keep durably for `target`, which is down. */
+/** A hint: a state to store durably for `target`, which is down. */
 export interface HintMessage extends Traced {
   readonly kind: "hint";
   readonly target: NodeId;
   /**
-   * The last incarnation of `target` that the sender knows; a receiver that knows a later one alive refuses with
-   * `unavailable`.
+   * The last incarnation of `target` that the sender knows. A receiver that knows a later, live one rejects the hint
+   * with `unavailable`.
    */
   readonly targetIncarnation: number;
   readonly internalKey: Uint8Array;
@@ -73,29 +72,29 @@ export interface HintMessage extends Traced {
   readonly side: SideEntry | undefined;
 }
 
-/** A client's write, to be minted and replicated by the receiver. */
+/** A client's write, for which the receiver assigns the version and which it replicates. */
 export interface CoordinateMessage extends Traced {
-  /** `insist`: all owners within reach stand aside, and the receiver is to mint all the same. Since version 6. */
+  /** `insist`: all reachable replicas stand aside, and the receiver has to coordinate anyway. Since version 6. */
   readonly kind: "coordinate" | "insist";
   readonly bucket: string;
   readonly key: Uint8Array;
   readonly request: WriteRequest;
 }
 
-/** Questions of which each has a body of its own. Frozen, as all topics: positions travel; append only. */
+/** Requests that each have their own body format. Frozen, like all topics: indexes are on the wire; append only. */
 export const EXCHANGE_TOPICS = [
-  /** Full state of gossip, layout or bucket properties, where datagrams are not enough: both sides merge it. */
+  /** The full state of gossip, layout or bucket properties, for which datagrams are not enough. Both sides merge it. */
   "members",
   "layout",
   "buckets",
   /** A vote on a layout (`layout-vote.ts`). */
   "propose",
-  /** To be staged into one (`layout-join.ts`). */
+  /** A request to be staged into a layout (`layout-join.ts`). */
   "join",
-  /** How the receiver's caches do (`cache/cache-counts.ts`). */
+  /** The statistics of the receiver's caches (`cache/cache-counts.ts`). */
   "caches",
 ] as const;
-/** What replicas say to each other to become equal and stay so. */
+/** The topics by which replicas converge and stay equal. */
 export const REPAIR_TOPICS = [
   /** Merkle exchange (`anti-entropy.ts`). */
   "roots",
@@ -110,23 +109,23 @@ export const REPAIR_TOPICS = [
 
 /** One bit for each of 65,536 partitions. */
 const PARTITION_BITMAP_BYTES_MAX = 8192;
-/** Nodes for which hints can be held. */
+/** The maximum number of nodes for which hints can be held. */
 const HINT_TARGETS_MAX = 65_536;
 
 const BODY = struct({ body: bytes });
-/** Topics that have a kind of message each: an old program answers `not-implemented`. */
+/** Topics that each have their own kind of message. An older version replies with `not-implemented`. */
 export const TOPIC_KINDS = {
   /** Which keys have changed in the receiver's store (`changes-message.ts`)? */
   changes: BODY,
-  /** Of the owners of strong keys (`strong/strong-messages.ts`). */
+  /** Requests between the replicas of strong keys (`strong/strong-messages.ts`). */
   strong: BODY,
   /** How busy is the receiver (`scale/load-message.ts`)? */
   load: BODY,
-  /** Another cluster wants to know what the owners of some keys have (`links/owners-word.ts`). */
+  /** Asks for the states of some keys on behalf of another cluster (`links/owners-word.ts`). */
   link: BODY,
-  /** A client of the sender asks the receiver (`admin/other-nodes.ts`). */
+  /** A client request that the sender passes on to the receiver (`admin/other-nodes.ts`). */
   pass: BODY,
-  /** Where does a `SCAN` go on that the receiver has begun (`listing/shared-cursors.ts`)? */
+  /** Asks for the position of a `SCAN` that the receiver has begun (`listing/shared-cursors.ts`). */
   cursor: BODY,
   /** A client of Redis has loaded a script (`coordinator/shared-scripts.ts`). */
   script: BODY,
@@ -148,13 +147,13 @@ export const TOPIC_KINDS = {
   fence: BODY,
 };
 
-/** What is asked now and then: each message is its table. */
+/** Infrequent requests, each defined by its table. */
 export const RARE_REQUESTS = {
   /** Does the receiver hold hints for the sender, which has just come up? */
   "hints-held": struct({
-    /** The sender has fetched from the other owners what hints for it were dropped. */
+    /** The sender has fetched the writes of its dropped hints from the other replicas. */
     isRepaired: flag,
-    /** The sender's present incarnation: the receiver takes it as alive from now on. */
+    /** The sender's current incarnation, which the receiver considers alive from now on. */
     incarnation: varint,
   }),
   /** A page of the records of one bucket, in key order, from the receiver's own store. */
@@ -172,7 +171,7 @@ export const RARE_REQUESTS = {
     bytesMax: whole,
   }),
   exchange: struct({ topic: choice(EXCHANGE_TOPICS, "topic"), body: bytes }),
-  /** What a node tells of itself for `/v1/cluster/nodes` and `/v1/admin/hints`. */
+  /** A node's status for `/v1/cluster/nodes` and `/v1/admin/hints`. */
   status: struct({}),
   /** A fresh node asks to be part of a cluster (`formation.ts`). */
   knock: BODY,
@@ -189,7 +188,7 @@ export type KnockMessage = RequestOf<"knock">;
 
 export interface RecordReply {
   readonly kind: "record";
-  /** The copy's word about an absence counts. */
+  /** The replica is serving, so its report of an absent key counts. */
   readonly isServing: boolean;
   /** `same`: equal to `knownDigest`. */
   readonly state: "absent" | "same" | "present";
@@ -205,9 +204,9 @@ export interface StoredReply {
 
 export interface CoordinatedReply extends Omit<WriteResult, "state"> {
   readonly kind: "coordinated";
-  /** The minter's state after the write. */
+  /** The coordinator's state after the write. */
   readonly record: Uint8Array;
-  /** Unix ms by which the minter judged expiry. */
+  /** The Unix ms at which the coordinator evaluated expiry. */
   readonly nowMs: number;
   readonly conflictDropped: number;
 }
@@ -235,13 +234,13 @@ export interface FailedReply {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** What is answered now and then; topics by a body. */
+/** Infrequent replies. The reply to a topic is a body. */
 export const RARE_REPLIES = {
   "hints-held": struct({
-    /** Some were dropped or never taken: the asker has to repair before it serves. */
+    /** Some hints were dropped or never accepted, so the requester has to repair before it serves. */
     isIncomplete: flag,
     count: varint,
-    /** Of the asker's last start before the present one that the answerer has seen; 0 for none. */
+    /** The requester's previous generation, as far as the responder has seen one; 0 for none. */
     lastGeneration: varint,
   }),
   status: struct({
@@ -267,14 +266,14 @@ export type HintsHeldReply = ReplyOf<"hints-held">;
 export type StatusReply = ReplyOf<"status">;
 export type KnockReply = ReplyOf<"knock">;
 
-/** The order in which requests are served when there is more to do than time: replica work lets quorums finish. */
+/** The order in which requests are served under load. Replica work comes first, because it lets quorums finish. */
 export type PeerPriority = "replica" | "client" | "repair";
 
-/** What a node does with what it is asked. A thrown `HutchError` becomes a `failed` reply. */
+/** Handles the requests of peers. A thrown `HutchError` becomes a `failed` reply. */
 export interface PeerHandler {
   /**
-   * `from` has shown the cluster's id. `budgetMs`: after that nobody waits for the answer. `certified`: names that the
-   * certificate of the other side vouches for; undefined without TLS.
+   * `from` has presented the cluster's id. After `budgetMs`, the requester no longer waits. `certified` has the names
+   * in the other side's verified certificate, and is undefined without TLS.
    */
   handle(
     request: PeerRequest,
@@ -299,7 +298,7 @@ export class PeerError extends Error {
   }
 }
 
-/** Asks other nodes. */
+/** Sends requests to other nodes. */
 export interface Peers {
   /** Rejects with `PeerError` where there is no reply; a `failed` reply is a reply. */
   call(
@@ -308,11 +307,14 @@ export interface Peers {
     timeoutMs: number,
     priority: PeerPriority,
   ): Promise<PeerReply>;
-  /** False while the breaker is open or the last attempt to connect failed: nothing should wait for this node now. */
+  /**
+   * False while the circuit breaker is open or the last connection attempt failed. No request should wait for the node
+   * then.
+   */
   isReachable(node: NodeId): boolean;
-  /** True where the last attempt to connect was refused: the process is not there, and hints may be kept. */
+  /** True if the last connection attempt was refused. The process is then not running, and hints may be stored. */
   isConnectionRefused(node: NodeId): boolean;
-  /** The versions of the protocol that it has named; `undefined` while this process has no word from it. */
+  /** The protocol versions that the node has announced; `undefined` until this process has heard from it. */
   versionsOf(node: NodeId): { readonly min: number; readonly max: number } | undefined;
   /** 95th percentile of its recent read replies, ms; `undefined` with too few. */
   latencyP95Ms(node: NodeId): number | undefined;

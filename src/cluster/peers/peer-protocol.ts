@@ -1,22 +1,23 @@
 /**
- * The bytes between two nodes: a *hello* each way, then *batches* of frames. All fixed widths are little-endian.
+ * The wire protocol between two nodes: a handshake (the *hello*) each way, then *batches* of frames. All fixed widths
+ * are little-endian.
  *
  *   hello   crc u32 | versions min u8, max u8 | purpose u8 | cluster id 16 | node id 8 | incarnation varint | cluster
  *           name text
- *   batch   version u8 | crc u32 | sentAt u32 | frame ...              the crc is of everything behind it; sentAt:
+ *   batch   version u8 | crc u32 | sentAt u32 | frame ...              the crc covers everything after it; sentAt:
  *                                                                      `link-age.ts`
  *
- *   request 1..127    kind u8 | bytes u32 | budgetMs u32 | id varint | body        bytes: of what follows this field
- *                     body | trace (`peer-trace.ts`)                               of what is traced, and only of that
+ *   request 1..127    kind u8 | bytes u32 | budgetMs u32 | id varint | body        bytes: the length after this field
+ *                     body | trace (`peer-trace.ts`)                               only for a traced request
  *   reply   128..255  kind u8 | bytes u32 | id varint | body
  *
- * The hello is the same for all versions to come as far as the purpose; what a later version adds stands at its end.
- * Batches are of the highest version that both sides know. A frame's length lets a node answer `not-implemented` to a
- * kind of request that it does not know.
+ * Up to the purpose, the hello is the same in all future versions, and a later version appends its fields at the end.
+ * Batches use the highest version that both sides know. The length of a frame lets a node reply `not-implemented` to an
+ * unknown kind of request.
  *
- * A frame is written once, straight into the queue that it waits in (`peer-frames.ts`); its budget is filled in when it
- * leaves. Reading checks the checksum first and each bound before anything is made; whatever does not follow the
- * format, trailing bytes included, is a `DecodeError` and ends the link.
+ * A frame is written once, directly into its queue (`peer-frames.ts`), and its budget is filled in when it is sent. The
+ * reader verifies the checksum first, and each bound before it allocates. Any deviation from the format, including
+ * trailing bytes, is a `DecodeError` and ends the link.
  */
 import { assert } from "../../base/assert.ts";
 import { ByteReader, DecodeError, readU32 } from "../../base/byte-reader.ts";
@@ -45,28 +46,28 @@ export interface VersionRange {
   readonly max: number;
 }
 export const VERSIONS: VersionRange = { min: 1, max: 6 };
-/** The first version of programs that know values which merge by themselves; batches are as before. */
+/** The first protocol version with CRDTs. The batch format is unchanged. */
 export const MERGING_VERSION = 2;
-/** The first version of programs that run commands where their key is minted; batches are as before. */
+/** The first protocol version that runs Redis commands at the key's coordinator. The batch format is unchanged. */
 export const COMMAND_VERSION = 3;
-/** The first version of programs that know strong buckets; batches are as before. */
+/** The first protocol version with strong buckets. The batch format is unchanged. */
 export const STRONG_VERSION = 4;
-/** The first version of programs that know buckets which are caches; batches are as before. */
+/** The first protocol version with caches. The batch format is unchanged. */
 export const CACHE_VERSION = 5;
-/** The first version of programs that know values in chunks; batches are as before. */
+/** The first protocol version with large values in chunks. The batch format is unchanged. */
 export const LARGE_VERSION = 5;
-/** The first version of programs that know buckets which are linked to other clusters; batches are as before. */
+/** The first protocol version with linked buckets. The batch format is unchanged. */
 export const LINK_VERSION = 5;
-/** The first version of programs that run the commands of a transaction as one step; batches are as before. */
+/** The first protocol version that runs the commands of a transaction as one step. The batch format is unchanged. */
 export const STEP_VERSION = 6;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;
 
-/** The node at one end of a link, and what it wants. */
+/** The identity of the node at one end of a link, and the purpose of the link. */
 const HELLO = struct({
   versions: struct({ min: u8, max: u8 }),
-  /** A `knock` asks to be let into a cluster and may ask nothing else. Frozen: positions travel. */
+  /** A `knock` asks to join a cluster, and may request nothing else. Frozen: indexes are on the wire. */
   purpose: choice(["member", "knock"] as const, "purpose"),
   /** All zero for a node that has none yet. */
   clusterId: raw(CLUSTER_ID_BYTES),
@@ -106,7 +107,7 @@ export function commonVersion(ours: VersionRange, theirs: VersionRange): number 
 
 /** version u8, crc u32, sentAt u32 */
 export const BATCH_HEAD_BYTES = 9;
-/** Of a frame that travels alone, on a sealed link as well. */
+/** The limit for a frame that is sent alone, also on an encrypted link. */
 export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX - BATCH_HEAD_BYTES - SEAL_TAG_BYTES;
 const CRC_OFFSET = 1;
 const CRC_END = 5;
@@ -149,7 +150,7 @@ function endFrame(writer: ByteWriter, start: number): void {
   writer.setU32(start + 1, writer.length - start - FRAME_HEAD_BYTES);
 }
 
-/** An empty batch with room for `frameBytes`. */
+/** An empty batch with capacity for `frameBytes`. */
 export function beginBatch(frameBytes: number, version: number): ByteWriter {
   const batch = new ByteWriter(BATCH_HEAD_BYTES + frameBytes);
   batch.u8(version);
@@ -159,7 +160,7 @@ export function beginBatch(frameBytes: number, version: number): ByteWriter {
 }
 
 /**
- * The bytes of the batch, which nobody writes to any more.
+ * Finishes the batch and returns its bytes. The caller must not write to it afterwards.
  *
  * @param sentAtMs ms since the sender began to open the link, modulo 2^32
  */
@@ -171,15 +172,15 @@ export function sealBatch(batch: ByteWriter, sentAtMs = 0): Uint8Array {
 }
 
 /**
- * Walks over the frames of one message: `next` goes to a frame, then `readRequest` or `readReply` gives its body. A
- * body that is not asked for is passed over.
+ * Iterates over the frames of one message. `next` advances to a frame, and `readRequest` or `readReply` decodes its
+ * body. A body that is not read is skipped.
  */
 export class FrameReader {
   id = 0;
   isReply = false;
-  /** Of the batch. */
+  /** The `sentAt` of the batch. */
   readonly sentAtMs: number;
-  /** Of a request: ms that are left. */
+  /** The remaining budget of a request, in ms. */
   budgetMs = 0;
   private code = 0;
   private bodyEnd: number;

@@ -1,6 +1,6 @@
 /**
- * Why a node does not want a link: a status of HTTP and a small JSON text, the same for an operator with `curl` and for
- * the code of another version.
+ * The reasons for rejecting a link. A rejection is an HTTP status with a small JSON body, which both an operator with
+ * `curl` and another version can read.
  */
 import { equalBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
@@ -32,7 +32,7 @@ export const NOT_NOW: Refusal = {
   code: "unavailable",
   message: "this node takes no links now",
 };
-/** The same whatever was wrong: a stranger learns nothing from it. */
+/** The same for every cause, so that an untrusted client learns nothing from it. */
 export const NOT_AUTHENTICATED: Refusal = {
   status: 401,
   code: "not-authenticated",
@@ -49,7 +49,7 @@ const VERSION_MISMATCH: Refusal = {
   message: "no version of the peer protocol in common",
 };
 
-/** What speaks against a link between two nodes that have said who they are; `undefined` for nothing. */
+/** The reason to reject a link between two nodes that have sent their hellos; `undefined` if there is none. */
 export function objection(ours: Hello, theirs: Hello): Refusal | undefined {
   if (commonVersion(ours.versions, theirs.versions) === undefined) return VERSION_MISMATCH;
   if (ours.clusterName !== theirs.clusterName) return WRONG_CLUSTER;
@@ -65,9 +65,7 @@ const UNCERTIFIED: Refusal = {
   message: "the certificate does not name the node that shows it (node-id)",
 };
 
-/**
- * A node that shows a certificate has to be named by it; nothing is held against a node that is not known yet.
- */
+/** A node's certificate must contain its name. A node whose name is not known yet is not checked. */
 export function uncertified(
   certified: readonly string[] | undefined,
   name: string | undefined,
@@ -87,7 +85,7 @@ export function refusedLink(
   return { kind: "refused", status, body: utf8(JSON.stringify({ code, message, supported })) };
 }
 
-/** What a refusal says; an answer that is none of ours has only its status. */
+/** Parses a rejection. A response in another format yields only its status. */
 export function readRefusal(status: number, body: Uint8Array): Refusal {
   const text = body.length > HELLO_BYTES_MAX ? undefined : utf8Text(body);
   const said: unknown = attempt(SyntaxError, () => JSON.parse(text ?? ""));

@@ -1,11 +1,11 @@
 /**
- * One peer's requests, from its link to the handler and back. Replies that are ready in the same turn leave in one
- * batch.
+ * The server side of one link: it passes a peer's requests to the handler, and sends the replies. Replies that are
+ * ready in the same turn are sent in one batch.
  *
- * Nothing is done or said that nobody waits for: a request whose budget is spent is dropped before its handler runs,
- * its reply after. Bounds: `LINK_WORK_MAX` requests of one link and `NODE_WORK_MAX` of all are in work;
- * `LINK_REPLY_BYTES_MAX` and `NODE_REPLY_BYTES_MAX` of replies wait for a peer that does not read; beyond them the
- * answer is `overloaded`, and a peer that goes on asking without reading loses the link.
+ * A request whose budget has expired is dropped before its handler runs, and so is an expired reply. Bounds: at most
+ * `LINK_WORK_MAX` requests of one link and `NODE_WORK_MAX` in total are in progress. At most `LINK_REPLY_BYTES_MAX` and
+ * `NODE_REPLY_BYTES_MAX` of replies wait for peers that do not read. Beyond these bounds the reply is `overloaded`, and
+ * a peer that keeps sending without reading loses the link.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -33,12 +33,13 @@ export const LINK_WORK_MAX = 8192;
 export const NODE_WORK_MAX = 65_536;
 export const LINK_REPLY_BYTES_MAX = 64 * 1024 * 1024;
 const NODE_REPLY_BYTES_MAX = 256 * 1024 * 1024;
-/** Of replies that are small because they only say `overloaded`. */
+/** The additional allowance for the small replies that only say `overloaded`. */
 const EXCESS_BYTES_MAX = 1024 * 1024;
 
 /**
- * Messages that are steadily old may come from a clock that stood still, or wait in the queue of a slow node. Closing
- * the link loses the requests in flight, so it waits until the age takes this part of a request's budget.
+ * Messages that are consistently old may come from a clock that has stopped, or may wait in the queue of a slow node.
+ * Closing the link loses the requests in flight, so it happens only when the age reaches this fraction of a request's
+ * budget.
  */
 const STARVED_SHARE = 0.8;
 
@@ -58,12 +59,12 @@ export class ServerCounters {
   batches = 0;
   bytesIn = 0;
   bytesOut = 0;
-  /** Requests and replies that nobody waited for any more. */
+  /** Requests and replies that were dropped after their deadline. */
   expired = 0;
   overloaded = 0;
   badFrames = 0;
   refusedLinks = 0;
-  /** Of all links, now. */
+  /** The current totals of all links. */
   inWork = 0;
   replyBytes = 0;
 }
@@ -73,10 +74,10 @@ export interface ServerLinkContext {
   readonly logger: Logger;
   readonly handler: PeerHandler;
   readonly counters: ServerCounters;
-  /** From a request to its answer. */
+  /** The time from a request to its reply. */
   readonly times: PeerTimes;
   readonly turn: FlushTurn;
-  /** Before each message that comes in: after a pause of this process the node looks at itself first. */
+  /** Called before each incoming message, so that the node can first detect a pause of its process. */
   onInbound?(): void;
   onEnded(link: ServerLink): void;
 }
@@ -89,10 +90,10 @@ export class ServerLink implements LinkEvents, Flushable {
   private readonly version: number;
   private readonly context: ServerLinkContext;
   private readonly age: LinkAge;
-  /** Each reply is owned by the time at which nobody waits for it any more. */
+  /** The owner of each reply in the queue is its deadline. */
   private readonly replies = new FrameQueue<number>();
   private inWork = 0;
-  /** Of this link in `counters.replyBytes`. */
+  /** This link's part of `counters.replyBytes`. */
   private accountedBytes = 0;
   private isEnded = false;
 
@@ -112,7 +113,7 @@ export class ServerLink implements LinkEvents, Flushable {
     const arrivedMs = clock.monoMs();
     try {
       const frames = new FrameReader(bytes, this.version);
-      // What was under way for long has spent its time there.
+      // The time in flight counts against the budget of a request.
       const sentMs = arrivedMs - this.age.ageOf(frames.sentAtMs, arrivedMs);
       let isStarved = false;
       while (!this.isEnded && frames.next()) {
@@ -148,7 +149,7 @@ export class ServerLink implements LinkEvents, Flushable {
     return this.inWork >= LINK_WORK_MAX || inWork >= NODE_WORK_MAX || this.isCrowded();
   }
 
-  /** Too much waits for peers that do not read. */
+  /** True if too many reply bytes wait for peers that do not read. */
   private isCrowded(): boolean {
     const { replyBytes } = this.context.counters;
     return this.accountedBytes >= LINK_REPLY_BYTES_MAX || replyBytes >= NODE_REPLY_BYTES_MAX;
@@ -191,7 +192,7 @@ export class ServerLink implements LinkEvents, Flushable {
     this.inWork--;
     this.context.counters.inWork--;
     if (this.isEnded) return;
-    // An earlier reply may have filled the room that was there when this request was taken.
+    // An earlier reply may have filled the queue since this request was accepted.
     if (this.isCrowded()) this.refuse(id, deadlineMs);
     else this.reply(id, deadlineMs, reply);
   }
@@ -222,7 +223,7 @@ export class ServerLink implements LinkEvents, Flushable {
     this.accountedBytes = bytes;
   }
 
-  /** Sends the replies that wait, as much as the link takes. */
+  /** Sends the waiting replies, as far as the link accepts them. */
   flush(): void {
     const nowMs = this.context.clock.monoMs();
     while (!this.isEnded && this.replies.count > 0) {

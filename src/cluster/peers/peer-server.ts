@@ -1,10 +1,9 @@
 /**
- * Answers other nodes: decides who may connect, and holds what all links share; one link's requests are
- * `peer-server-link.ts`.
+ * The server side of peer requests. It decides which nodes may connect, and holds the state that all links share.
+ * `peer-server-link.ts` handles the requests of one link.
  *
- * A hello is checked in this order: its format (400), a common version (426), cluster name and id (421), whether
- * another process with this node id is alive (409), room for one more link (503). A link for a knock may do nothing
- * else.
+ * A hello is checked in this order: its format (400), a common version (426), cluster name and id (421), another live
+ * process with this node id (409), and the limit on links (503). The link of a knock may be used for nothing else.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { attempt } from "../../base/errors.ts";
@@ -32,7 +31,7 @@ import {
 } from "./peer-refusal.ts";
 import { ServerCounters, ServerLink, type ServerLinkContext } from "./peer-server-link.ts";
 
-/** Of members and of those that knock together; the next one is told to come back. */
+/** The limit for the links of members and of knocks together. A further one is told to retry. */
 export const LINKS_MAX = 4096;
 
 export interface PeerServerOptions extends Pick<
@@ -40,9 +39,9 @@ export interface PeerServerOptions extends Pick<
   "clock" | "logger" | "handler" | "onInbound"
 > {
   readonly transport: Transport;
-  /** What this node says of itself now. */
+  /** This node's current hello. */
   hello(): Hello;
-  /** What the layouts call the node; undefined for one that they do not name. */
+  /** The node's name in the layouts; undefined if they do not contain it. */
   nameOf?(node: NodeId): string | undefined;
   /** Is another process alive that has this node id? The incarnation tells them apart. */
   isDuplicate?(node: NodeId, incarnation: number): boolean;
@@ -61,7 +60,7 @@ export class PeerServer {
   private readonly refusals: MinuteLog;
   private isClosed = false;
 
-  /** Answers from now on. */
+  /** Starts to accept links. */
   constructor(options: PeerServerOptions) {
     const { clock, logger, transport, scheduleFlush } = options;
     this.options = options;
@@ -110,14 +109,14 @@ export class PeerServer {
   private refuse(refusal: Refusal, hello: Hello | undefined, from: PeerAddress): RefusedLink {
     const { status, code } = refusal;
     this.counters.refusedLinks++;
-    // A node that is told "not now" is welcome a moment later.
+    // A "not now" is temporary, so it is not logged.
     if (refusal !== NOT_NOW)
       this.refusals.note(this.options.clock.monoMs(), { from, peer: hello?.nodeId, status, code });
     return refusedLink(refusal, this.options.hello().versions);
   }
 
   private open(link: Link, hello: Hello): LinkEvents {
-    // A member has one link here: an earlier one is over, even where nobody has told us.
+    // A member has only one link to this node. An earlier one is dead, even if it was never closed.
     if (hello.purpose === "member")
       for (const earlier of this.links) if (earlier.node === hello.nodeId) earlier.close();
     const version = commonVersion(VERSIONS, hello.versions)!; // there was no objection
@@ -126,7 +125,7 @@ export class PeerServer {
     return served;
   }
 
-  /** After a pause of this process: the askers have given up. */
+  /** After a pause of this process, the requesters have timed out. */
   dropAllLinks(): void {
     for (const link of this.links) link.close();
   }

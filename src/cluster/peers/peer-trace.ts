@@ -1,6 +1,6 @@
 /**
- * Which trace a request between nodes belongs to. It travels behind the body of those requests that a client's
- * operation is made of, and only where the operation is traced; otherwise the bytes are as they were without tracing.
+ * The trace context of a peer request. It follows the body of the requests that make up a client operation, and only if
+ * that operation is traced. The bytes of an untraced request are unchanged.
  *
  *   trace   trace id 16 | span id 8 | tracestate text (at most 512 printable characters)
  */
@@ -60,7 +60,7 @@ export function readTrace(reader: ByteReader): TraceContext {
   return { traceId, spanId, state };
 }
 
-/** Asks another node within the span of the asker; `call` gets the request with the span of the call. */
+/** Sends a request in a child span of the requester. `call` gets the request with the context of that span. */
 export function callTraced(
   tracer: Tracer,
   request: FrequentRequest,
@@ -80,7 +80,7 @@ export function callTraced(
   return replied;
 }
 
-/** Answers another node, within the span of its call where there is one. */
+/** Handles a peer's request, in a child span of its call if it is traced. */
 export function answerTraced(
   tracer: Tracer | undefined,
   request: PeerRequest,
@@ -109,7 +109,7 @@ export function answerTraced(
   }
 }
 
-/** What a client asked for that cannot be is no fault of a node, on whichever node that is found. */
+/** These errors are caused by the client's request, and are no fault of the node that detects them. */
 const REFUSALS: ReadonlySet<string> = new Set<RestCode>([
   "precondition-failed",
   "context-mismatch",

@@ -1,6 +1,6 @@
 /**
- * The nodes that stand aside because they are slow, as far as this node knows, itself included
- * (docs/decisions/slow-nodes.md). Such a node stays a replica, but mints no writes and leads no keys.
+ * The nodes that stand aside because they are slow, as far as this node knows, including itself
+ * (docs/decisions/slow-nodes.md). Such a node stays a replica, but coordinates no writes and leads no keys.
  *
  * Invariant: another node's entry is a lease from that node, and ends here before it ends there. A node forgets
  * its lease in a restart, so the lease ends here with the generation that granted it.
@@ -15,17 +15,23 @@ export interface AsideLease {
   readonly hasDoubts: boolean;
 }
 
-/** After its last lease, a node lets the writes end that the next owner is still minting. */
+/** After its last lease, a node waits this long for the writes that the next replica is still coordinating. */
 const RETURN_MS = 200;
 
 export class StandAside {
   /** Settles when the writes have ended that this node began before it stood aside. */
   draining: Promise<void> | undefined;
-  /** When a write with an `Idempotency-Key` that this node minted last ended in doubt; monotonic. */
+  /**
+   * The monotonic time at which a write with an `Idempotency-Key`, coordinated here, last ended with an unknown
+   * outcome.
+   */
   lastDoubtMs = -Infinity;
-  /** Such writes that it has minted and that have not ended. */
+  /** The number of such writes that are still in flight. */
   unsettled = 0;
-  /** Until then other nodes may believe that it has no doubts, so it mints nothing that must not be minted twice. */
+  /**
+   * Until then, other nodes may skip this node when they look for an earlier attempt, so it coordinates no write that
+   * must not be applied twice.
+   */
   sparedUntilMs = -Infinity;
   readonly #generationOf: (node: NodeId) => number;
   readonly #clock: Clock;
@@ -59,7 +65,7 @@ export class StandAside {
     this.#leases.set(node, { ...lease, generation: this.#generationOf(node) });
   }
 
-  /** What this node waits for before it mints a write that depends on the stored value; `undefined` for nothing. */
+  /** The wait before this node may coordinate a write that depends on the stored value; `undefined` for none. */
   untilReturned(self: NodeId): Promise<void> | undefined {
     if (this.#leases.size === 0 || this.has(self)) return undefined;
     const leftMs =

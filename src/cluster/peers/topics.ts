@@ -1,6 +1,6 @@
 /**
- * Questions about the cluster itself: a topic, and a body whose format belongs to the topic's own file. The answer is a
- * body, too. Some topics share a kind of message on their way; nobody but this file needs to know.
+ * Requests about the cluster itself. Each has a topic, and a body whose format the topic's own file defines. The
+ * response is a body too. Some topics share a kind of message on the wire, which only this file needs to know.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -25,11 +25,13 @@ export interface Question {
   readonly body: Uint8Array;
 }
 
-/** Throws `DecodeError` for a body that is none, `HutchError` for what cannot be done now. */
+/** Throws `DecodeError` for a malformed body, and `HutchError` for a request that cannot be served now. */
 export type Answerer = (body: Uint8Array, from: NodeId, budgetMs: number) => Promise<Uint8Array>;
 export type Topics = Readonly<Partial<Record<Topic, Answerer>>>;
 
-/** The body of the answer. Rejects with `PeerError` where there is none, else with the other node's `HutchError`. */
+/**
+ * Returns the body of the response. Rejects with `PeerError` if there is none, or with the other node's `HutchError`.
+ */
 export async function ask(
   peers: Peers,
   node: NodeId,
@@ -43,7 +45,7 @@ export async function ask(
   throw new HutchError("internal", `Cannot read the answer to ${question.topic}: a ${reply.kind}`);
 }
 
-/** The same where no answer is one, too: `undefined` for none, for a refusal, and for what cannot be read. */
+/** Like `ask`, but returns `undefined` for a missing response, a refusal, or a malformed response. */
 export async function hear<Answer>(
   peers: Peers,
   node: NodeId,
@@ -60,7 +62,7 @@ export async function hear<Answer>(
   }
 }
 
-/** What each of the nodes says, asked at once; a node that says nothing is not in it. */
+/** Asks all nodes in parallel. A node that does not respond is missing from the result. */
 export async function survey<Answer>(
   nodes: readonly NodeId[],
   ask: (node: NodeId) => Promise<Answer | undefined> | Answer | undefined,
@@ -84,7 +86,7 @@ function isOneOf<One extends Topic>(topics: readonly One[], topic: Topic): topic
   return (topics as readonly Topic[]).includes(topic);
 }
 
-/** Trouble of the peer, the network, the store or a message; anything else is a mistake of ours. */
+/** True for a failure of the peer, the network, the store or a message. Any other error is a bug. */
 export function isExpected(thrown: unknown): boolean {
   return (
     thrown instanceof PeerError || thrown instanceof HutchError || thrown instanceof DecodeError

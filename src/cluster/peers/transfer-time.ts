@@ -1,4 +1,4 @@
-/** How long one attempt at a replica may take: a large record needs longer to travel and to be stored. */
+/** The timeout of one attempt at a replica. A large record takes longer to transfer and to store. */
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
 
 /** `replica-timeout` covers a record of this size, which is the default limit of a value. */
@@ -8,7 +8,7 @@ export function timeoutForBytes(replicaTimeoutMs: number, bytes: number): number
   return replicaTimeoutMs * Math.max(1, bytes / BYTES_PER_TIMEOUT);
 }
 
-/** The size of a reply is not known before it comes, so a read has the time for the largest value of its bucket. */
+/** The size of a reply is not known in advance, so a read gets the time for the largest value of its bucket. */
 export function timeoutForReading(
   replicaTimeoutMs: number,
   properties: { readonly valueBytesMax: number },

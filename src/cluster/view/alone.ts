@@ -1,10 +1,10 @@
-/** The view that a node begins with; of a cluster of one it never changes, and the peers there are nobody. */
+/** The initial view of a node. In a single-node cluster the view never changes, and there are no peers. */
 import { LayoutState } from "../../ring/layout-state.ts";
 import type { LayoutMember } from "../../ring/layout.ts";
 import { ClusterView } from "./cluster-view.ts";
 import { type PeerReply, PeerError, type Peers } from "../peers/peer-messages.ts";
 
-/** At the start: of the others nothing is known yet but what the layouts say. */
+/** The view at startup, when the layouts are the only information about the other nodes. */
 export function firstView(
   state: LayoutState,
   self: LayoutMember,
@@ -18,7 +18,7 @@ export function firstView(
   return new ClusterView(state, self.id, new Map([[self.id, { record, liveness: "alive" }]]));
 }
 
-/** The node serves all that there is. */
+/** The view of a node that serves all partitions alone. */
 export function viewOfOne(self: LayoutMember, clientAddress: string, q: number): ClusterView {
   const layout = { version: 1, q, n: 1, members: [self], owners: new Uint16Array(q) };
   return firstView(LayoutState.first(layout), self, clientAddress, 0, "serving");

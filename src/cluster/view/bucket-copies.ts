@@ -1,6 +1,6 @@
 /**
- * How many copies each bucket has (`replica-count.ts`), as Merkle trees need it: a tree holds the keys of all buckets
- * with one number of copies. `version` says whether a tree that was computed earlier was computed for the same numbers.
+ * The replication factor of each bucket (`replica-count.ts`), for the Merkle trees. A tree holds the keys of all
+ * buckets with one replication factor. `version` shows whether an earlier tree was computed for the same factors.
  */
 import { utf8 } from "../../base/bytes.ts";
 import { hashKey } from "../../kernels/kernels.ts";
@@ -15,7 +15,7 @@ export class BucketCopies {
   private readonly buckets: Buckets;
   private readonly views: ViewHolder;
   private readonly words = new Uint32Array(4);
-  /** Of the buckets with this hash, in that state of layouts. */
+  /** The cached result for the bucket table with this hash, and this layout state. */
   private known: Known = { hash: -1, state: undefined, version: 0, all: [] };
 
   constructor(buckets: Buckets, views: ViewHolder) {
@@ -23,20 +23,20 @@ export class BucketCopies {
     this.views = views;
   }
 
-  /** Throws `CorruptionError` where that may have been lost. */
+  /** Throws `CorruptionError` if the bucket's entry may have been lost. */
   copiesOf(bucket: string): ReplicaCount {
     return this.views.view.copiesOf(this.buckets.get(bucket));
   }
 
   /**
-   * 32 bits over what `copiesOf` says of all buckets; equal after a restart, and on other nodes. Buckets with the
-   * default count for nothing, so that a first write into a new bucket changes nothing.
+   * A 32-bit hash of `copiesOf` for all buckets, which is the same after a restart and on other nodes. Buckets with the
+   * default do not contribute, so the first write into a new bucket does not change it.
    */
   version(): number {
     return this.now().version;
   }
 
-  /** All there are, the default among them: the keys of each have their own owners. */
+  /** All replication factors in use, including the default. Each has its own replica sets. */
   all(): readonly ReplicaCount[] {
     return this.now().all;
   }
@@ -49,7 +49,7 @@ export class BucketCopies {
     return this.known;
   }
 
-  /** Only these can have another number than the default. */
+  /** Only these buckets can have a replication factor other than the default. */
   private unusualBuckets(): ReadonlySet<string> {
     const { table } = this.buckets;
     const inLayouts = this.views.view.layouts.flatMap(({ copies }) => copies?.bucket ?? []);

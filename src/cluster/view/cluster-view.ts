@@ -1,14 +1,14 @@
 /**
- * What this node believes of the cluster at one moment: layouts and members together, immutable, pinned by each
- * operation. The gossip service swaps in the next one.
+ * This node's immutable snapshot of the cluster, consisting of layouts and members. Each operation keeps the view with
+ * which it started, and the gossip service installs the next one.
  *
- *   readLayout   whom reads ask, who mints, who stands in: the oldest active layout until everybody has handed over to
- *                a newer one
- *   layout       the newest: where the cluster is going to
- *   layouts      all active ones: a write needs its acknowledgements among the owners of each
+ *   readLayout   determines the replicas for reads, the coordinators and the fallback nodes; it is the oldest active
+ *                layout until all nodes have handed over to a newer one
+ *   layout       the newest layout, to which the cluster is moving
+ *   layouts      all active layouts; a write needs its acknowledgements from the replicas of each
  *
- * Nearly always they are one and the same. Ownership comes from layouts alone; liveness only says who is asked and who
- * stands in.
+ * Outside a layout change, they are all the same. Only layouts determine the replicas. Liveness only determines which
+ * of them are asked, and which fallback nodes are used.
  */
 import { type Member, NO_ADDRESS, type NodeId } from "../../gossip/member.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
@@ -29,11 +29,11 @@ export class ClusterView {
   /** The oldest first. */
   readonly layouts: readonly Layout[];
   readonly self: NodeId;
-  /** By node id; the node itself included, its own phase as it tells the others. */
+  /** By node id. It includes this node, with the phase that it announces. */
   readonly members: ReadonlyMap<NodeId, Member>;
-  /** Members of any active layout, without those that are gone for ever. */
+  /** The members of all active layouts, without the permanently removed ones. */
   readonly planned: ReadonlyMap<NodeId, LayoutMember>;
-  /** Buckets of which the active layouts say how many copies they have. */
+  /** The buckets whose replication factor the active layouts determine. */
   private readonly copiesNow: ReadonlyMap<string, CopiesNow>;
 
   constructor(state: LayoutState, self: NodeId, members: ReadonlyMap<NodeId, Member>) {
@@ -47,58 +47,61 @@ export class ClusterView {
     this.copiesNow = copiesByBucket(state.layouts);
   }
 
-  /** All other nodes that may own something, down or not. */
+  /** All other nodes that may hold data, including those that are down. */
   get others(): readonly NodeId[] {
     return [...this.planned.keys()].filter((id) => id !== this.self);
   }
 
-  /** Does this node have all that reads ask for? One that joins a node alone, or leaves it behind, has not. */
+  /**
+   * True if this node is the only member of the read layout, and so has all data. That is false for a node that is
+   * joining a single node, or leaving one.
+   */
   get isWhole(): boolean {
     const { members } = this.readLayout;
     return members.length === 1 && members[0]!.id === this.self;
   }
 
-  /** Is ownership on its way from one layout to another? */
+  /** True during a layout change. */
   get isChanging(): boolean {
     return this.layouts.length > 1;
   }
 
-  /** Some layout names this node; while it joins none does, and nobody waits for what it does. */
+  /** True if an active layout contains this node. No layout contains a joining node, so no node waits for it. */
   get isMember(): boolean {
     return this.planned.has(this.self);
   }
 
-  /** The newest layout does not name this node any more: it hands over what it has, and ends. */
+  /** True if the newest layout no longer contains this node, which then hands over its data and exits. */
   get isLeaving(): boolean {
     return this.isMember && !this.isStaying(this.self);
   }
 
-  /** Does the newest layout name the node? */
+  /** True if the newest layout contains the node. */
   isStaying(node: NodeId): boolean {
     return this.layout.members.some(({ id }) => id === node);
   }
 
-  /** Of how many owners quorums are counted now. */
+  /** The number of replicas over which quorums are currently counted. */
   effectiveN(copies: ReplicaCount): number {
     return Math.min(copiesIn(this.readLayout, copies), this.readLayout.members.length);
   }
 
-  /** How many copies the keys of a bucket have, in each layout. */
+  /** The replication factor of a bucket, for each layout. */
   copiesOf({ name, properties }: Bucket): ReplicaCount {
     return this.copiesNow.get(name)?.copies ?? properties.n;
   }
 
-  /** What its n is to be; until then the layouts go by what it was. */
+  /** The requested n of the bucket. The layouts use the previous one until the change is complete. */
   wantedN({ name, properties }: Bucket): number {
     return this.copiesNow.get(name)?.n ?? properties.n;
   }
 
-  /** Every node of the layout that reads use, owners first, then fallbacks in ring order; each once. */
+  /** The preference list in the read layout: the replicas first, then the fallback nodes, each once. */
   walk(partition: number): readonly NodeId[] {
     return preferenceList(this.readLayout, partition);
   }
 
-  /** Whom reads ask, and who mints. */
+  /** The replicas that serve reads and coordinate writes. */
   owners(partition: number, copies: ReplicaCount): readonly NodeId[] {
     return firstOf(this.walk(partition), copiesIn(this.readLayout, copies));
   }
@@ -113,20 +116,20 @@ export class ClusterView {
     return this.holders(partition, this.copiesOf(bucket));
   }
 
-  /** The nodes that are to own the partition. */
+  /** The replicas of the partition in the newest layout. */
   nextOwners(partition: number, copies: ReplicaCount): readonly NodeId[] {
     return ownersIn(this.layout, partition, copies);
   }
 
   /**
-   * The owners in each active layout, those of `owners` first; equal sets once. A node that is gone for ever still
-   * counts as an owner that is down.
+   * The distinct replica sets of the active layouts, that of `owners` first. A permanently removed node still counts as
+   * a replica that is down.
    */
   ownerSets(partition: number, copies: ReplicaCount): readonly (readonly NodeId[])[] {
     return this.ownership(partition, copies).sets;
   }
 
-  /** Owners in any active layout: all that may hold the partition's keys. */
+  /** The replicas in all active layouts, which are all nodes that may hold the partition's keys. */
   holders(partition: number, copies: ReplicaCount): readonly NodeId[] {
     return this.ownership(partition, copies).holders;
   }
@@ -157,7 +160,7 @@ export class ClusterView {
     return member !== undefined && member.liveness !== "down" && member.record.phase !== "left";
   }
 
-  /** Its word about absences counts and it may mint. */
+  /** A serving node may coordinate writes, and its report of an absent key counts. */
   isServing(node: NodeId): boolean {
     const member = this.members.get(node);
     return member !== undefined && this.isUp(node) && member.record.phase === "serving";
@@ -173,21 +176,21 @@ export class ClusterView {
     return known?.peerAddress === NO_ADDRESS ? undefined : known?.peerAddress;
   }
 
-  /** As people know it. */
+  /** The configured name of the node. */
   nameOf(node: NodeId): string {
     return this.members.get(node)?.record.name ?? this.planned.get(node)?.name ?? node;
   }
 }
 
-/** The owners of one partition, for one number of copies. */
+/** The replicas of one partition, for one replication factor. */
 interface Ownership {
   readonly sets: readonly (readonly NodeId[])[];
   readonly holders: readonly NodeId[];
 }
 
 /**
- * Kept with the state of the layouts, because every operation asks: by number of copies and partition. Of more numbers,
- * those asked for last.
+ * Every operation needs the replica sets, so they are cached with the layout state, by replication factor and
+ * partition. Beyond this many factors, the most recently requested ones are kept.
  */
 const COPIES_KEPT_MAX = 16;
 const ownershipsOfStates = new WeakMap<LayoutState, Map<ReplicaCount, Ownership[]>>();
@@ -203,7 +206,7 @@ function ownershipsOf(state: LayoutState, copies: ReplicaCount): Ownership[] {
   return known;
 }
 
-/** The owners in one layout. */
+/** The replicas in one layout. */
 export function ownersIn(
   layout: Layout,
   partition: number,

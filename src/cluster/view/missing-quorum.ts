@@ -1,8 +1,8 @@
-/** Is a partition of this node without a quorum of serving owners until a node that is syncing has caught up? */
+/** Detects whether a partition of this node lacks a quorum of serving replicas until a syncing node has caught up. */
 import { ownersOf } from "../../ring/layout.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
-/** A view is immutable, so each is looked at once. */
+/** A view is immutable, so the result is cached. */
 const answers = new WeakMap<ClusterView, boolean>();
 
 export function awaitsQuorum(view: ClusterView): boolean {

@@ -1,14 +1,14 @@
 /**
- * The nodes that stand for a key at one moment: its owners, and for each that is down the next healthy one.
+ * The nodes that currently act for a key: its replicas, and a fallback node for each replica that is down.
  *
- *   owners      the first n of the walk, as many as the bucket has copies in the layout that reads use; liveness never
- *               changes them
- *   ownerSets   while the ring changes, the owners in each active layout: a write needs its acknowledgements in each
- *   acting      each owner that is not down, or the fallback that stands in for it
+ *   owners      the first n nodes of the preference list, for the bucket's replication factor in the read layout;
+ *               liveness never changes them
+ *   ownerSets   the replicas in each active layout; a write needs its acknowledgements in each
+ *   acting      each replica that is not down, or the fallback node that replaces it
  *
- * Two words of trouble: *down* is the failure detector's verdict or a refused connection, and only then somebody stands
- * in and hints are kept; *unreachable* is any reason not to wait for a node now, such as an open breaker, and only
- * changes the order of asking.
+ * A node is *down* if the failure detector says so or its connection is refused. Only then are a fallback node and
+ * hints used. A node is *unreachable* if there is any reason not to wait for it now, such as an open circuit breaker.
+ * That only changes the order in which nodes are asked.
  */
 import type { NodeId } from "../../gossip/member.ts";
 import type { ReplicaRole } from "../../quorum/read-quorum.ts";
@@ -19,7 +19,7 @@ import type { StandAside } from "../peers/stand-aside.ts";
 
 export interface ActingReplica {
   readonly node: NodeId;
-  /** The owner whose share it is; the node itself where that is an owner. */
+  /** The replica for which the node acts, which is the node itself if it is a replica. */
   readonly owner: NodeId;
   readonly role: ReplicaRole;
 }
@@ -27,13 +27,13 @@ export interface ActingReplica {
 export class ReplicaSet {
   readonly view: ClusterView;
   readonly owners: readonly NodeId[];
-  /** Of each active layout, `owners` first. */
+  /** The replicas of each active layout, `owners` first. */
   readonly ownerSets: readonly (readonly NodeId[])[];
-  /** All of them, each once. */
+  /** The union of the replica sets. */
   readonly holders: readonly NodeId[];
   private readonly peers: Peers;
   private readonly walk: readonly NodeId[];
-  /** Where the search for the next fallback goes on. */
+  /** The position at which the search for the next fallback node continues. */
   private nextOnWalk: number;
 
   constructor(view: ClusterView, peers: Peers, { bucket, partition }: KeyPlace) {
@@ -47,7 +47,7 @@ export class ReplicaSet {
     this.nextOnWalk = this.owners.length;
   }
 
-  /** In any active layout. */
+  /** True for a replica in any active layout. */
   isOwner(node: NodeId): boolean {
     return this.holders.includes(node);
   }
@@ -55,7 +55,7 @@ export class ReplicaSet {
   isDown(node: NodeId): boolean {
     if (node === this.view.self) return false;
     if (!this.view.isUp(node)) return true;
-    // To ask whether it can be reached is to try again, once in a while.
+    // Calling `isReachable` also triggers an occasional new connection attempt.
     return this.peers.isConnectionRefused(node) && !this.peers.isReachable(node);
   }
 
@@ -63,7 +63,7 @@ export class ReplicaSet {
     return node === this.view.self || (!this.isDown(node) && this.peers.isReachable(node));
   }
 
-  /** Owners that may mint, in ring order; then those that stand aside, then those that nobody should wait for now. */
+  /** The replicas that may coordinate, in ring order. Those that stand aside come later, and unreachable ones last. */
   minters(aside?: StandAside): NodeId[] {
     const minters: NodeId[] = [];
     let slow: NodeId[] | undefined;
@@ -80,15 +80,15 @@ export class ReplicaSet {
   }
 
   /**
-   * Is the owner alive for the cluster as a whole, even where this node cannot reach it? Other nodes go on sending it
-   * their Redis commands then, and a second minter would repeat its counts.
+   * True if the cluster considers the replica alive, even if this node cannot reach it. Other nodes then keep sending
+   * it their Redis commands, and a second coordinator would return the same counts twice.
    */
   isAliveForOthers(node: NodeId): boolean {
     const isAlive = this.view.members.get(node)?.liveness === "alive";
     return isAlive && this.view.isServing(node) && !this.peers.isConnectionRefused(node);
   }
 
-  /** The next healthy node on the walk that has not stood in yet. */
+  /** The next healthy node in the preference list that has not been used as a fallback yet. */
   takeFallback(): NodeId | undefined {
     while (this.nextOnWalk < this.walk.length) {
       const node = this.walk[this.nextOnWalk++]!;
@@ -97,17 +97,17 @@ export class ReplicaSet {
     return undefined;
   }
 
-  /** Healthy nodes behind the owners, in walk order. */
+  /** The healthy nodes after the replicas, in the order of the preference list. */
   fallbacks(): NodeId[] {
     return this.walk.slice(this.owners.length).filter((node) => this.mayStandIn(node));
   }
 
-  /** A node with a share of its own in another active layout does not stand in as well: one disk would count twice. */
+  /** A replica in another active layout cannot also be a fallback node, because one disk would count twice. */
   private mayStandIn(node: NodeId): boolean {
     return this.isReachable(node) && !this.holders.includes(node);
   }
 
-  /** Owners that are not down, and, for a sloppy operation, a fallback for each that is. */
+  /** The replicas that are not down and, for a sloppy quorum, a fallback node for each of the others. */
   acting(isSloppy: boolean): ActingReplica[] {
     const acting: ActingReplica[] = [];
     let next = this.owners.length;
@@ -121,9 +121,7 @@ export class ReplicaSet {
     return acting;
   }
 
-  /**
-   * Acknowledgements that a write can hope for now, among the owners in the layout that reads use or in another one.
-   */
+  /** The acknowledgements that a write can currently get from a replica set, by default that of the read layout. */
   countPossible(
     isSloppy: boolean,
     owners: readonly NodeId[] = this.owners,

@@ -1,7 +1,4 @@
-/**
- * Where the present `ClusterView` is: gossip puts the next one here, and everybody else looks it up for each
- * operation.
- */
+/** Holds the current `ClusterView`. Gossip replaces it, and each operation reads it from here. */
 import type { ClusterView } from "./cluster-view.ts";
 
 export class ViewHolder {

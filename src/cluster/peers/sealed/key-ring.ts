@@ -1,15 +1,15 @@
 /**
- * The keys that the nodes of a cluster share: the first seals, all open.
+ * The keys that the nodes of a cluster share. The first key encrypts, and all of them decrypt.
  *
- * A key is never replaced at once, because the nodes learn of it one after the other. It is *installed* on all (they
- * open with it), then *used* on all (they seal with it), then the old one is *removed* from all: at each moment every
- * node opens what any other seals (as in memberlist).
+ * A key is rotated in three steps, because the nodes learn of it one after the other. It is *installed* on all nodes
+ * (they decrypt with it), then *used* on all (they encrypt with it), and then the old one is *removed* from all. At
+ * every moment, each node can thus decrypt the messages of all others (as in memberlist).
  *
  *   file    # comments
- *           base64 of 32 bytes      one key per line, at most 3, the first seals
+ *           base64 of 32 bytes      one key per line, at most 3; the first encrypts
  *
- * A key is named by its *id*, four bytes of an HMAC made with it, which travel in the open and tell nothing of it. What
- * seals datagrams and what opens links are derived from it, so that no byte of one use means anything in the other.
+ * A key is identified by its *id*, four bytes of an HMAC made with it, which are sent in the clear and reveal nothing
+ * about the key. Separate keys for datagrams and for links are derived from it, so the two uses are independent.
  */
 import { hex, utf8 } from "../../../base/bytes.ts";
 import { attempt, HutchError } from "../../../base/errors.ts";
@@ -22,13 +22,13 @@ const FILE_BYTES_MAX = 4096;
 export interface ClusterKey {
   /** As on the wire. */
   readonly id: number;
-  /** Eight hexadecimal digits, for people. */
+  /** Eight hexadecimal digits, for display. */
   readonly name: string;
   readonly datagrams: Uint8Array;
   readonly links: Uint8Array;
-  /** It seals: links that were opened under another one are replaced when they are quiet. */
+  /** This key encrypts. Links that were opened under another key are replaced when they are idle. */
   isFirst: boolean;
-  /** Not in the ring any more: what was opened with it ends. */
+  /** The key has left the ring, and links that were opened with it end. */
   isRemoved: boolean;
 }
 
@@ -36,13 +36,13 @@ export class KeyRing {
   readonly #cipher: Cipher;
   #keys: readonly ClusterKey[] = [];
 
-  /** @param secrets 1 to 3, the first seals */
+  /** @param secrets 1 to 3 keys, of which the first encrypts */
   constructor(cipher: Cipher, secrets: readonly Uint8Array[]) {
     this.#cipher = cipher;
     this.set(secrets);
   }
 
-  /** The one that seals. */
+  /** The key that encrypts. */
   get first(): ClusterKey {
     return this.#keys[0]!; // `set` takes no empty list
   }
@@ -55,7 +55,7 @@ export class KeyRing {
     return this.#keys.find((key) => key.id === id);
   }
 
-  /** From now on these; a key that stays goes on as it is. @throws HutchError `bad-config` */
+  /** Replaces the keys. A key that stays keeps its state. @throws HutchError `bad-config` */
   set(secrets: readonly Uint8Array[]): void {
     if (secrets.length === 0 || secrets.length > KEYS_MAX)
       throw badKeys(`there are ${secrets.length}; want 1 to ${KEYS_MAX}`);
@@ -69,7 +69,7 @@ export class KeyRing {
   }
 }
 
-/** What the name of a key is, and what it is used for. */
+/** Derives the id of a key, and its subkeys for datagrams and links. */
 export function deriveKey(cipher: Cipher, secret: Uint8Array): ClusterKey {
   if (secret.length !== SEAL_KEY_BYTES)
     throw badKeys(`one has ${secret.length} bytes; want ${SEAL_KEY_BYTES}`);

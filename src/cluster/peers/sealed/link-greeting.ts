@@ -1,5 +1,5 @@
 /**
- * How two nodes show each other that they have the cluster's key when a link is opened.
+ * The handshake by which two nodes prove to each other that they have the cluster's key.
  *
  *   opener    version u8 = 0x81 | key id u32 | Unix ms u64 | nonce 16 | mac 32 | hello
  *   answerer  version u8 = 0x81 | nonce 16 | mac 32 | hello
@@ -11,9 +11,9 @@
  *   mac of a refusal     HMAC-SHA-256 over "refuses" | mac of the opener | status u16 | reason
  *   session keys         HMAC-SHA-256 over "to answerer" or "to opener", and both macs
  *
- * The hello says who the sender is. The address keeps a greeting from being shown to another node, time stamp and nonce
- * from being shown twice, the first word from being turned round. Both nonces are in the session keys, so a
- * listener that repeats what it has heard cannot say a word on the link.
+ * The hello identifies the sender. The address prevents a replay to another node, the timestamp and nonce prevent a
+ * second use, and the first word prevents reflection. The session keys depend on both nonces, so an eavesdropper that
+ * replays a greeting cannot send any message on the link.
  */
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import { concatBytes, utf8 } from "../../../base/bytes.ts";
@@ -32,7 +32,7 @@ import type { ClusterKey } from "./key-ring.ts";
 
 const VERSION = 0x81;
 export const NONCE_BYTES = 16;
-/** What the longer of the two greetings adds to a hello. */
+/** The number of bytes that the longer of the two greetings adds to a hello. */
 export const GREETING_BYTES = 1 + 4 + 8 + NONCE_BYTES + MAC_BYTES;
 
 const OPENING_FIELDS = struct({
@@ -56,14 +56,14 @@ export interface SessionKeys {
   readonly toOpener: Uint8Array;
 }
 
-/** What the mac of an opening says besides what is in it. */
+/** The data that the MAC of an opening covers in addition to its content. */
 export interface Meant {
   readonly clusterName: string;
-  /** Numeric; where the answerer is reached. */
+  /** The numeric address of the answerer. */
   readonly address: string;
 }
 
-/** The macs and keys of links, with one key of the cluster. */
+/** Computes the MACs and session keys of links from one cluster key. */
 export class LinkGreeter {
   readonly #cipher: Cipher;
   readonly #key: ClusterKey;

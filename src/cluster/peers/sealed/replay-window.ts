@@ -1,19 +1,19 @@
 /**
- * What keeps sealed greetings and datagrams from being taken twice.
+ * Replay protection for authenticated greetings and datagrams.
  *
- * Of each sender of datagrams it is known which have been seen; late ones are still taken.
+ * A sliding window records which datagrams of each sender have been seen, so that late ones are still accepted.
  *
  *   counters    ... 1,024 below the highest ... highest        below the window: refused; in it: each once; above: the
  *                                                              window moves
  *
- * A sender is one start of one process, known by the random number that it drew. Only what the cluster's key has sealed
- * gets here, so strangers cannot fill it. A sender is forgotten when all that it has sealed is too old to be taken
- * anyway.
+ * A sender is one start of one process, identified by the random number that it drew. Only authenticated datagrams get
+ * here, so an attacker cannot fill the table. A sender is forgotten when all its datagrams are too old to be accepted.
  */
 
 export const WINDOW = 1024;
 /**
- * Twice the members that gossip knows. A new sender is refused then until another one has been silent for long enough.
+ * Twice the number of members that gossip supports. At this limit, a new sender is rejected until another has been
+ * silent for long enough.
  */
 export const SENDERS_MAX = 2048;
 
@@ -28,10 +28,10 @@ interface Sender {
 
 export class ReplayWindow {
   readonly #silentMs: number;
-  /** The sender that spoke last is last. */
+  /** Ordered by the time of their last datagram. */
   readonly #senders = new Map<number, Sender>();
 
-  /** @param silentMs after this nothing that a silent sender has sealed can be taken any more */
+  /** @param silentMs the silence after which all datagrams of a sender have expired */
   constructor(silentMs: number) {
     this.#silentMs = silentMs;
   }
@@ -40,7 +40,7 @@ export class ReplayWindow {
     return this.#senders.size;
   }
 
-  /** Notes the datagram where it is new. */
+  /** Records the datagram if it is new. */
   note(sender: number, counter: number, nowMs: number): Seen {
     const known = this.#senders.get(sender);
     if (known === undefined) return this.#begin(sender, counter, nowMs);
@@ -72,12 +72,12 @@ function isNew(sender: Sender, counter: number): boolean {
   return true;
 }
 
-/** Links that may be opened within the time that a nonce is kept; the next one is told to come back. */
+/** The maximum number of links that may be opened while a nonce is kept. A further one is told to retry. */
 export const NONCES_MAX = 100_000;
 
 export type Noted = "new" | "seen" | "full";
 
-/** Nonces of hellos that were taken, for as long as their time stamps would let them be taken again. */
+/** The nonces of accepted hellos, kept for as long as their timestamps are valid. */
 export class NonceCache {
   readonly #keptMs: number;
   /** When each may be forgotten, oldest first. */

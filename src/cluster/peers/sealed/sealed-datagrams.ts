@@ -1,21 +1,21 @@
 /**
- * Datagrams that only nodes with the cluster's key can read or make.
+ * Encrypted and authenticated datagrams, which only nodes with the cluster's key can read or create.
  *
  *   version u8 = 0x81 | key id u32 | boot u32 | counter u64 | ciphertext | tag 16
  *                                    `------ nonce ------'
  *   sealed      seconds u32 (Unix time) | datagram of `gossip/message.ts`
  *   associated  version u8 | key id u32 | cluster name
  *
- * Fixed widths are little-endian. That is 33 bytes around what is sealed.
+ * Fixed widths are little-endian. The envelope adds 33 bytes to the sealed content.
  *
- * `boot` is drawn at the start of the process; the counter starts at its wall clock in units of 1/1024 ms and grows by
- * one for each datagram. Two starts that draw the same `boot` (one pair in four thousand million) have begun at
- * different times, so that their counters are apart as well: no nonce is used twice with a key, which is all that GCM
- * asks for.
+ * `boot` is drawn at the start of the process. The counter starts at the wall clock in units of 1/1024 ms, and grows by
+ * one for each datagram. Two starts that draw the same `boot` (one pair in four billion) began at different times, so
+ * their counters differ. No nonce is thus used twice with a key, which is all that GCM requires.
  *
- * What comes in is checked in this order: length and version, key, tag, time (30 s either way), replay window. Whatever
- * fails is counted under its reason and dropped: nothing is kept of it, nothing is said, and there is no answer that
- * could be sent to somebody else. The cheap checks are first; a stranger costs at most one decryption, 2 us.
+ * An incoming datagram is checked in this order: length and version, key, tag, time (30 s either way), replay window. A
+ * datagram that fails is counted under its reason and dropped. It leaves no state and causes no response that could be
+ * reflected at a third party. The cheap checks come first, so an attacker's datagram costs at most one decryption, 2
+ * us.
  */
 import { assert } from "../../../base/assert.ts";
 import { readU32 } from "../../../base/byte-reader.ts";
@@ -39,7 +39,7 @@ const VERSION = 0x81;
 const NONCE_OFFSET = 1 + 4;
 const SEALED_OFFSET = NONCE_OFFSET + SEAL_NONCE_BYTES;
 const TIME_BYTES = 4;
-/** What sealing adds to a datagram. */
+/** The number of bytes that sealing adds to a datagram. */
 export const ENVELOPE_BYTES = SEALED_OFFSET + TIME_BYTES + SEAL_TAG_BYTES;
 /**
  * The largest message is about 1,320 bytes (`gossip/message.ts`: 71 + 1,001 + 1 + 12 x 19, less where varints are
@@ -47,12 +47,14 @@ export const ENVELOPE_BYTES = SEALED_OFFSET + TIME_BYTES + SEAL_TAG_BYTES;
  */
 export const PLAIN_BYTES_MAX = DATAGRAM_BYTES_MAX - ENVELOPE_BYTES;
 export const SECONDS_APART_MAX = 30;
-/** Until the newest that a sender may have sealed is too old: it may be 30 s ahead of us, and is taken for 30 s. */
+/**
+ * The time until a sender's newest datagram has expired: its clock may be 30 s ahead, and a datagram is valid for 30 s.
+ */
 const SILENT_MS = (2 * SECONDS_APART_MAX + 1) * 1000;
 const COUNTS_PER_MS = 1024;
 /**
- * Datagrams of all nodes together that a key should not seal more than, by custom: 2^32. A node knows of those that it
- * sends and hears.
+ * The conventional limit for the datagrams that all nodes together encrypt with one key. A node counts those that it
+ * sends and receives.
  */
 const KEY_USES_MAX = 2 ** 32;
 const WARN_AT_USES = KEY_USES_MAX / 2;
@@ -88,7 +90,7 @@ export class SealedDatagrams implements Datagrams {
     REASONS.map((reason) => [reason, new Counter()]),
   );
   #counter: number;
-  /** Uses of the key that seals now, since it does here. */
+  /** The uses of the current encryption key, since this node began to use it. */
   #uses = 0;
   #usedKey: ClusterKey | undefined;
 
@@ -160,12 +162,12 @@ export class SealedDatagrams implements Datagrams {
     return this.#note(nonce) ?? this.#opened(key, plain);
   }
 
-  /** Only what the key has sealed moves a window. */
+  /** Only an authenticated datagram moves a window. */
   #note(nonce: Uint8Array): RefusalReason | undefined {
     const boot = readU32(nonce, 0);
     const counter = readU32(nonce, 4) + readU32(nonce, 8) * 2 ** 32;
     if (!Number.isSafeInteger(counter)) return "malformed";
-    // One of our own, that somebody has turned round.
+    // This is one of this node's own datagrams, reflected.
     if (boot === this.#boot) return "replayed";
     const seen = this.#window.note(boot, counter, this.#parts.clock.monoMs());
     return seen === "new" ? undefined : seen;

@@ -1,10 +1,10 @@
 /**
- * A link on which each message is sealed with a key of its direction (`link-greeting.ts`).
+ * A link on which each message is encrypted and authenticated with the key of its direction (`link-greeting.ts`).
  *
- *   message     ciphertext | tag 16          nonce: how many messages went before in this direction, u64 in 12 bytes
+ *   message     ciphertext | tag 16          nonce: the number of earlier messages in this direction, u64 in 12 bytes
  *
- * Links are ordered and lose nothing, so the nonce does not travel: a message that was left out, repeated, moved or
- * changed does not open, and ends the link. So does the removal of the cluster's key under which it was opened.
+ * Links are ordered and lossless, so the nonce is not sent. A message that was dropped, replayed, reordered or modified
+ * fails authentication and ends the link. The link also ends when the cluster key under which it was opened is removed.
  */
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -14,7 +14,7 @@ import type { ClusterKey } from "./key-ring.ts";
 
 export interface LinkKeys {
   readonly cipher: Cipher;
-  /** Under which the link was opened. */
+  /** The key under which the link was opened. */
   readonly clusterKey: ClusterKey;
   readonly outgoing: Uint8Array;
   readonly incoming: Uint8Array;
@@ -48,7 +48,7 @@ export class SealedLink implements Link {
     return this.#inner.certified;
   }
 
-  /** @returns what the link under it is to tell */
+  /** @returns the event handlers for the underlying link */
   begin(open: (link: Link) => LinkEvents): LinkEvents {
     this.#events = open(this);
     return {
@@ -94,7 +94,9 @@ class NonceCounter {
   }
 }
 
-/** The opener's end of a link, before it is known who answers. The opener speaks first: a link that does ends. */
+/**
+ * The opener's end of a link, before the other side is authenticated. A message that arrives before that ends the link.
+ */
 export class UnopenedLink implements LinkEvents {
   readonly #inner: Link;
   #events: LinkEvents | undefined;
@@ -114,7 +116,7 @@ export class UnopenedLink implements LinkEvents {
     this.#events?.ended(reason);
   }
 
-  /** The answerer has shown the key: the link is given to its owner. */
+  /** Hands the link to its owner, after the answerer has proved that it has the key. */
   open(keys: LinkKeys, open: (link: Link) => LinkEvents): void {
     this.#events = new SealedLink(this.#inner, keys).begin(open);
     if (this.#endReason !== undefined) this.#events.ended(this.#endReason);

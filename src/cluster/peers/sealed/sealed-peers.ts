@@ -1,6 +1,6 @@
 /**
- * The ports to other nodes, sealed with the cluster's key: what a node is given instead of the plain ones. Neither the
- * node nor the world under it knows of keys.
+ * Wraps the peer ports with encryption and authentication under the cluster's key. A node receives these ports instead
+ * of the plain ones, so neither the node nor the underlying ports know about keys.
  */
 import type { PeerPorts } from "../../../ports/transport.ts";
 import { SealedDatagrams } from "./sealed-datagrams.ts";

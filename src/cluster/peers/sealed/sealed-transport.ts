@@ -1,12 +1,11 @@
 /**
- * Links that only nodes with the cluster's key can open, read or write: a `Transport` on another one, with the
+ * Links that only nodes with the cluster's key can open, read or write. This `Transport` wraps another one, with the
  * greetings of `link-greeting.ts` around the hellos and a `SealedLink` around each link.
  *
- * A greeting that does not show the key is refused with 401 before the hello in it is looked at; the refusal says
- * nothing that depends on it. A refusal of a node that was shown the key vouches for its reason; of what anybody else
- * answers, the status is all that is passed on. Checked in this order: format, key, mac, time (30 s either way), nonce.
- * After a restart the nonces of the 30 s before are not known any more: a greeting that is repeated then opens a link
- * on which nothing can be said.
+ * An unauthenticated greeting is rejected with HTTP 401 before its hello is read, and the rejection does not depend on
+ * its content. A rejection after successful authentication carries a MAC over its reason. Of any other rejection, only
+ * the status is passed on. The checks run in this order: format, key, MAC, time (30 s either way), nonce. A restart
+ * loses the nonces of the last 30 s, so a replayed greeting can then open a link, but cannot send any message on it.
  */
 import { assert } from "../../../base/assert.ts";
 import { DecodeError } from "../../../base/byte-reader.ts";
@@ -39,7 +38,7 @@ import { NOT_AUTHENTICATED, NOT_NOW, refusedLink } from "../peer-refusal.ts";
 import { type SealParts, SECONDS_APART_MAX } from "./sealed-datagrams.ts";
 import { type LinkKeys, SealedLink, UnopenedLink } from "./sealed-link.ts";
 
-/** A stamp may be 30 s ahead of us, and is taken for 30 s. */
+/** A timestamp may be 30 s ahead of the local clock, and is valid for 30 s. */
 const NONCE_KEPT_MS = (2 * SECONDS_APART_MAX + 1) * 1000;
 /** All are forgotten at the limit, and found again with the next link. */
 const NUMBERS_MAX = 1024;
@@ -48,7 +47,7 @@ const UNKNOWN = NOT_AUTHENTICATED.status;
 type Accept = Parameters<Transport["onConnect"]>[0];
 
 export interface SealedTransportParts extends SealParts {
-  /** Where this node is reached, in all the ways that others may have it from configuration or gossip. */
+  /** All addresses of this node that other nodes may have from configuration or gossip. */
   readonly addresses: readonly PeerAddress[];
 }
 
@@ -61,10 +60,10 @@ export class SealedTransport implements Transport {
   readonly #inner: Transport;
   readonly #parts: SealedTransportParts;
   readonly #nonces = new NonceCache(NONCE_KEPT_MS);
-  /** By name, where it was the number that was understood. */
+  /** For each host name, the numeric address that the peer has accepted in a greeting. */
   readonly #numbers = new Map<PeerAddress, PeerAddress>();
   readonly #refusals: MinuteLog;
-  /** Links that did not show the key, on either side. */
+  /** Links that failed authentication, on either side. */
   refused = 0;
 
   constructor(inner: Transport, parts: SealedTransportParts) {
@@ -73,7 +72,7 @@ export class SealedTransport implements Transport {
     this.#refusals = new MinuteLog(parts.logger, "peer_not_authenticated");
   }
 
-  /** A greeting is for one address. The node there may know itself by the number behind the name `to` only. */
+  /** A greeting is bound to one address. The peer may know itself only by the numeric address behind the name `to`. */
   async connect(
     to: PeerAddress,
     hello: Uint8Array,
@@ -141,7 +140,7 @@ export class SealedTransport implements Transport {
     return answering.hello;
   }
 
-  /** A refusal with its reason where the refusing node has the key; what strangers say may be anything. */
+  /** Keeps the reason of a rejection only if it is authenticated, because anything else is untrusted. */
   #believed(
     { status, body }: LinkRefusedError,
     opening: Opening,
@@ -232,7 +231,7 @@ export class SealedTransport implements Transport {
   }
 }
 
-/** `localhost` and its number are one address. */
+/** Treats `localhost` and its numeric address as the same. */
 function canonical(address: PeerAddress): PeerAddress {
   const host = hostOfAddress(address);
   return numericHost(host) + address.slice(host.length);
