@@ -10,7 +10,7 @@
  *     | key length 4 | internal key | 1 | state digest of it 16    |    others
  *     +--------------+--------------+---+--------------------------+
  *
- *   leaf       = MurmurHash3 of the internal key, its low bits
+ *   leaf       = MurmurHash3 of the internal key, the low bits of its word 2, which SSTables keep as the key's tag
  *
  * The key is prefixed with its length, so no two entries have the same input. Equal states have equal bytes
  * (`causality/record.ts`), so replicas that agree have equal hashes, regardless of when they evaluate expiry. The

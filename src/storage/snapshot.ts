@@ -12,8 +12,19 @@ import type { LostRange } from "./levels/lost-ranges.ts";
 import type { WriteAheadLog } from "./log/write-ahead-log.ts";
 import { MemtableIterator } from "./memory/memtable-iterator.ts";
 import type { StoreView, ViewOwner } from "./store-view.ts";
+import type { Selection } from "./table/block-summary.ts";
 import { TableIterator } from "./table/table-iterator.ts";
 import type { Table } from "./table/table.ts";
+
+export interface ScanOptions {
+  /** As `iteratorWithLost`. */
+  readonly withLost?: boolean;
+  /**
+   * For forward scans: blocks that it does not want may be skipped. The scan shows every wanted entry that is the
+   * newest of its key, and others too. An entry that it shows is outdated where a newer one is not wanted.
+   */
+  readonly selection?: Selection | undefined;
+}
 
 export class Snapshot {
   private readonly waits: ScanWaits;
@@ -56,20 +67,19 @@ export class Snapshot {
     return this.visible([]);
   }
 
-  /**
-   * Everything that was applied after `sequence`, and older entries among it: the reader looks at the sequence of each.
-   * Tables without anything newer are not opened. Lost ranges are passed over in silence.
-   */
-  iteratorSince(sequence: number): EntryIterator {
-    return this.visible([], sequence);
+  /** As `iterator`, but its moves pause where they would take long. */
+  scan({ withLost = false, selection }: ScanOptions = {}): ScanIterator {
+    return this.scanOf(this.view.levels, withLost ? [] : this.view.lostRanges, selection);
   }
 
-  /** As `iterator`, or with the options as the two above, but its moves pause where they would take long. */
-  scan({ withLost = false, since = -1 } = {}): ScanIterator {
-    const probe = new CacheProbe();
-    probe.isOn = this.asksPageCache;
-    const lostRanges = withLost || since >= 0 ? [] : this.view.lostRanges;
-    return new ScanIterator(this.merged(since, probe), lostRanges, probe, this.waits);
+  /**
+   * Everything that was applied after `sequence`, and older entries among it: the reader looks at the sequence of each.
+   * Tables and blocks without anything newer are not read. Lost ranges are passed over in silence. Forwards only.
+   */
+  scanSince(sequence: number): ScanIterator {
+    const isNewer = ({ metadata }: Table): boolean => metadata.largestSequence > sequence;
+    const levels = this.view.levels.map((level) => level.filter(isNewer));
+    return this.scanOf(levels, [], { wants: (_dueMs, sequenceMax) => sequenceMax > sequence });
   }
 
   /** False where its scans take the tables to be warm. */
@@ -77,23 +87,33 @@ export class Snapshot {
     return this.waits.shouldAsk;
   }
 
-  private visible(lostRanges: readonly LostRange[], since = -1): VisibleIterator {
-    return new VisibleIterator(this.merged(since), lostRanges);
+  private visible(lostRanges: readonly LostRange[]): VisibleIterator {
+    return new VisibleIterator(this.merged(this.view.levels), lostRanges);
   }
 
-  private merged(since: number, probe?: CacheProbe): EntryIterator {
+  private scanOf(
+    levels: StoreView["levels"],
+    lostRanges: readonly LostRange[],
+    selection: Selection | undefined,
+  ): ScanIterator {
+    const probe = new CacheProbe();
+    probe.isOn = this.asksPageCache;
+    return new ScanIterator(this.merged(levels, probe, selection), lostRanges, probe, this.waits);
+  }
+
+  private merged(
+    levels: StoreView["levels"],
+    probe?: CacheProbe,
+    selection?: Selection,
+  ): EntryIterator {
     assert(this.waits.mayRead, "a snapshot is open while it is read");
-    const { active, frozen, levels } = this.view;
+    const { active, frozen } = this.view;
     const runs: EntryIterator[] = [active, ...frozen].map(
       (table) => new MemtableIterator(table, this.sequenceMax),
     );
-    const isNewer = ({ metadata }: Table): boolean => metadata.largestSequence > since;
-    for (const table of levels[0]!)
-      if (isNewer(table)) runs.push(new TableIterator(table, false, probe));
-    for (const level of levels.slice(1)) {
-      const tables = since < 0 ? level : level.filter(isNewer);
-      if (tables.length > 0) runs.push(new LevelIterator(tables, probe));
-    }
+    for (const table of levels[0]!) runs.push(new TableIterator(table, false, probe, selection));
+    for (const tables of levels.slice(1))
+      if (tables.length > 0) runs.push(new LevelIterator(tables, probe, selection));
     return new MergingIterator(runs);
   }
 

@@ -54,6 +54,7 @@ export { type ClusterIds, originIdOf } from "./fork.ts";
 export type { Installer, PendingTable } from "./ingest/ingestion.ts";
 export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
+export type { Selection } from "./table/block-summary.ts";
 export type { StorePorts } from "./store-ports.ts";
 export type { StoreRead } from "./read-path.ts";
 

@@ -15,6 +15,7 @@ import { LINKS } from "./link-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
+import { SUMMARIES } from "./summary-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
@@ -31,6 +32,7 @@ export type OwnRun =
   | "hasty operators"
   | "uneven copies"
   | "deletions"
+  | "summaries"
   | "mirrors"
   | "hot key"
   | "merging"
@@ -624,6 +626,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...MERGING,
   ...CACHES,
   ...STRONG,
+  ...SUMMARIES,
   ...LOAD,
   ...LARGE,
   ...LINKS,

@@ -30,6 +30,7 @@ import { MirrorRun } from "../support/mirror-run.ts";
 import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
 import { runStrong, runStrongCommands } from "../support/strong-run.ts";
+import { runSummaries } from "../support/summary-run.ts";
 import { runTold } from "../support/told-run.ts";
 import { runUneven } from "../support/uneven-run.ts";
 import type { OwnRun } from "./bugs.ts";
@@ -92,6 +93,7 @@ const OWN_RUNS = {
   "hasty operators": runHasty,
   "uneven copies": runUneven,
   deletions: runDeletions,
+  summaries: runSummaries,
   mirrors: (seed) => new MirrorRun(seed).run(),
   "hot key": runHotKey,
   merging: (seed) => new MergingRun(seed).run(),

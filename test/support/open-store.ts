@@ -1,5 +1,6 @@
 /** A store on any disk, with its data directory, the way a node composes it. */
 import { zstdCompression } from "../../src/bun/compression.ts";
+import { dueOfEntry } from "../../src/causality/retention.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { Disk } from "../../src/ports/disk.ts";
@@ -58,7 +59,7 @@ export async function openStore(
   options: StoreOptions = SMALL_OPTIONS,
 ): Promise<OpenStore> {
   const directory = DataDirectory.open(world.disk, world.clock, world.random, "test", 256);
-  const jobs = createStorageJobs(zstdCompression, world.retention ?? keepEverything);
+  const jobs = createStorageJobs(zstdCompression, world.retention ?? keepEverything, dueOfEntry);
   const workers = world.workers ?? new InlineWorkers(jobs, world.disk, world.clock);
   try {
     const store = await Store.open(

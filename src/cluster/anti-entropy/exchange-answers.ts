@@ -117,7 +117,7 @@ export class ExchangeAnswers {
     const range = { lower, upper: upper.length === 0 ? undefined : upper };
     using scan = new TreeScan(this.side, message, leaves, range);
     let sequenceMax = 0;
-    for (let visits = 0; scan.isValid; scan.next(), visits++) {
+    for (let visits = 0; await scan.hasEntry(); scan.next(), visits++) {
       const isLate = visits > 0 && clock.monoMs() >= deadlineMs;
       if (isLate || visits >= VISITS_MAX || !this.look(scan, asked, page, message)) break;
       if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;

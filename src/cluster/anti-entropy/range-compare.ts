@@ -119,7 +119,7 @@ export class RangeCompare {
     return this.scan(cursor, async (scan) => {
       const keys: Uint8Array[] = [];
       const words: number[] = [];
-      for (let visits = 0; scan.isValid; scan.next(), visits++) {
+      for (let visits = 0; await scan.hasEntry(); scan.next(), visits++) {
         if (visits >= VISITS_MAX || keys.length >= HASHES_MAX) break;
         const rest = this.slices.add(scan.valueLength);
         if (rest !== undefined) await rest;
@@ -252,14 +252,14 @@ export class RangeCompare {
   private fill(page: RecordPage, cursor: Uint8Array): Promise<Uint8Array | undefined> {
     return this.scan(cursor, async (scan) => {
       let sequenceMax = 0;
-      for (; scan.isValid; scan.next()) {
-        const { key, value } = scan;
+      for (; await scan.hasEntry(); scan.next()) {
         if (scan.isWanted) {
+          const { key, value } = scan;
           if (!page.hasRoomFor(key, value)) break;
           page.add(key.slice(), value.slice());
           sequenceMax = Math.max(sequenceMax, scan.sequence);
         }
-        const rest = this.slices.add(value.length);
+        const rest = this.slices.add(scan.valueLength);
         if (rest !== undefined) await rest;
       }
       const next = scan.isValid ? scan.key.slice() : undefined;

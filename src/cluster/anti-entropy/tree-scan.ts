@@ -1,10 +1,12 @@
 /**
  * The entries of one tree in key order: what a partition holds of the buckets with `n` copies, all of it or only what
- * falls into some leaves, from one snapshot. Whole buckets with another number of copies are jumped over.
+ * falls into some leaves, from one snapshot. Whole buckets with another number of copies are jumped over, and so
+ * are blocks without a key of the leaves.
  */
 import { EMPTY_BYTES, prefixSuccessor, startsWith } from "../../base/bytes.ts";
 import type { Leaves } from "../../merkle/merkle-exchange.ts";
 import { bucketNameOf } from "../../ring/partition.ts";
+import type { Selection } from "../../storage/store.ts";
 import type { TreeId } from "./exchange-codec.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
 import { PartitionScan } from "../keyspace/partition-scan.ts";
@@ -19,33 +21,41 @@ export class TreeScan extends PartitionScan {
   private readonly leaves: ReadonlySet<number> | undefined;
   /** Of the bucket that the scan is in. */
   private prefix: Uint8Array = EMPTY_BYTES;
+  private isBucketInTree = false;
 
   /** @param range of internal keys */
   constructor(side: ExchangeSide, tree: TreeId, leaves: Leaves, range: KeyRange) {
-    super(side.node.store, [tree.partition], range, false);
+    const wanted = leaves && new Set(leaves);
+    super(side.node.store, [tree.partition], range, false, wanted && blocksWith(wanted, side));
     this.side = side;
     this.tree = tree;
-    this.leaves = leaves && new Set(leaves);
-    this.begin(() => this.settle());
+    this.leaves = wanted;
   }
 
-  /** Does the entry fall into one of the leaves? */
+  /** Does the entry fall into one of the leaves? Another one may be outdated, and says only how far the scan is. */
   get isWanted(): boolean {
     return this.leaves === undefined || this.leaves.has(this.side.trees.leafOf(this.key));
   }
 
-  override next(): void {
-    super.next();
-    this.settle();
+  /** Comes to an entry of a bucket of this tree; the value of one that is wanted can then be read at once. */
+  override hasEntry(): boolean | Promise<boolean> {
+    while (this.iterator.isValid && !this.isInTree()) this.skipTo(prefixSuccessor(this.prefix)!); // it ends with 0x00
+    if (this.iterator.isPaused) return this.hasKey().then(() => this.hasEntry());
+    return this.iterator.isValid && (!this.isWanted || super.hasEntry());
   }
 
-  /** On an entry of a bucket of this tree. */
-  private settle(): void {
-    while (this.isValid && (this.prefix.length === 0 || !startsWith(this.key, this.prefix))) {
+  private isInTree(): boolean {
+    if (this.prefix.length === 0 || !startsWith(this.key, this.prefix)) {
       const name = bucketNameOf(this.key);
-      const prefix = this.key.slice(0, AROUND_NAME_BYTES + name.length);
-      if (this.side.node.copies.copiesOf(name) === this.tree.n) this.prefix = prefix;
-      else this.skipTo(prefixSuccessor(prefix)!); // it ends with 0x00
+      this.prefix = this.key.slice(0, AROUND_NAME_BYTES + name.length);
+      this.isBucketInTree = this.side.node.copies.copiesOf(name) === this.tree.n;
     }
+    return this.isBucketInTree;
   }
+}
+
+/** A key's leaf is the low bits of its tag in the block summaries (`merkle/entry-hash.ts`). */
+function blocksWith(leaves: ReadonlySet<number>, { trees }: ExchangeSide): Selection {
+  const leafMask = trees.leafCount - 1;
+  return { wants: () => true, wantsTag: (tag) => leaves.has(tag & leafMask) };
 }

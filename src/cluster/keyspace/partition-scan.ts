@@ -12,7 +12,13 @@
 import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
 import { HINT_KEY_MARK } from "../../causality/retention.ts";
 import { internalKeyOf } from "../../ring/partition.ts";
-import type { EntryIterator, ScanIterator, Snapshot, Store } from "../../storage/store.ts";
+import type {
+  EntryIterator,
+  ScanIterator,
+  Selection,
+  Snapshot,
+  Store,
+} from "../../storage/store.ts";
 import type { KeyRange } from "./key-scan.ts";
 
 /** Bucket names are ASCII letters, digits and a few signs, all between these. */
@@ -77,11 +83,21 @@ export class PartitionScan extends EntryScan<ScanIterator> {
   private readonly ranges: readonly Required<KeyRange>[];
   private rangeIndex = -1;
 
-  /** @param partitions in ascending order; `range` is of internal keys */
-  constructor(store: Store, partitions: readonly number[], range: KeyRange, isReverse: boolean) {
-    super(store, (snapshot) => snapshot.scan());
-    this.isReverse = isReverse;
+  /**
+   * @param partitions in ascending order; `range` is of internal keys
+   * @param wanted for a forward scan: the blocks that it needs (`ScanOptions` of storage)
+   */
+  constructor(
+    store: Store,
+    partitions: readonly number[],
+    range: KeyRange,
+    isReverse: boolean,
+    wanted?: Selection,
+  ) {
     const ranges = partitions.map((partition) => within(partition, range));
+    const selection = wanted && { ...wanted, upper: ranges.at(-1)?.upper ?? EMPTY_BYTES };
+    super(store, (snapshot) => snapshot.scan({ selection }));
+    this.isReverse = isReverse;
     this.ranges = isReverse ? ranges.reverse() : ranges;
     this.begin(() => this.leaveEndedRange());
   }

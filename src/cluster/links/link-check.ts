@@ -133,7 +133,7 @@ export class LinkCheck {
     const offeredBefore = this.counters.offered;
     do {
       const startMs = this.#node.clock.monoMs();
-      const turn = this.#look(kind, since, reached, after, offered);
+      const turn = await this.#look(kind, since, reached, after, offered);
       after = turn.after;
       const isLast = after.length === 0;
       const workMs = this.#node.clock.monoMs() - startMs;
@@ -171,18 +171,18 @@ export class LinkCheck {
   }
 
   /** One turn of the scan. `after` is the start of the next turn, and is empty at the end. */
-  #look(
+  async #look(
     kind: CheckKind,
     since: number,
     reached: number,
     after: Uint8Array,
     offered: Offered[],
-  ): { readonly after: Uint8Array; readonly bytes: number } {
+  ): Promise<{ readonly after: Uint8Array; readonly bytes: number }> {
     const { store, buckets } = this.#node;
     const { prefix } = buckets.get(this.#far.bucket);
     using scan = new ChangeScan(store, since, prefix, after);
     let bytes = 0;
-    for (let entries = 0; scan.isValid; entries++) {
+    for (let entries = 0; await scan.hasEntry(); entries++) {
       if (entries >= TURN_ENTRIES_MAX || bytes >= TURN_BYTES_MAX)
         return { after: scan.passed, bytes };
       bytes += scan.key.length + scan.valueLength;

@@ -1,7 +1,9 @@
 /**
  * One slice of a sweep: what in a piece of a partition has been dead for long enough, as copies that live on after the
- * slice.
+ * slice. The scan reads only blocks whose summaries say that something in them is due. It can therefore meet a dead
+ * record whose newer version lies in a skipped block, so a point read confirms each one.
  */
+import { equalBytes } from "../../base/bytes.ts";
 import { newestDot } from "../../causality/provenance.ts";
 import { deathOf } from "../../causality/retention.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
@@ -40,39 +42,56 @@ export interface DeadPage {
 }
 
 /**
- * Tells `due` of every record that is dead, or will be, and not for long enough. Throws `CorruptionError`, also where
- * some of the piece is lost.
+ * Tells `due` of every record that is dead, or will be, and not for long enough. Rejects with `CorruptionError`, also
+ * where some of the piece is lost.
  */
-export function readDead(
+export async function readDead(
   node: LocalNode,
   due: CollectionDue,
   partition: number,
   lower: Uint8Array,
-): DeadPage {
+): Promise<DeadPage> {
   const diedBeforeMs = node.nowMs() - node.config.gcDelayMs;
-  using scan = new PartitionScan(node.store, [partition], { lower, upper: undefined }, false);
-  const groups: DeadGroup[] = [];
-  let entries = 0;
-  let found = 0;
+  const isDue = (diedAtMs: number): boolean => {
+    if (diedAtMs >= diedBeforeMs) due.noteDeath(partition, diedAtMs);
+    return diedAtMs < diedBeforeMs;
+  };
+  const range = { lower, upper: undefined };
+  using scan = new PartitionScan(node.store, [partition], range, false, { wants: isDue });
+  const candidates: DeadRecord[] = [];
   let bytes = 0;
-  for (; scan.isValid; scan.next()) {
-    const isFull = entries >= SLICE_ENTRIES || bytes >= SLICE_BYTES || found >= COLLECT_KEYS_MAX;
-    if (isFull) return { groups, next: scan.key.slice(), bytes };
-    entries++;
+  for (let entries = 0; await scan.hasEntry(); scan.next(), entries++) {
+    const isFull = entries >= SLICE_ENTRIES || bytes >= SLICE_BYTES;
+    if (isFull || candidates.length >= COLLECT_KEYS_MAX) break;
     bytes += scan.key.length + scan.value.length;
-    const diedAtMs = deathOf(scan.value);
-    if (diedAtMs >= diedBeforeMs) {
-      due.noteDeath(partition, diedAtMs);
-      continue;
-    }
-    const internalKey = scan.key.slice();
-    const place = node.locate(internalKey);
-    found++;
+    if (isDue(deathOf(scan.value)))
+      candidates.push(deadRecord(scan.key.slice(), scan.value.slice()));
+  }
+  const next = scan.isValid ? scan.key.slice() : undefined;
+  await node.store.whenAllCached(candidates.map(({ internalKey }) => internalKey));
+  return {
+    groups: groupsOf(
+      node,
+      candidates.filter((dead) => isCurrent(node, dead)),
+    ),
+    next,
+    bytes,
+  };
+}
+
+function isCurrent({ store }: LocalNode, { internalKey, record }: DeadRecord): boolean {
+  const stored = store.get(internalKey);
+  return stored !== undefined && equalBytes(stored.value, record);
+}
+
+function groupsOf(node: LocalNode, records: readonly DeadRecord[]): DeadGroup[] {
+  const groups: DeadGroup[] = [];
+  for (const record of records) {
+    const place = node.locate(record.internalKey);
     const linkedBucket = isLinked(place) ? place.bucket.name : undefined;
-    const record = deadRecord(internalKey, scan.value.slice());
     groupOf(groups, node.view.copiesOf(place.bucket), linkedBucket).records.push(record);
   }
-  return { groups, next: undefined, bytes };
+  return groups;
 }
 
 function deadRecord(internalKey: Uint8Array, record: Uint8Array): DeadRecord {

@@ -1,7 +1,7 @@
 /**
  * Collection of deletions and expired values by all owners together (the two phases are those of Garage's `gc.rs`).
  *
- *   sweep     the first owner of a partition reads it when something in it is due, and finds what has been dead for
+ *   sweep     the first owner of a partition reads those of its blocks that are due, and finds what has been dead for
  *             longer than gc-delay
  *   phase 1   every owner in every active layout: do you hold exactly this? An owner that does not gets the state and
  *             is asked once more
@@ -165,7 +165,7 @@ export class TombstoneCollector {
     let lower: Uint8Array | undefined = EMPTY_BYTES;
     while (lower !== undefined && !this.looks.isStopped) {
       const startMs = clock.monoMs();
-      const page = readDead(node, this.due, partition, lower);
+      const page = await readDead(node, this.due, partition, lower);
       const workMs = clock.monoMs() - startMs;
       for (const group of page.groups) {
         const round = new CollectionRound(node, own, partition, group, others);

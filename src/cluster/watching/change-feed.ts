@@ -200,7 +200,7 @@ export class ChangeFeed implements RecordObserver {
     using scan = new ChangeScan(store, since, prefix, after);
     const news = new News(this.#node, scan);
     try {
-      for (; scan.isValid; scan.next()) {
+      for (; await scan.hasEntry(); scan.next()) {
         const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
         if (isFull && scan.passed.length > 0) break;
         if (scan.sequence > since) news.add(scan.key, scan.value, scan.sequence);

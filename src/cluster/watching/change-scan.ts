@@ -1,17 +1,18 @@
 /**
  * The keys of one bucket, or those of them that begin alike, over all partitions of the own store: newer entries, and
- * older ones that lie in the same tables.
+ * older ones that lie in the same blocks.
  */
 import { EMPTY_BYTES, compareBytes, concatBytes, startsWith } from "../../base/bytes.ts";
 import { internalKeyOf, partitionIn, PARTITION_COUNT_MAX } from "../../ring/partition.ts";
 import { EntryScan } from "../keyspace/partition-scan.ts";
-import type { Store } from "../../storage/store.ts";
+import type { ScanIterator, Store } from "../../storage/store.ts";
 
 const ZERO = new Uint8Array([0]);
 
-export class ChangeScan extends EntryScan {
+export class ChangeScan extends EntryScan<ScanIterator> {
   /** The last key that the scan has left behind; empty for none. */
   passed: Uint8Array = EMPTY_BYTES;
+  /** As `hasEntry` has found it. */
   isValid = false;
   private readonly prefix: Uint8Array;
 
@@ -20,38 +21,33 @@ export class ChangeScan extends EntryScan {
    * @param after an internal key behind which it begins; empty for none
    */
   constructor(store: Store, since: number, prefix: Uint8Array, after: Uint8Array) {
-    super(store, (snapshot) => snapshot.iteratorSince(since));
+    super(store, (snapshot) => snapshot.scanSince(since));
     this.prefix = prefix;
     const start =
       after.length === 0 ? internalKeyOf(0, prefix, EMPTY_BYTES) : concatBytes(after, ZERO);
-    this.begin(() => {
-      this.iterator.seek(start);
-      this.settle();
-    });
+    this.begin(() => this.iterator.seek(start));
   }
 
   next(): void {
     this.passed = this.key.slice();
     this.iterator.next();
-    this.settle();
   }
 
-  /** Jumps over what is none of ours, from partition to partition. */
-  private settle(): void {
-    const { iterator, prefix } = this;
-    for (;;) {
-      this.isValid = iterator.isValid;
-      if (!iterator.isValid) return;
-      const { key } = this;
-      const partition = partitionIn(key);
-      const start = internalKeyOf(partition, prefix, EMPTY_BYTES);
-      if (startsWith(key, start)) return;
-      const isBefore = compareBytes(key, start) < 0;
-      if (!isBefore && partition + 1 >= PARTITION_COUNT_MAX) {
-        this.isValid = false;
-        return;
-      }
-      iterator.seek(isBefore ? start : internalKeyOf(partition + 1, prefix, EMPTY_BYTES));
+  /**
+   * To be asked after each move. Jumps over other buckets, from partition to partition, and waits for the disk; without
+   * a promise where key and value can be read at once.
+   */
+  hasEntry(): boolean | Promise<boolean> {
+    const { iterator } = this;
+    for (this.isValid = false; iterator.isValid;) {
+      const partition = partitionIn(this.key);
+      const start = internalKeyOf(partition, this.prefix, EMPTY_BYTES);
+      this.isValid = startsWith(this.key, start);
+      if (this.isValid) return iterator.whenValueCached()?.then(() => true) ?? true;
+      const isBefore = compareBytes(this.key, start) < 0;
+      if (!isBefore && partition + 1 >= PARTITION_COUNT_MAX) return false;
+      iterator.seek(isBefore ? start : internalKeyOf(partition + 1, this.prefix, EMPTY_BYTES));
     }
+    return iterator.settle()?.then(() => this.hasEntry()) ?? false;
   }
 }

@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
 import { compareBytes } from "../../base/bytes.ts";
+import type { Selection } from "../table/block-summary.ts";
 import type { Table } from "../table/table.ts";
 import { TableIterator } from "../table/table-iterator.ts";
 import { EntryIterator } from "./entry-iterator.ts";
@@ -13,12 +14,14 @@ import type { CacheProbe } from "../cold/cache-probe.ts";
 export class LevelIterator extends EntryIterator {
   private readonly tables: readonly Table[];
   private readonly probe: CacheProbe | undefined;
+  private readonly selection: Selection | undefined;
   private openIndex = -1;
   private current: TableIterator | undefined;
 
   /** @param tables ascending and disjoint */
-  constructor(tables: readonly Table[], probe?: CacheProbe) {
+  constructor(tables: readonly Table[], probe?: CacheProbe, selection?: Selection) {
     super();
+    this.selection = selection;
     this.probe = probe;
     this.tables = tables;
   }
@@ -86,7 +89,7 @@ export class LevelIterator extends EntryIterator {
   private open(index: number): TableIterator {
     this.isValid = false;
     if (this.openIndex !== index || this.current === undefined) {
-      this.current = new TableIterator(this.tables[index]!, false, this.probe);
+      this.current = new TableIterator(this.tables[index]!, false, this.probe, this.selection);
       this.openIndex = index;
     }
     return this.current;

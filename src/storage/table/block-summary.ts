@@ -32,10 +32,12 @@ export const alwaysDue: DueOf = () => 0;
 
 /** The blocks that a scan needs. Both questions must be answered with yes for a block to be read. */
 export interface Selection {
-  /** Asked about tables, runs and blocks, with the earliest due time and the highest sequence of their entries. */
+  /** Asked about runs and blocks, with the earliest due time and the highest sequence of their entries. */
   wants(dueMs: number, sequenceMax: number): boolean;
   /** Asked about each key of a block; `undefined` wants every key. */
-  readonly wantsTag: ((tag: number) => boolean) | undefined;
+  readonly wantsTag?: (tag: number) => boolean;
+  /** The scan ends before this key, so no summary behind it is looked at. */
+  readonly upper?: Uint8Array;
 }
 
 const TAG_BYTES = 2;

@@ -19,6 +19,8 @@ import {
   type EntryKind,
   PUT_ENTRY,
 } from "../iterators/entry-iterator.ts";
+import { BlockSelector } from "./block-selector.ts";
+import type { Selection } from "./block-summary.ts";
 import { DecodedBlock } from "./decoded-block.ts";
 import { valueEndIn, valueStartIn } from "./block-stub.ts";
 import type { Table } from "./table.ts";
@@ -28,6 +30,7 @@ export class TableIterator extends EntryIterator {
   private readonly table: Table;
   private readonly isForMerge: boolean;
   private readonly probe: CacheProbe | undefined;
+  private readonly selector: BlockSelector | undefined;
   private readonly cursor = new BlockCursor();
   private readonly decoded = new DecodedBlock();
   private blockIndex = -1;
@@ -48,9 +51,11 @@ export class TableIterator extends EntryIterator {
    * @param isForMerge references to blobs are not followed, but are the values of entries of kind `BLOB_ENTRY`; large
    *   blocks are loaded whole at once
    * @param probe is asked before each block; where the block is cold, the iterator ends
+   * @param selection for forward moves only: blocks that it does not want may be skipped
    */
-  constructor(table: Table, isForMerge = false, probe?: CacheProbe) {
+  constructor(table: Table, isForMerge = false, probe?: CacheProbe, selection?: Selection) {
     super();
+    this.selector = selection && new BlockSelector(table, selection, probe);
     this.probe = probe;
     this.table = table;
     this.isForMerge = isForMerge;
@@ -95,6 +100,8 @@ export class TableIterator extends EntryIterator {
     if (this.isIndexCold(key, "find")) return this.end();
     const index = this.table.index.find(key);
     if (index < 0) return this.firstOfBlock(0);
+    const selected = this.selector?.from(index) ?? index;
+    if (selected !== index) return this.enter(selected);
     if (this.isDataCold(index)) return this.end();
     this.load(index);
     if (this.search(key)) this.takeFromCursor();
@@ -102,6 +109,7 @@ export class TableIterator extends EntryIterator {
   }
 
   seekBefore(key: Uint8Array): void {
+    assert(this.selector === undefined, "a scan with a selection moves forwards");
     if (this.isIndexCold(key, "findBefore")) return this.end();
     const index = this.table.index.findBefore(key);
     if (index < 0 || this.isDataCold(index)) return this.end();
@@ -132,7 +140,12 @@ export class TableIterator extends EntryIterator {
     else this.firstOfBlock(this.blockIndex + 1);
   }
 
+  /** Stands on the first entry of block `index`, or of the next selected one. */
   private firstOfBlock(index: number): void {
+    this.enter(this.selector?.from(index) ?? index);
+  }
+
+  private enter(index: number): void {
     if (index >= this.table.index.blockCount || this.isBlockCold(index)) return this.end();
     this.load(index);
     this.cursor.open(this.blockBytes, this.blockStart, this.blockEnd);

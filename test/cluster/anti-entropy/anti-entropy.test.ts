@@ -424,6 +424,9 @@ describe("anti-entropy: damage", () => {
         apply,
         snapshot,
         admit: (purpose) => store.admit(purpose),
+        whenCached: (key) => store.whenCached(key),
+        whenAllCached: (keys) => store.whenAllCached(keys),
+        whenPageCached: (page) => store.whenPageCached(page),
         whenDurable: (sequence) => store.whenDurable(sequence),
         reportDamage: (thrown) => store.reportDamage(thrown),
         get failure() {

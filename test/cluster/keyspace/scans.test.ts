@@ -20,7 +20,7 @@ test.each([
     snapshot: () => {
       open++;
       const iterator = () => ({ seek });
-      return { scan: iterator, iteratorSince: iterator, close: () => void open-- };
+      return { scan: iterator, scanSince: iterator, close: () => void open-- };
     },
     reportDamage: (thrown: unknown) => void reported.push(thrown),
   };

@@ -34,7 +34,7 @@ import { TableIterator } from "../../../src/storage/table/table-iterator.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 
 const PATH = fileName("table", 1);
-const ALL = { wants: () => true, wantsTag: undefined };
+const ALL = { wants: () => true };
 const MODES = ["map", "read"] as const;
 
 /** Captures the arrays that maps hand out, so that a bit can flip under a table that is already open. */
