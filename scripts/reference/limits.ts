@@ -1,4 +1,4 @@
-/** docs/limits.md. Each figure is the constant that the code enforces; a new limit needs a row here. */
+/** docs/limits.md. The figures come from the constants that the code enforces; a new limit needs a row here. */
 import * as workers from "../../src/adapters/workers/kv-namespace.ts";
 import { BUCKET_NAME } from "../../src/base/bucket-name.ts";
 import { SERIES_MAX } from "../../src/base/metrics.ts";
@@ -27,6 +27,7 @@ import { N_MAX } from "../../src/http/admin/bucket-routes.ts";
 import { BODY_BOUNDS } from "../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../src/http/exchange/key-path.ts";
 import { TRANSFERS_MAX, WATCHERS_MAX } from "../../src/http/exchange/services.ts";
+import { PLACE_BYTES } from "../../src/http/exchange/streams.ts";
 import * as admission from "../../src/http/gate/admission.ts";
 import { LIST_LIMIT_MAX } from "../../src/http/keys/list-routes.ts";
 import * as unstorage from "../../src/http/keys/unstorage-routes.ts";
@@ -90,6 +91,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(KNOBS.cacheBytes.default)} (\`cache-bytes\`)`, `a write to a further cache is ${problem("cache-full")}`],
   ],
   "HTTP requests": [
+    ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
     ["query parameters", String(http.queryParametersMax), BAD_REQUEST],
     ["`X-Causal-Context`", size(http.contextBytesMax), problem("bad-context")],
     ["`Content-Type`", size(headers.CONTENT_TYPE_LENGTH_MAX), BAD_REQUEST],
@@ -120,7 +122,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   "Load on one node": [
     ["requests that wait for [admission](operations.md#overloaded)", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, OVERLOADED],
-    ["exports and streamed listings at once", `${STREAMS_MAX}; half for one token`, OVERLOADED],
+    ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],

@@ -14,7 +14,7 @@ import type { Exchange } from "./exchange.ts";
 import { type AnswerPlaces, STREAMS_OF_TOKEN_MAX } from "../request/answer-places.ts";
 
 export const NDJSON_TYPE = "application/x-ndjson";
-const PLACE_BYTES = 4 * 1024 * 1024;
+export const PLACE_BYTES = 4 * 1024 * 1024;
 const SMALL_BYTES_MAX = 1024 * 1024;
 /** A text up to this goes out at once. */
 const WHOLE_BYTES_MAX = 128 * 1024;
