@@ -40,7 +40,7 @@ const PARTITION_COUNT = KNOBS.partitions.default;
 const LEVEL_GROWTH = 12;
 /** About one memtable under the memory limit. */
 const LEVEL_0_KEYS_MAX = 25_000;
-const SESSION_VALUE_BYTES = 32;
+const SESSION_VALUE = new Uint8Array(32);
 const WRITTEN_AGO_MS = 3_600_000;
 /** Less than the default `gc-delay`: only a node with a shorter one collects these keys. */
 const EXPIRED_AGO_MS = 60_000;
@@ -167,13 +167,8 @@ async function writeRecords(
   const hasher = new EntryHasher(secret, leafCount);
   const shape = shapeOf(keyCount);
   const buckets = [
-    { name: BUCKET, count: keyCount, valueBytes: VALUE_BYTES, isExpired },
-    {
-      name: SESSION_BUCKET,
-      count: SESSION_COUNT,
-      valueBytes: SESSION_VALUE_BYTES,
-      isExpired: true,
-    },
+    { name: BUCKET, count: keyCount, isExpired },
+    { name: SESSION_BUCKET, count: SESSION_COUNT, isExpired: true },
   ].map((bucket) => ({ ...bucket, keys: keysByPartition(bucket.name, bucket.count) }));
   const record = new ByteWriter(2 * VALUE_BYTES);
   const forests = Array.from({ length: PARTITION_COUNT }, () => new MerkleForest(leafCount));
@@ -188,9 +183,9 @@ async function writeRecords(
         const age = shape.findIndex(({ placeEnd }) => place < placeEnd);
         const sequence = age * levelSequences + ++written;
         const counter = firstCounter + sequence;
-        const payload = plainValue(counter, valueOf(key).subarray(0, bucket.valueBytes));
+        const value = bucket.name === BUCKET ? valueOf(key) : SESSION_VALUE;
         record.reset();
-        encodeSingle(record, actor, counter, { ...payload, expiresAtMs });
+        encodeSingle(record, actor, counter, { ...plainValue(counter, value), expiresAtMs });
         const internalKey = internalKeyOf(partition, prefix, keyOf(key));
         const bytes = record.view();
         tables.add(shape[age]!.level, internalKey, sequence, bytes);
