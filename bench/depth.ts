@@ -2,10 +2,11 @@
  * A node with far more data than memory: values of 1 KB, 512 MiB of memory, and a disk that gives 3,000 reads and
  * 125 MiB a second.
  *
- *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 3] [--patience 20]
+ *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 3] [--warmup 10] [--patience 20]
  *     [--expiry-gb-max 1] [--beside ../other-checkout] [--checkout ../other-checkout]
  *
  *   --rows            cold, heap, crash, collect, repair, fill, expiry, model, flush, warm; all by default
+ *   --warmup          seconds of cold reads before the first round
  *   --patience        seconds after which background work is not awaited any longer
  *   --expiry-gb-max   the largest store that expires as a whole: its keys take about a minute a GB to collect
  *   --beside          the version with which the warm rates are compared
@@ -39,6 +40,7 @@ const { values: options } = parseArgs({
     rows: { type: "string", default: ROWS.join(",") },
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "3" },
+    warmup: { type: "string", default: "10" },
     patience: { type: "string", default: "20" },
     "expiry-gb-max": { type: "string", default: "1" },
     beside: { type: "string" },
@@ -48,16 +50,17 @@ const { values: options } = parseArgs({
 const wanted = options.rows.split(",");
 const sizes = options.gb.split(",").map(Number);
 const [rounds, seconds] = [Number(options.rounds), Number(options.seconds)];
+const warmupSeconds = Number(options.warmup);
 const patienceMs = Number(options.patience) * 1000;
 if (wanted.some((name) => !ROWS.includes(name as RowName)))
   refuse(`Cannot measure the rows "${options.rows}": there are ${ROWS.join(", ")}`);
 if (!sizes.every((gb) => gb >= 0.01 && gb < 100))
   refuse(`Cannot build stores of "${options.gb}" GB: want sizes from 0.01 to below 100`);
-if (![rounds, seconds, patienceMs].every((number) => number > 0))
-  refuse("Cannot measure: want --rounds, --seconds and --patience above 0");
+if (![rounds, seconds, warmupSeconds, patienceMs].every((number) => number > 0))
+  refuse("Cannot measure: want --rounds, --seconds, --warmup and --patience above 0");
 
 const checkout = resolve(options.checkout);
-const setting: Setting = { limits: availableLimits(), rounds, seconds, patienceMs };
+const setting: Setting = { limits: availableLimits(), rounds, seconds, warmupSeconds, patienceMs };
 /** By the text of the row, then by column. */
 const table = new Map<string, Record<string, string>>();
 

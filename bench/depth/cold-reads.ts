@@ -12,8 +12,6 @@ import type { ServerProcess } from "./server-process.ts";
 
 const HOT_KEY = 0;
 const HOT_PAUSE_MS = 10;
-/** Before the first round code is compiled, and filters and indexes are read. */
-const WARMUP_ROUNDS = 2;
 
 export interface ColdRound {
   readonly rate: number;
@@ -43,11 +41,12 @@ export async function measureColdReads(
   const choose = uniform(new Prng("bench/depth"), store.keyCount);
   const own: ColdRound[] = [];
   const peer: ColdRound[] = [];
-  for (let round = 0; round < WARMUP_ROUNDS + setting.rounds; round++) {
-    own.push(await measureRound(readerOf(node), choose, setting.seconds));
-    if (kvrocks !== undefined) peer.push(await measureRound(kvrocks, choose, setting.seconds));
+  for (let round = 0; round <= setting.rounds; round++) {
+    const seconds = round === 0 ? setting.warmupSeconds : setting.seconds;
+    own.push(await measureRound(readerOf(node), choose, seconds));
+    if (kvrocks !== undefined) peer.push(await measureRound(kvrocks, choose, seconds));
   }
-  return { own: own.slice(WARMUP_ROUNDS), peer: peer.slice(WARMUP_ROUNDS) };
+  return { own: own.slice(1), peer: peer.slice(1) };
 }
 
 function readerOf(node: DepthNode): Reader {

@@ -19,6 +19,8 @@ export interface Setting {
   readonly rounds: number;
   /** The length of a round of load. */
   readonly seconds: number;
+  /** Cold reads before the first round, during which code is compiled and filters and indexes are read. */
+  readonly warmupSeconds: number;
   /** Background work that takes longer is not awaited, and its figure is marked as unfinished. */
   readonly patienceMs: number;
 }

@@ -9,7 +9,7 @@ import { eachKeyOnce } from "../../src/load/workload.ts";
 import { runThrough } from "../../bench/support/run-load.ts";
 
 const KEY_COUNT = 2000;
-const SETTING = { limits: [], rounds: 1, seconds: 1, patienceMs: 10_000 };
+const SETTING = { limits: [], rounds: 1, seconds: 1, warmupSeconds: 1, patienceMs: 10_000 };
 
 test("a node serves every key of a built store, and loads its Merkle trees", async () => {
   using store = await BuiltStore.build(THIS_CHECKOUT, { keyCount: KEY_COUNT, isExpired: false });
