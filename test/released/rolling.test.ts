@@ -1,0 +1,110 @@
+/** A rolling upgrade from each release, with the released programs themselves and SSTables that they wrote. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { readdirSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
+import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
+import { untilAllUp } from "../support/cluster-eyes.ts";
+import { ROOT } from "../support/pages.ts";
+import { checkOut, hasHistoryOf } from "./program.ts";
+import { RELEASES } from "./releases.ts";
+
+setDefaultTimeout(120_000);
+
+const KEYS = 40;
+const VERSION_AT = 8;
+const ARGS = ["--partitions", "16", "--memtable-bytes", "16KiB"];
+
+function tableVersionsIn(directory) {
+  const names = readdirSync(directory).filter((name) => name.endsWith(".sst"));
+  const footers = names.map((name) => readFileSync(join(directory, name)).subarray(-FOOTER_BYTES));
+  return [...new Set(footers.map((footer) => footer.readUInt16LE(VERSION_AT)))];
+}
+
+/** Each round writes some keys anew and deletes one; the others stay in the tables of earlier rounds. */
+class Keys {
+  #values = new Map();
+  #round = 0;
+
+  constructor(cluster) {
+    this.cluster = cluster;
+  }
+
+  async write(index) {
+    const round = this.#round++;
+    for (let at = round * 5; at < round * 5 + KEYS; at++) {
+      const body = at % KEYS === round ? undefined : `${round}-${at}-`.padEnd(1000, "v");
+      const method = body === undefined ? "DELETE" : "PUT";
+      const response = await this.#ask(index, at, { method, body });
+      expect([response.status, await response.text()]).toEqual([204, ""]);
+      this.#values.set(at, body);
+    }
+  }
+
+  async expectAll(index) {
+    for (const [at, value] of this.#values) {
+      const response = await this.#ask(index, at, {});
+      const text = await response.text();
+      expect([at, response.status === 404 ? undefined : text]).toEqual([at, value]);
+    }
+  }
+
+  #ask(index, at, init) {
+    const headers = { "X-Consistency": "ALL" };
+    return fetch(this.cluster.key(index, "b", `k${at}`), { ...init, headers });
+  }
+}
+
+async function compact(cluster, index) {
+  const url = cluster.url(index);
+  const { id } = await (await fetch(`${url}/v1/admin/compact`, { method: "POST" })).json();
+  const stateOf = async () => (await (await fetch(`${url}/v1/admin/jobs/${id}`)).json()).state;
+  while ((await stateOf()) === "running") await Bun.sleep(20);
+  expect(await stateOf()).toBe("done");
+}
+
+for (const release of RELEASES.map((path) => basename(path)))
+  test.skipIf(!hasHistoryOf(release))(
+    `a cluster of ${release} is upgraded node by node, and compaction upgrades its tables (needs the repository's history)`,
+    () =>
+      withDirectory(async (directory) => {
+        const released = await checkOut(release, join(directory, "released"));
+        const programs = [released, released, released];
+        const options = { args: ARGS, checkoutOf: (index) => programs[index] };
+        const cluster = await ClusterProcess.start(3, directory, options);
+        const keys = new Keys(cluster);
+        const runAs = async (index, program, args = []) => {
+          await cluster.kill(index, "SIGTERM");
+          if (programs[index] === released)
+            expect(tableVersionsIn(cluster.dataDir(index))).toEqual([1]);
+          programs[index] = program;
+          await cluster.restart(index, args);
+          await untilAllUp(cluster);
+          await keys.write(index);
+          await keys.expectAll(index);
+        };
+        try {
+          await untilAllUp(cluster);
+          await keys.write(0);
+
+          // With the old table version the way back stays open.
+          await runAs(0, ROOT, ["--table-version", "1"]);
+          await compact(cluster, 0);
+          await runAs(0, released);
+
+          for (const index of [0, 1, 2]) await runAs(index, ROOT);
+          await compact(cluster, 2);
+          await keys.expectAll(2);
+          await cluster.kill(2, "SIGTERM");
+          expect(tableVersionsIn(cluster.dataDir(2))).toEqual([2]);
+          programs[2] = released;
+          await expect(cluster.restart(2)).rejects.toThrow("ended with");
+          programs[2] = ROOT;
+          await cluster.restart(2);
+          await untilAllUp(cluster);
+          await keys.expectAll(2);
+        } finally {
+          await cluster.stop();
+        }
+      }),
+  );
