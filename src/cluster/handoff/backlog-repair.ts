@@ -39,7 +39,7 @@ export class BacklogRepair {
     return this.#backlogs.has(target);
   }
 
-  /** False for a key that this node does not own: its trees do not have the write. */
+  /** Returns false for a key that this node does not replicate, because its trees do not have the write. */
   note(target: NodeId, internalKey: Uint8Array): boolean {
     const place = this.#node.locate(internalKey);
     if (!this.#node.isOwner(place)) return false;
@@ -57,7 +57,7 @@ export class BacklogRepair {
     this.#backlogs.delete(target);
   }
 
-  /** Ends at the first partition that fails; the next call goes on with what is left. */
+  /** Stops at the first partition that fails. The next call continues with the remaining ones. */
   async push(target: NodeId): Promise<void> {
     const backlog = this.#backlogs.get(target);
     if (backlog === undefined) return;

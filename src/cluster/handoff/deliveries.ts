@@ -1,4 +1,7 @@
-/** What all deliveries of a node share: how much may be under way, what it has come to, and the way to an owner. */
+/**
+ * The state that all hint deliveries of a node share: the limit on records in flight, the counters, and the sending
+ * itself.
+ */
 import { Semaphore } from "../../base/semaphore.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -16,15 +19,15 @@ const AWAITED_FOR_MS = 2000;
 /** For the metrics. */
 export class HandoffCounters {
   delivered = 0;
-  /** Given to the owners, because the target is none any more. */
+  /** Delivered to the key's current replicas, because the target is no longer one. */
   rerouted = 0;
   /** Attempts without an acknowledgement. */
   failed = 0;
   /** Keys that a target which was up did not acknowledge. */
   unacknowledged = 0;
-  /** Of those, sent again with success. */
+  /** Unacknowledged keys that were resent successfully. */
   resent = 0;
-  /** Of those, not kept for want of room. */
+  /** Unacknowledged keys that were dropped at the limit. */
   forgotten = 0;
 }
 
@@ -49,7 +52,7 @@ export class Deliveries {
     return this.node.clock.monoMs() - (this.askedMs.get(target) ?? -Infinity) < AWAITED_FOR_MS;
   }
 
-  /** To any node, this one included. */
+  /** Sends to any node, including this one. */
   async send(to: NodeId, message: MergeMessage): Promise<PeerReply> {
     const { node } = this;
     if (to === node.id) return takeState(node, message, node.id);
@@ -60,7 +63,7 @@ export class Deliveries {
   ownersOf(internalKey: Uint8Array): readonly NodeId[] {
     const { node } = this;
     const { view } = node;
-    // A removed node is an owner until the layout that names it has retired, and never comes back.
+    // A removed node stays a replica until its layout has retired, but never returns.
     return view.holdersOf(node.locate(internalKey)).filter((id) => !view.state.removed.has(id));
   }
 }

@@ -1,16 +1,16 @@
 /**
- * The delivery to one target: everything that is held for it, then the keys it did not acknowledge.
+ * Delivers to one target all hints that are held for it, and then the keys that it did not acknowledge.
  *
- *   pass     hints in key order, page by page: send, wait for the acknowledgement, remove
- *            a target that does not answer or has no room ends the pass; a single hint that is refused does not
- *   after    nothing left: the end. Otherwise another pass, after a pause that doubles while passes fail
+ *   pass     Go through the hints in key order, page by page: send, wait for the acknowledgement, remove.
+ *            A target that does not respond or is full ends the pass, but a single refused hint does not.
+ *   after    Stop if nothing is left. Otherwise start another pass, after a pause that doubles while passes fail.
  *
- * A `SendWindow` bounds what is in flight. It is the only limit while the target waits for its hints before it serves;
- * a target that serves gets them at `BYTES_PER_SECOND`.
+ * A `SendWindow` bounds the records in flight. It is the only limit while the target waits for its hints before it
+ * serves. A serving target gets them at `BYTES_PER_SECOND`.
  *
- * A hint goes to its target as long as that owns the key, else to all owners, and is removed when a majority of those
- * has it. It is removed only when it is acknowledged and still what was sent, so neither a crash nor a concurrent write
- * loses anything; delivering twice is harmless.
+ * A hint goes to its target as long as that is a replica of the key. Otherwise it goes to all replicas, and is removed
+ * when a majority has it. A hint is removed only if it is acknowledged and unchanged, so neither a crash nor a
+ * concurrent write loses data. Delivering it twice is harmless.
  */
 import { CorruptionError, type ErrorCode, HutchError, messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -30,18 +30,18 @@ import {
   type SideEntry,
 } from "../peers/peer-messages.ts";
 
-/** To one target that serves, from all nodes together. */
+/** The rate to one serving target, from all nodes together. */
 const BYTES_PER_SECOND = 1024 * 1024;
 const PAGE_HINTS = 128;
-/** Unacknowledged keys of one pass. */
+/** The maximum number of unacknowledged keys in one pass. */
 const PASS_KEYS = 4096;
-/** Between pages while hints for the target are being written: their writers find it in trouble. */
+/** The pause between pages while new hints are being stored for the target, which shows that it is in trouble. */
 const SUSPEND_MS = 1000;
 const PAUSE_MS = 100;
 const BACKOFF_MS_MAX = 30_000;
 const AWAITED_BACKOFF_MS_MAX = 1000;
 
-/** `busy`: nothing more should be sent now. `refused`: this one was not taken. */
+/** `busy`: nothing more should be sent now. `refused`: only this record was rejected. */
 type Outcome = "stored" | "busy" | "refused";
 
 export class HintSender {
@@ -57,7 +57,7 @@ export class HintSender {
   private senders: { readonly view: ClusterView; readonly count: number } | undefined;
   private failures = 0;
   private isStopped = false;
-  /** Within a pass: it was told to stop sending. */
+  /** The target has told the sender to stop for this pass. */
   private isBusy = false;
   private refusedCount = 0;
 
@@ -70,7 +70,7 @@ export class HintSender {
     void this.run();
   }
 
-  /** Nothing is sent or removed after this; what is under way may still arrive. */
+  /** Nothing is sent or removed after this call, but records in flight may still arrive. */
   stop(): void {
     this.isStopped = true;
     this.wake();
@@ -173,7 +173,7 @@ export class HintSender {
     this.flights.add(flight);
   }
 
-  /** All that may hold hints for the target send at the same time. */
+  /** All nodes that may hold hints for the target send at the same time, and share the rate. */
   private bytesPerSecond(): number {
     const { view } = this.shared.node;
     if (this.senders?.view !== view) {
@@ -205,7 +205,7 @@ export class HintSender {
     else this.refusedCount++;
   }
 
-  /** The target, or in its stead all owners. A target that is up and in no layout we know is in a later one. */
+  /** The target, or else all replicas of the key. A target that is up but in no known layout is in a later one. */
   private recipientsOf(internalKey: Uint8Array): readonly NodeId[] {
     const { view } = this.shared.node;
     if (!view.planned.has(this.target) && view.isUp(this.target)) return [this.target];
@@ -240,7 +240,7 @@ export class HintSender {
     }
   }
 
-  /** The window alone limits these: the target serves, and is out of date until it has them. */
+  /** Only the window limits these keys, because the target is serving and is stale until it has them. */
   private async resendUnacknowledged(): Promise<void> {
     const { node, unacknowledged } = this.shared;
     await Promise.all(this.flights);
@@ -277,7 +277,7 @@ export class HintSender {
   }
 }
 
-/** `stored` is the target's word that it is as safe as its fsync mode promises; more than that no write gets. */
+/** `stored` means that the record is as durable as the target's fsync mode allows, which is all that any write gets. */
 function outcomeOf(reply: PeerReply): Outcome {
   if (reply.kind === "stored") return "stored";
   return reply.kind === "failed" ? outcomeOfError(reply.code) : "refused";
@@ -296,8 +296,8 @@ const BUSY_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ]);
 
 /**
- * What this node holds of the key now, as a copy: its own, or as a fallback that of its hints. Damaged: nothing, and
- * the target has to be repaired.
+ * A copy of this node's current record of the key, from its replica or, on a fallback node, from its hints. If that is
+ * damaged, it returns `undefined` and marks the target for repair.
  */
 export function currentRecord(
   { store, hints }: LocalNode,

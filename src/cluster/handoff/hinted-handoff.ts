@@ -1,17 +1,17 @@
 /**
- * Hinted handoff (Dynamo, section 4.6): when a node is back it gets the writes that others kept for it.
+ * Hinted handoff (Dynamo, section 4.6): a returning node gets the writes that other nodes have stored for it.
  *
  *   down   -> hints are stored for it (`hint-store.ts`); keys that it had left unacknowledged become hints too
- *   up     -> after `hintReplayDelayMs`, give or take 20 %, a `HintSender` delivers until nothing is left; at once
- *          where the target is syncing and asks for them
- *   gone   -> no longer in the layout: its hints go to the owners of their keys
+ *   up     -> after `hintReplayDelayMs`, give or take 20 %, a `HintSender` delivers until nothing is left; it starts at
+ *             once if the target is syncing and asks for them
+ *   gone   -> it is no longer in the layout, and its hints go to the replicas of their keys
  *
- * What is held is known from the start, without a request coming by; a look each second finds whatever has changed.
+ * The stored hints are known from startup, without any request, and a check every second finds all changes.
  *
- * A returning node asks every other one whether it holds hints for it, and serves when nobody does. A hint that is
- * still on its way then, sent in the belief that its last life is down, would be missed. So the answer is also a
- * promise: from then on such a hint is not admitted, and its sender, who gets no acknowledgement, learns that the node
- * is alive.
+ * A returning node asks every other node whether it holds hints for it, and serves when none does. It would miss a hint
+ * that is still in flight at that time, from a sender that considers its previous incarnation down. The response is
+ * therefore also a promise: from then on the node rejects such a hint, and the sender gets no acknowledgement and
+ * learns that the target is alive.
  */
 import { ageSeconds, defineCounters } from "../../base/counters.ts";
 import type { Mechanism } from "../node/mechanism.ts";
@@ -33,7 +33,7 @@ import { hintKey } from "../hints/hint-format.ts";
 const LOOK_MS = 1000;
 const CHUNK_KEYS = 128;
 
-/** A target that may be sent to. */
+/** A target that is up, so that hints may be sent to it. */
 interface Appearance {
   readonly generation: number;
   readonly dueMs: number;
@@ -48,11 +48,11 @@ export class HintedHandoff implements Mechanism {
   private readonly unacknowledged: UnacknowledgedKeys;
   private readonly backlog: BacklogRepair;
   private readonly appearances = new Map<NodeId, Appearance>();
-  /** Incarnations that said themselves that they are alive; one entry for each node of the cluster. */
+  /** The incarnations that have reported themselves alive; one entry for each node of the cluster. */
   private readonly alive = new Map<NodeId, number>();
-  /** What had been lost of each target's hints when it asked last: a repair that it reports began after that. */
+  /** The losses of each target when it last asked. A repair that it reports began after these. */
   private readonly lossesTold = new Map<NodeId, number>();
-  /** Targets with a sweep, a conversion or the repair of a backlog under way. */
+  /** Targets with a sweep, a conversion or the repair of a backlog in progress. */
   private readonly housekeeping = new Set<NodeId>();
   private readonly looks: Routine;
 
@@ -73,7 +73,7 @@ export class HintedHandoff implements Mechanism {
     this.looks.start();
   }
 
-  /** Harmless when nothing has. */
+  /** It is safe to call this when nothing has changed. */
   viewChanged(): void {
     if (this.looks.isStopped) return;
     for (const target of new Set([...this.hints.targets(), ...this.unacknowledged.targets()]))
@@ -85,7 +85,7 @@ export class HintedHandoff implements Mechanism {
     for (const target of [...this.appearances.keys()]) this.disappear(target);
   }
 
-  /** `from` is alive in this incarnation and asks what it has missed. */
+  /** Responds to `from`, which is alive in this incarnation and asks whether hints are held for it. */
   answerHeld(from: NodeId, incarnation: number, lastGeneration = 0): HintsHeldReply {
     if (incarnation > (this.alive.get(from) ?? -1)) this.alive.set(from, incarnation);
     const { needsRepair } = this.hints;
@@ -107,20 +107,20 @@ export class HintedHandoff implements Mechanism {
     this.deliveries.noteAsked(target);
   }
 
-  /** `from` has fetched from the others what it lacked when it asked last; what was lost since keeps its mark. */
+  /** Records that `from` has repaired the losses from before its last request. Later losses keep the mark. */
   async repaired(from: NodeId): Promise<void> {
     const { needsRepair } = this.hints;
     await needsRepair.clear(from, this.lossesTold.get(from) ?? needsRepair.lossesOf(from));
   }
 
-  /** May a hint be taken from somebody whose last news of `target` is `targetIncarnation`? */
+  /** True if a hint may be accepted from a sender whose last known incarnation of `target` is `targetIncarnation`. */
   admits(target: NodeId, targetIncarnation: number): boolean {
     if ((this.alive.get(target) ?? -1) > targetIncarnation) return false;
     const view = this.node.view;
     return !view.isUp(target) || view.incarnationOf(target) <= targetIncarnation;
   }
 
-  /** `target` is up and did not acknowledge this key: no hint, another attempt. */
+  /** `target` is up and did not acknowledge this key, so the key gets another attempt instead of a hint. */
   private noteUnacknowledged(target: NodeId, internalKey: Uint8Array): void {
     if (this.looks.isStopped) return;
     this.deliveries.counters.unacknowledged++;
@@ -174,7 +174,7 @@ export class HintedHandoff implements Mechanism {
     this.keepHouse(target, async () => {
       await this.backlog.push(target);
       if (this.backlog.has(target) || !needsRepair.isOnlyBacklog(target)) return;
-      // The count of losses begins anew, so a repair that the target reports later covers none of them.
+      // The count of losses restarts, so a repair that the target reports later covers none of them.
       this.lossesTold.set(target, 0);
       await needsRepair.clear(target, needsRepair.lossesOf(target));
     });
@@ -196,7 +196,7 @@ export class HintedHandoff implements Mechanism {
     return view.isUp(target) || (this.alive.get(target) ?? -1) > view.incarnationOf(target);
   }
 
-  /** A target that is syncing serves nobody until it has its hints, so it is not left to settle first. */
+  /** A syncing target does not serve until it has its hints, so the delivery starts without the delay. */
   private appear(target: NodeId): void {
     const known = this.appearanceOf(target);
     if (known.sender !== undefined) return;
@@ -205,7 +205,7 @@ export class HintedHandoff implements Mechanism {
     known.sender = new HintSender(this.deliveries, target, () => (known.sender = undefined));
   }
 
-  /** A new life of the target is a new appearance: it does not wait for the failures of the one before. */
+  /** A new generation of the target starts afresh, without the backoff of the previous one. */
   private appearanceOf(target: NodeId): Appearance {
     const incarnation = this.node.view.incarnationOf(target);
     const generation = generationOf(Math.max(this.alive.get(target) ?? 0, incarnation));
@@ -228,7 +228,7 @@ export class HintedHandoff implements Mechanism {
     this.appearances.delete(target);
   }
 
-  /** The target went down: now what it left unacknowledged is kept like everything else for it. */
+  /** Converts the unacknowledged keys of a target that has gone down into hints. */
   private async hintUnacknowledged(target: NodeId): Promise<void> {
     for (;;) {
       const keys = this.unacknowledged.first(target, CHUNK_KEYS);
@@ -238,7 +238,7 @@ export class HintedHandoff implements Mechanism {
         const record = currentRecord(this.node, target, internalKey);
         const batch = new WriteBatch();
         if (record !== undefined) this.hints.addTo(batch, target, internalKey, record, undefined);
-        // Empty where the hint was refused: then the target is marked instead.
+        // The batch is empty if the hint was refused, and the target is then marked instead.
         if (batch.count > 0) await this.hints.apply(batch);
         this.unacknowledged.settle(target, internalKey);
       });
@@ -246,7 +246,7 @@ export class HintedHandoff implements Mechanism {
     }
   }
 
-  /** One at a time for each target; what fails is tried again at the next look. */
+  /** Runs one task at a time for each target. A failed task is retried at the next check. */
   private keepHouse(target: NodeId, work: () => Promise<void>): void {
     if (this.looks.isStopped || this.housekeeping.has(target)) return;
     this.housekeeping.add(target);

@@ -11,7 +11,7 @@ import type { Clock } from "../../ports/clock.ts";
 
 export const WINDOW_COUNT_MIN = 4;
 export const WINDOW_COUNT_MAX = 512;
-/** A larger record travels alone. */
+/** A larger record is sent alone. */
 export const WINDOW_BYTES_MAX = 1024 * 1024;
 const QUEUE_MS_MAX = 50;
 
@@ -53,7 +53,7 @@ export class SendWindow {
     }
   }
 
-  /** The target is in trouble, and earlier measurements say nothing about it. */
+  /** Resets the window, because the target is in trouble and earlier measurements no longer apply. */
   reset(): void {
     this.#countMax = WINDOW_COUNT_MIN;
     this.#quickestMs = Infinity;

@@ -1,6 +1,6 @@
 /**
- * Keys that a node which is up did not acknowledge in time. Storing hints for it would add load where there is too much
- * already, so only the keys are kept, in memory: what it gets later is the state of that time. At most
+ * The keys that a node which is up did not acknowledge in time. Storing hints would add load to an overloaded cluster,
+ * so only the keys are kept, in memory, and the node later gets their current state. There are at most
  * `UNACKNOWLEDGED_KEYS_MAX` for all nodes together.
  */
 import { hex } from "../../base/bytes.ts";
@@ -23,7 +23,7 @@ export class UnacknowledgedKeys {
     return this.byTarget.get(target)?.size ?? 0;
   }
 
-  /** False where there is no room. */
+  /** Returns false at the limit. */
   note(target: NodeId, internalKey: Uint8Array): boolean {
     const text = hex(internalKey);
     const keys = this.byTarget.get(target) ?? new SlotMap<string, Uint8Array>();
@@ -42,7 +42,10 @@ export class UnacknowledgedKeys {
     return keys === undefined ? [] : [...keys.values().take(countMax)];
   }
 
-  /** The target has what the key held after it was noted: `internalKey` is the very copy that `first` gave. */
+  /**
+   * Records that the target has a state from after the key was noted. `internalKey` must be the same object that
+   * `first` returned.
+   */
   settle(target: NodeId, internalKey: Uint8Array): void {
     const keys = this.byTarget.get(target);
     const text = hex(internalKey);

@@ -1,22 +1,25 @@
-/** How many hints are held for whom: kept in memory, made from the store at start, moved with each batch. */
+/**
+ * The number and size of the hints for each target. They are kept in memory, loaded from the store at startup, and
+ * updated with each batch.
+ */
 import type { NodeId } from "../../gossip/member.ts";
 
-/** One target's. An account stays when it is empty: there are as many as nodes that ever had a hint here. */
+/** The account of one target. An empty account stays, so there is one for each node that ever had a hint here. */
 export class HintAccount {
   count = 0;
-  /** Keys and values. */
+  /** The size of keys and values. */
   bytes = 0;
   /** No hint was stored before it, Unix ms; `Infinity` with none. */
   oldestMs = Infinity;
   /** No hint was stored after it, Unix ms; 0 with none. */
   newestMs = 0;
-  /** Is a hint of `oldestMs` known to be there still? Removing one makes it a bound until the next sweep. */
+  /** True if a hint of `oldestMs` still exists. After a removal, `oldestMs` is only a bound until the next sweep. */
   isOldestExact = true;
   /** When it was last swept. */
   sweptMonoMs = -Infinity;
-  /** Hints stored since the start; where it stands still nobody adds. */
+  /** The number of hints stored since the start. It shows whether hints are still being added. */
   additions = 0;
-  /** Moves on when the account is closed: what was under way then must not be undone in the next. */
+  /** Incremented when the account is reset, so that earlier batches are not undone in the new era. */
   era = 0;
 }
 
@@ -31,21 +34,21 @@ export class HintAccounts {
     return account;
   }
 
-  /** Those that have hints here. */
+  /** The nodes for which hints are held. */
   targets(): NodeId[] {
     const held: NodeId[] = [];
     for (const [target, { count }] of this.accounts) if (count > 0) held.push(target);
     return held;
   }
 
-  /** No hint of anybody was stored after it. */
+  /** No hint for any target was stored after this time. */
   get newestMs(): number {
     let newestMs = 0;
     for (const account of this.accounts.values()) newestMs = Math.max(newestMs, account.newestMs);
     return newestMs;
   }
 
-  /** @returns what takes it back, if the batch is taken back */
+  /** @returns the undo function, for a batch that is rolled back */
   stored(account: HintAccount, count: number, bytes: number, storedAtMs: number): () => void {
     const undo = this.undoOf(account, count, bytes);
     this.change(account, count, bytes);
@@ -55,7 +58,7 @@ export class HintAccounts {
     return undo;
   }
 
-  /** @returns what takes it back, if the batch is taken back */
+  /** @returns the undo function, for a batch that is rolled back */
   removed(account: HintAccount, bytes: number): () => void {
     // Damage at the start may have hidden it from the count.
     const counted = Math.min(1, account.count);

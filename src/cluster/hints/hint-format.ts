@@ -1,6 +1,6 @@
 /**
- * The bytes of a hint: a copy of a key's state that this node keeps for `target` until the target has it (Dynamo,
- * section 4.6).
+ * The encoding of a hint: the state of a key that this node keeps for `target` until the target has it (Dynamo, section
+ * 4.6).
  *
  *   key     +---------------+--------+----------+------------------------------+
  *           | partition 0 2 | 0x03 1 | target 8 | internal key of the record   |
@@ -10,10 +10,10 @@
  *           +-----+----------------------+----------+----------------------------+---------------------+
  *                                          v = varint, key and value = varint length and bytes
  *
- * All hints of a node are one range of its store, all hints for a target one range in that, in key order. Targets are
- * node ids, never addresses. `stored at` is that of the oldest state merged into the hint: what must not be delivered
- * any more after the time to live is that one. A side is the memory of an `Idempotency-Key`; there is one for each such
- * write.
+ * All hints of a node are one range of its store, and the hints for one target are one range within it, in key order.
+ * Targets are node ids, never addresses. `stored at` is the time of the oldest state that was merged into the hint,
+ * because that state determines when the hint expires. A side is the entry of an `Idempotency-Key`, and there is one
+ * for each such write.
  */
 import { readU32 } from "../../base/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -33,7 +33,9 @@ const STORED_AT_AT = 1;
 const MARK_AT = 2;
 const TARGET_AT = 3;
 const INTERNAL_KEY_AT = TARGET_AT + NODE_ID_BYTES;
-/** Of one key within one outage; an older one is forgotten, and with it that a retry of its write is a retry. */
+/**
+ * The limit for one key within one outage. An older entry is dropped, and a retry of its write is then not recognised.
+ */
 export const SIDES_MAX = 16;
 
 const HINT = struct({
@@ -46,10 +48,10 @@ const HINT = struct({
 export type Hint = ValueOf<typeof HINT>;
 const FORMAT = message(HINT, VERSION);
 
-/** A hint as it lies in the store; owns its bytes. */
+/** A hint as it is stored. It owns its bytes. */
 export interface StoredHint {
   readonly internalKey: Uint8Array;
-  /** It is shown to remove the hint. */
+  /** `remove` compares this value with the stored one. */
   readonly value: Uint8Array;
   /** Views on `value`. */
   readonly hint: Hint;
@@ -66,14 +68,14 @@ export function hintKey(target: NodeId, internalKey: Uint8Array): Uint8Array {
   return key;
 }
 
-/** Of an encoded hint, without reading the rest. */
+/** The `stored at` of an encoded hint, without decoding the rest. */
 export function storedAtMsOf(value: Uint8Array): number {
   return readU32(value, STORED_AT_AT + 4) * 4294967296 + readU32(value, STORED_AT_AT);
 }
 
 export const encodeHint = (hint: Hint): Uint8Array => FORMAT.encode(hint);
 
-/** Throws `CorruptionError`: only our own store holds hints. */
+/** Throws `CorruptionError`, because hints come only from the local store. */
 export function decodeHint(value: Uint8Array): Hint {
   try {
     return FORMAT.decode(value);
@@ -82,7 +84,7 @@ export function decodeHint(value: Uint8Array): Hint {
   }
 }
 
-/** Both states in one hint. The receiver collapses where its bucket wants that; here nothing is thrown away. */
+/** Merges two hints. Nothing is dropped here; the receiver applies last-writer-wins if its bucket asks for that. */
 export function mergeHints(before: Hint, after: Hint): Hint {
   return {
     storedAtMs: Math.min(before.storedAtMs, after.storedAtMs),

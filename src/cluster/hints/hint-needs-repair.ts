@@ -1,9 +1,9 @@
 /**
- * For whom hints were lost: dropped, refused, or unreadable. Such a target has to be repaired before its word counts,
- * so the mark outlives restarts.
+ * Marks the targets whose hints were dropped, refused or unreadable. Such a target has to be repaired before its
+ * responses count, so the mark survives restarts.
  *
- * In memory each mark counts its losses, so that a repair clears only what had been lost when it began. At most one
- * entry for each node of the cluster.
+ * In memory, each mark counts its losses, so that a repair clears only the losses from before it began. There is at
+ * most one entry for each node of the cluster.
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -26,13 +26,13 @@ export class NeedsRepair {
   private readonly store: Store;
   private readonly clock: Clock;
   private readonly logger: Logger;
-  /** Losses of each marked target since the start, the mark that was found then counting as one. */
+  /** The losses of each marked target since the start. A mark that was found at startup counts as one. */
   private readonly losses = new Map<NodeId, number>();
-  /** Targets whose losses are all `BACKLOG_LOSS`, and of this life. */
+  /** Targets whose losses are all `BACKLOG_LOSS`, and happened in this process. */
   private readonly onlyBacklog = new Set<NodeId>();
-  /** Marks that are in the store or on their way. */
+  /** Marks that are stored, or are being stored. */
   private readonly written = new Set<NodeId>();
-  /** Hints were lost, and nobody knows for which nodes: all are marked, except those that have been repaired since. */
+  /** Hints were lost for unknown targets, so all nodes are marked except those that have been repaired since. */
   private isAnybodyMarked = false;
   private readonly repaired = new Set<NodeId>();
   /** Called when a mark could not be written; a later `saved` writes it. */
@@ -65,12 +65,12 @@ export class NeedsRepair {
     return this.onlyBacklog.has(target) && !this.isAnybodyMarked;
   }
 
-  /** How much has been lost, for `clear`. */
+  /** The number of losses, for `clear`. */
   lossesOf(target: NodeId): number {
     return this.losses.get(target) ?? 0;
   }
 
-  /** Puts the mark into the batch that loses something. Call what it returns if the batch does not come to pass. */
+  /** Adds the mark to the batch that causes the loss. Call the returned function if the batch is not applied. */
   markIn(batch: WriteBatch, target: NodeId, reason: string): () => void {
     this.lose(target, reason);
     return this.putInto(batch, target);
@@ -101,10 +101,7 @@ export class NeedsRepair {
     if (before === 0) this.logger.warn("hints_lost", { target, reason });
   }
 
-  /**
-   * Settles when all marks are in the store; rejects where the disk does not take them, and then the next call tries
-   * again.
-   */
+  /** Settles when all marks are stored. Rejects if the disk refuses them, and the next call then tries again. */
   async saved(): Promise<void> {
     for (;;) {
       const batch = new WriteBatch();
@@ -119,7 +116,11 @@ export class NeedsRepair {
     }
   }
 
-  /** The target has been repaired. @param losses what `lossesOf` said when that began; later losses keep the mark */
+  /**
+   * Records that the target has been repaired.
+   *
+   * @param losses the result of `lossesOf` when the repair began; later losses keep the mark
+   */
   async clear(target: NodeId, losses: number): Promise<void> {
     if (this.lossesOf(target) !== losses) return;
     if (this.isAnybodyMarked) this.repaired.add(target);

@@ -1,19 +1,18 @@
 /**
- * The hints of this node: states kept durably for nodes that are down (Dynamo, section 4.6). The bytes are drawn in
- * `hint-format.ts`; `hinted-handoff.ts` delivers them.
+ * The hints of this node: states that are stored durably for nodes that are down (Dynamo, section 4.6).
+ * `hint-format.ts` has the encoding, and `hinted-handoff.ts` delivers them.
  *
- *   add      joins the state with the hint that is there; in a batch of the caller's, or in one of its own
- *   page     hints for one target in key order, a bounded copy
- *   remove   after the target has it durably, and only what it was given: a hint that grew meanwhile stays
- *   sweep    drops what is older than its time to live, unless it is the only copy here (docs/decisions/old-hints.md)
+ *   add      merges the state into the existing hint, in the caller's batch or in its own
+ *   page     copies a bounded number of hints for one target, in key order
+ *   remove   deletes a hint that the target has durably; a hint that has changed meanwhile stays
+ *   sweep    drops hints older than their TTL, unless they are the only copy here (docs/decisions/old-hints.md)
  *
  * Hints live in the node's one store, so they share its group commit, its checksums and its recovery.
  *
  * Invariants:
- * - A hint counts as held from the moment its batch is made: nobody is told "no hints" while one is on its way to the
- *   disk.
- * - Read, join and write of a hint happen in one turn; callers apply the batch before their next `await`.
- * - Whatever is refused or dropped marks its target: it has to be repaired (`hint-needs-repair.ts`).
+ * - A hint counts as held as soon as its batch is made, so no node is told "no hints" while one is being written.
+ * - A hint is read, merged and written in one turn, and callers apply the batch before their next `await`.
+ * - A refused or dropped hint marks its target for repair (`hint-needs-repair.ts`).
  */
 import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
@@ -46,12 +45,12 @@ import { OwnTable } from "../keyspace/own-table.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { untilStorable } from "../replica/merging-format.ts";
 
-/** Of all targets together; more is refused. */
+/** The limit for all targets together. Further hints are refused. */
 export const HINTS_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 const SWEEP_HINTS = 512;
 /**
- * Between two sweeps of one target's hints, at most: the first has left some that were too young, or that only we have.
- * A change of the ring waits for all of them, so where they live for less it comes again after that.
+ * The longest pause between two sweeps of a target whose old hints the first sweep had to keep. A layout change waits
+ * for all hints, so a shorter `hint-ttl` shortens the pause.
  */
 const SWEEP_AGAIN_MS = 60_000;
 const PAGE_BYTES = 1024 * 1024;
@@ -60,17 +59,17 @@ export interface HintOptions {
   /** No new hints for a target whose oldest undelivered one is older, ms. 0: no hints at all. */
   readonly hintWindowMs: number;
   /**
-   * Older hints are dropped where this node has what they say itself, ms: it may have been deleted and the deletion
-   * forgotten. At least the window.
+   * A hint older than this many ms is dropped if the local replica covers it, because its key may have been deleted and
+   * garbage-collected. It is at least the window.
    */
   readonly hintTtlMs: number;
-  /** Of one target; more is refused. */
+  /** The limit for one target. Further hints are refused. */
   readonly hintBytesMax: number;
 }
 
 type HintRefusal = "disabled" | "window" | "bytes" | "total-bytes" | "too-large";
 
-/** What the hints know of a key. Values are views, valid until the reader's next `await`. */
+/** The state of a key according to the hints. Values are views, valid until the reader's next `await`. */
 export interface HintedRecord {
   readonly record: Record;
   /** For `whenDurable`. */
@@ -84,7 +83,7 @@ export interface HintPage {
 }
 
 export class HintStore {
-  /** For the metrics. `dropped`: too old, and held here anyway. `removed`: delivered. */
+  /** For the metrics. `dropped` counts expired hints that the local replica covers, and `removed` delivered ones. */
   readonly counters = { stored: 0, refused: 0, dropped: 0, removed: 0, takenBack: 0 };
   private readonly store: Store;
   private readonly options: HintOptions;
@@ -92,10 +91,10 @@ export class HintStore {
   private readonly logger: Logger;
   private readonly accounts = new HintAccounts();
   readonly needsRepair: NeedsRepair;
-  /** What takes the accounting of a batch back. */
+  /** The functions that undo the accounting of each batch. */
   private readonly undos = new WeakMap<WriteBatch, (() => void)[]>();
 
-  /** Reads what the last life of the node left. */
+  /** Loads the hints that the previous process left. */
   constructor(store: Store, options: HintOptions, clock: Clock, logger: Logger) {
     this.store = store;
     this.options = options;
@@ -105,7 +104,7 @@ export class HintStore {
     this.load();
   }
 
-  /** At most 2 GiB are read, once. What damage hides is not counted, so that everybody needs repair then. */
+  /** Reads at most 2 GiB, once. Hints that damage hides are not counted, so all nodes are then marked for repair. */
   private load(): void {
     using snapshot = this.store.snapshot();
     try {
@@ -128,8 +127,8 @@ export class HintStore {
   }
 
   /**
-   * Puts the hint into `batch`, which the caller applies before its next `await`: durable together with whatever else
-   * is in it. `takenBack` if that fails. Throws `DecodeError` for a record that is none.
+   * Adds the hint to `batch`, so that it becomes durable together with the rest. The caller applies the batch before
+   * its next `await`, and calls `takenBack` if that fails. Throws `DecodeError` for a malformed record.
    *
    * @param record encoded
    */
@@ -159,8 +158,8 @@ export class HintStore {
   }
 
   /**
-   * Damage has taken some: any member may miss something, and what is left is counted anew. Settles when the marks are
-   * on disk.
+   * Handles hints that were lost to damage: marks all members, and recounts the remaining hints. Settles when the marks
+   * are on disk.
    */
   async damaged(members: readonly NodeId[]): Promise<void> {
     for (const target of members) this.needsRepair.lose(target, "damaged");
@@ -175,8 +174,8 @@ export class HintStore {
   }
 
   /**
-   * The batch was not applied, or a full disk took it back: its hints are not held. A caller that does not say so
-   * leaves a count that is too high until all hints of the target are delivered.
+   * Records that the batch was not applied, or was rolled back on a full disk. Without this call, the count stays too
+   * high until all hints of the target are delivered.
    */
   takenBack(batch: WriteBatch): void {
     const undos = this.undos.get(batch) ?? [];
@@ -185,7 +184,7 @@ export class HintStore {
     this.undos.delete(batch);
   }
 
-  /** A hint that cannot be read is replaced; what it held is lost. */
+  /** An unreadable hint is replaced, and its content is lost. */
   private readOrLose(target: NodeId, key: Uint8Array): StoreRead | undefined {
     try {
       const stored = this.store.get(key);
@@ -220,8 +219,8 @@ export class HintStore {
   }
 
   /**
-   * The hint in a batch of its own. Settles when it is durable, and not before may it count. Rejects with `unavailable`
-   * where it is refused, and with what storage rejects with.
+   * Stores the hint in its own batch. Settles when it is durable, and only then may it count as an acknowledgement.
+   * Rejects with `unavailable` if the hint is refused, or with the error of the storage.
    */
   async add(
     target: NodeId,
@@ -251,7 +250,10 @@ export class HintStore {
     }
   }
 
-  /** The join of what is held of this key, for whomever: what a fallback can say of it. Costs nothing without hints. */
+  /**
+   * The merge of all hints for this key, whatever their target, which is a fallback node's state of the key. It costs
+   * nothing without hints.
+   */
   read(internalKey: Uint8Array): HintedRecord | undefined {
     if (this.accounts.totalCount === 0) return undefined;
     let found: HintedRecord | undefined;
@@ -262,7 +264,7 @@ export class HintStore {
     return found;
   }
 
-  /** What `read` looks up for this key. */
+  /** The keys that `read` looks up for this key. */
   keysOf(internalKey: Uint8Array): Uint8Array[] {
     return this.accounts.targets().map((target) => hintKey(target, internalKey));
   }
@@ -272,7 +274,7 @@ export class HintStore {
   }
 
   /**
-   * `oldestMs` is Unix ms at which the oldest was stored, 0 with none; may be too early after some were delivered,
+   * `oldestMs` is the Unix ms at which the oldest hint was stored, or 0. After deliveries it may be too early, but
    * never too late.
    */
   heldFor(target: NodeId): Pick<HintAccount, "count" | "bytes" | "oldestMs"> {
@@ -285,7 +287,7 @@ export class HintStore {
     return this.accounts.newestMs;
   }
 
-  /** Is any hint there that was stored up to then? Where the accounts cannot tell, the hints are looked at. */
+  /** True if any hint was stored up to this time. If the accounts cannot tell, the hints are scanned. */
   async holdsUpTo(ms: number): Promise<boolean> {
     for (const target of this.accounts.targets()) {
       if (this.accounts.of(target).oldestMs > ms) continue;
@@ -300,7 +302,7 @@ export class HintStore {
     return this.accounts.of(target).additions;
   }
 
-  /** All hints for `target`, page by page; each is read when it is wanted. */
+  /** All hints for `target`, in pages that are read on demand. */
   async *pages(target: NodeId, countMax: number): AsyncGenerator<readonly StoredHint[]> {
     const account = this.accounts.of(target);
     const { additions, count } = account;
@@ -319,8 +321,8 @@ export class HintStore {
   }
 
   /**
-   * The first hints after key `after`, copied: at most `countMax`, and no more once `bytesMax` are together. A long run
-   * of delivered hints ends a page, too.
+   * Copies the first hints after the key `after`, up to `countMax` hints or `bytesMax` bytes. A long run of delivered
+   * hints also ends a page.
    */
   page(
     target: NodeId,
@@ -332,7 +334,7 @@ export class HintStore {
     try {
       const hints: StoredHint[] = [];
       let bytes = 0;
-      // One that cannot be read stays where it is, and keeps nobody from those behind it.
+      // An unreadable hint stays in the store, and does not block the following ones.
       const take = (internalKey: Uint8Array, stored: Uint8Array): boolean => {
         const value = stored.slice();
         const hint = attempt(CorruptionError, () => decodeHint(value));
@@ -353,8 +355,8 @@ export class HintStore {
   }
 
   /**
-   * The store has none for `target` that can be read: what is counted all the same went with a damaged table, or is of
-   * a later version.
+   * The store has no readable hint for `target`. Hints that are still counted were lost with a damaged SSTable, or have
+   * a later format.
    */
   private expectNone(target: NodeId): void {
     const account = this.accounts.of(target);
@@ -363,7 +365,7 @@ export class HintStore {
     this.needsRepair.mark(target, "damaged");
   }
 
-  /** `target` has `delivered` durably. Does nothing where the hint is no longer that. */
+  /** Removes a hint that `target` has stored durably. Does nothing if the hint has changed since. */
   async remove(target: NodeId, { internalKey, value }: StoredHint): Promise<void> {
     const key = hintKey(target, internalKey);
     const fetching = this.store.whenCached(key);
@@ -381,16 +383,16 @@ export class HintStore {
     return stored !== undefined && compareBytes(stored.value, value) === 0;
   }
 
-  /** Waits for what `isExpired` reads. */
+  /** Waits until the keys that `isExpired` reads are cached. */
   whenExpiryCached(page: readonly StoredHint[]): Promise<void> | undefined {
     const old = page.filter(({ hint }) => this.isTooOld(hint.storedAtMs));
     return this.store.whenAllCached(old.map(({ internalKey }) => internalKey));
   }
 
   /**
-   * Too old, and this node's own copy knows all that it says. What a fallback holds for others it holds nowhere else,
-   * and was counted for: dropped, an acknowledged write would be gone. A node that is given such a state asks the
-   * other owners first.
+   * True if the hint is too old and the local replica covers it. A fallback node has no other copy of a hint, which
+   * counted as an acknowledgement, so dropping it would lose an acknowledged write. A node that receives such an old
+   * state asks the other replicas first.
    */
   isExpired({ internalKey, hint }: StoredHint): boolean {
     return this.isTooOld(hint.storedAtMs) && this.isKnownHere(internalKey, hint.record);
@@ -408,7 +410,7 @@ export class HintStore {
     return this.clock.wallMs() - storedAtMs > this.options.hintTtlMs;
   }
 
-  /** May something be too old, or a window be closed by a hint that is no longer there? */
+  /** True if a hint may have expired, or if a hint that no longer exists may be keeping the window closed. */
   isSweepDue(target: NodeId): boolean {
     const { oldestMs, isOldestExact, sweptMonoMs } = this.accounts.of(target);
     const againMs = Math.min(SWEEP_AGAIN_MS, this.options.hintTtlMs);
@@ -416,7 +418,7 @@ export class HintStore {
     return !isOldestExact && this.clock.wallMs() - oldestMs > this.options.hintWindowMs;
   }
 
-  /** Drops what has expired and finds out which is the oldest that is left. */
+  /** Drops the expired hints, and determines the oldest remaining one. */
   async sweep(target: NodeId): Promise<void> {
     const account = this.accounts.of(target);
     account.sweptMonoMs = this.clock.monoMs();
@@ -434,7 +436,7 @@ export class HintStore {
         else oldestMs = Math.min(oldestMs, stored.hint.storedAtMs);
       if (old.length > 0) await this.drop(target, old);
     }
-    // A hint that was stored meanwhile may be behind the walk, so the old bound stands until the next one.
+    // The scan may have missed a hint that was stored meanwhile, so the old bound stays until the next sweep.
     if (account.count === 0 || additions !== account.additions) return;
     account.oldestMs = oldestMs;
     account.isOldestExact = true;

@@ -1,12 +1,12 @@
 /**
- * That this node has lost something must not be forgotten with its process: the next one would vouch for what it lacks.
+ * Persists the fact that this node has lost data. The next process would otherwise report the lost keys as absent.
  *
- *   details    in the store: since when it has held its partitions, and for whom hints may be gone
- *   mark       in the data directory, until the store has taken the details: a start in between is one with a copy,
- *              which compares everything before it serves
+ *   details    in the store: since when the node has held its partitions, and for which nodes hints may be lost
+ *   mark       in the data directory, until the store has the details. A start in between treats the directory as a
+ *              copy, and compares all data before it serves
  *
- * A full disk may refuse the mark, too. Then it is with the next thing that is written to the directory: a name before
- * the next write, or the clean end.
+ * A full disk may reject the mark too. It is then saved with the next write to the directory: the new incarnation
+ * before the next client write, or the clean shutdown.
  */
 import { messageOf } from "../../base/errors.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -16,10 +16,7 @@ import type { NodeDirectory } from "./node-config.ts";
 const RETRY_MS = 5000;
 
 export interface Detail {
-  /**
-   * Settles when all that is known is on disk; rejects where the disk does not take it, and then the next call tries
-   * again.
-   */
+  /** Settles when all details are on disk. Rejects if the disk refuses them, and the next call then tries again. */
   saved(): Promise<void>;
 }
 
@@ -27,7 +24,7 @@ export class Amnesia {
   private readonly directory: NodeDirectory;
   private readonly clock: Clock;
   private readonly logger: Logger;
-  /** This node has fetched from the others whatever it had forgotten; `Syncing` says so. */
+  /** True if this node has fetched all its lost data from the others. `Syncing` sets it. */
   hasCaughtUp = true;
   private readonly unsaved = new Set<Detail>();
   private timer: Timer | undefined;
@@ -39,10 +36,10 @@ export class Amnesia {
     this.logger = logger;
   }
 
-  /** It knows of something that may not be on disk. */
+  /** Records that `detail` has changes that may not be on disk. */
   note(detail: Detail): void {
     this.unsaved.add(detail);
-    // Else it waits for its turn with the others: a full disk is not asked all the time.
+    // Otherwise it waits for the retry timer, so that a full disk is not tried constantly.
     if (this.timer === undefined) void this.save(detail);
   }
 
@@ -77,7 +74,7 @@ export class Amnesia {
     if (this.unsaved.size === 0 && this.hasCaughtUp) this.directory.settle();
   }
 
-  /** Tries once more; what the disk does not take now the mark stands for. */
+  /** Tries once more. The mark covers the details that the disk still refuses. */
   close(): Promise<void> {
     this.isClosed = true;
     this.timer?.cancel();

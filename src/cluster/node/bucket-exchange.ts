@@ -4,7 +4,7 @@
  *
  *   1. the hashes of the 64 branches
  *   2. the hashes of the leaves of the branches that differ
- *   3. the hashes of the entries in the leaves that differ; the response has what is missing and names what is wanted
+ *   3. the hashes of the entries in the leaves that differ; the response has the missing ones and lists the wanted
  *   4. the wanted entries
  *
  * One differing entry costs about 1 KB. A node of an older version knows only step 4, and sends its whole table.
@@ -40,7 +40,7 @@ export class BucketExchange implements Mechanism {
     table: async (body) => this.answerTable(TABLE_QUESTION.decode(body)),
   };
   private readonly node: LocalNode;
-  /** With whom an exchange is under way. */
+  /** The nodes with which an exchange is in progress. */
   private readonly underWay = new Set<NodeId>();
 
   constructor(node: LocalNode) {
@@ -73,7 +73,10 @@ export class BucketExchange implements Mechanism {
     return new Map(leaves.flatMap((leaf) => [...this.node.buckets.table.leaf(leaf)]));
   }
 
-  /** The entries that differ from its whole table, and as many new ones as it takes, those with properties first. */
+  /**
+   * The entries that differ from the older node's whole table, and as many new ones as it accepts, configured ones
+   * first.
+   */
   private newsForOlderNode(theirs: readonly BucketEntry[]): readonly BucketEntry[] {
     const hashes = new Map(theirs.map((entry) => [entry.name, entryHash(entry)]));
     const all = this.node.buckets.all();
@@ -93,7 +96,7 @@ export class BucketExchange implements Mechanism {
     if (buckets.table.entries.size < OLD_TABLE_ENTRIES_MAX) return;
     const check = async (other: NodeId): Promise<void> => {
       const theirs = await this.exchange(other).catch((thrown: unknown) => {
-        // A node that does not answer learns of the change from gossip.
+        // A node that does not respond learns of the change from gossip.
         if (!isExpected(thrown)) throw thrown;
       });
       if (theirs === undefined || theirs.some((entry) => entry.name === name)) return;
@@ -106,13 +109,13 @@ export class BucketExchange implements Mechanism {
     await Promise.all(this.others.map(check));
   }
 
-  /** Gossip has seen that `other` holds something else. */
+  /** Starts an exchange, because gossip shows that `other` has a different table. */
   differs(other: NodeId): void {
     if (this.underWay.has(other)) return;
     this.underWay.add(other);
     this.exchange(other)
       .catch((thrown: unknown) =>
-        // Gossip says so again for as long as they differ.
+        // Gossip reports the difference again for as long as it lasts.
         this.node.logger.debug("exchange_failed", {
           node: other,
           topic: "buckets",
@@ -122,12 +125,12 @@ export class BucketExchange implements Mechanism {
       .finally(() => this.underWay.delete(other));
   }
 
-  /** What buckets the nodes know that are up; settles when they have answered, or when that takes too long. */
+  /** Exchanges the table with all nodes that are up. Settles when they have responded, or after a timeout. */
   async learnFromAll(): Promise<void> {
     await Promise.allSettled(this.others.map((id) => this.exchange(id, SPREAD_TIMEOUT_MS)));
   }
 
-  /** What buckets anybody else knows. Rejects where nobody answers. */
+  /** Exchanges the table with any one node. Rejects if none responds. */
   async learnFromOne(): Promise<void> {
     if (this.node.view.others.length === 0) return;
     let failure: unknown = new HutchError("unavailable", "Cannot learn of buckets: nobody is up");
@@ -141,7 +144,7 @@ export class BucketExchange implements Mechanism {
     throw failure;
   }
 
-  /** That are up. */
+  /** The other nodes that are up. */
   private get others(): readonly NodeId[] {
     const { view } = this.node;
     return view.others.filter((id) => view.isUp(id));
@@ -203,7 +206,7 @@ export class BucketExchange implements Mechanism {
     return ask(this.node.peers, other, { topic: "buckets", body }, timeoutMs, "client");
   }
 
-  /** Tells everybody who is up; settles when they have it, or when that takes too long. */
+  /** Sends the entries to all nodes that are up. Settles when they have them, or after a timeout. */
   async spread(entries: readonly BucketEntry[]): Promise<void> {
     await Promise.allSettled(this.others.map((id) => this.send(id, entries, SPREAD_TIMEOUT_MS)));
   }
@@ -214,7 +217,7 @@ function differing(own: readonly number[], theirs: readonly number[] | undefined
   return own.flatMap((hash, at) => (hash === theirs?.[at] ? [] : at));
 }
 
-/** At most as many as a message takes; the next exchange brings the others. */
+/** Returns at most as many entries as fit into a message. The next exchange transfers the rest. */
 function entriesWith(
   hashes: ReadonlyMap<BucketEntry, number>,
   isWanted: (hash: number) => boolean,

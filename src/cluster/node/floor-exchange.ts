@@ -1,9 +1,9 @@
 /**
- * The floors of buckets (`bucket-floors.ts`) between nodes.
+ * Exchanges the floors of buckets (`bucket-floors.ts`) between nodes.
  *
  * Every replica that drops a tombstone raises its own floor, so a majority of the replicas of a key knows enough. A
- * node that hears of a collection in which it took no part, such as a new owner of a partition, fetches the floors of
- * the other owners. Until it has them, it answers as if that collection had been in every bucket.
+ * node that learns of a collection in which it took no part, such as a new replica of a partition, fetches the floors
+ * of the other replicas. Until it has them, it responds as if that collection had affected every bucket.
  */
 import { HutchError } from "../../base/errors.ts";
 import {
@@ -63,7 +63,7 @@ export class FloorExchange {
     });
   }
 
-  /** Answers the topic `floors`. */
+  /** Handles the topic `floors`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const { floors } = this.#node;
     const question = FLOOR_QUESTION.decode(body);

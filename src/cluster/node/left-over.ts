@@ -1,9 +1,9 @@
 /**
- * What lies here from an earlier time as an owner, while it is being dropped: nothing is stored there, for it must
- * not meet what comes back.
+ * Tracks the leftover data of partitions that this node used to replicate, while it is being dropped. Nothing may be
+ * stored there meanwhile, so that old data never mixes with data that returns.
  */
 export class LeftOver {
-  /** Of partitions, and of buckets in them. */
+  /** The names of partitions, and of buckets within partitions. */
   private readonly names = new Set<string>();
 
   begin(partition: number, bucket?: string): void {
@@ -14,7 +14,7 @@ export class LeftOver {
     this.names.delete(nameOf(partition, bucket));
   }
 
-  /** May states of this partition be stored here, of the bucket where it is named? */
+  /** True if states of this partition may be stored here. With `bucket`, it also checks that bucket. */
   mayStore(partition: number, bucket?: string): boolean {
     if (this.names.size === 0) return true;
     return !this.names.has(nameOf(partition)) && !this.names.has(nameOf(partition, bucket));

@@ -1,10 +1,9 @@
 /**
- * This node, as its mechanisms see it: who it is, its store and its clocks, what it believes of the cluster, and its
- * copy of the keys. A mechanism is made with it, and finds its neighbours here instead of being handed each of them.
+ * The local node as its mechanisms see it: its identity, store and clocks, its view of the cluster, and its replica of
+ * the keys. Each mechanism receives this object and finds its dependencies here.
  *
- * Everything in it is real when the constructor ends. Of the mechanisms it knows nothing: they hear of each other by
- * `events`, and put themselves into the way of a write where they have a say in it (`replica.gate`, `replica.isLost`,
- * `replica.writer.observers`).
+ * All members are initialized when the constructor ends. The node does not know its mechanisms. They notify each other
+ * through `events`, and hook into writes through `replica.gate`, `replica.isLost` and `replica.writer.observers`.
  */
 import { hex } from "../../base/bytes.ts";
 import { defineCounters } from "../../base/counters.ts";
@@ -54,13 +53,15 @@ import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
 import { NodeEvents } from "./node-events.ts";
 import { StandAside } from "../peers/stand-aside.ts";
 
-/** What a node is made of. */
+/** The dependencies from which a node is built. */
 export type LocalNodeParts = Pick<
   LocalNode,
   "config" | "directory" | "store" | "clock" | "random" | "logger" | "views" | "peers"
 > & { readonly outbound?: Outbound | undefined };
 
-/** What is here of a key. The bytes are the receiver's; they may be shown once `durable` has settled. */
+/**
+ * The local state of a key. The receiver owns the bytes, and may return them to a client once `durable` has settled.
+ */
 export interface LocalState {
   readonly value: Uint8Array | undefined;
   readonly durable: Promise<void> | undefined;
@@ -81,14 +82,14 @@ export class LocalNode {
   readonly logger: Logger;
   readonly events = new NodeEvents();
   readonly views: ViewHolder;
-  /** `NO_PEERS` for a node alone. */
+  /** `NO_PEERS` for a standalone node. */
   readonly peers: Peers;
-  /** The way to other clusters; left out where there is none. */
+  /** The port to other clusters; `undefined` if there is none. */
   readonly outbound: Outbound | undefined;
-  /** The wall clock, as far as it can be believed: TTLs and timestamps come from here. */
+  /** The wall clock, guarded against jumps. TTLs and timestamps come from here. */
   readonly trusted: TrustedClock;
   readonly tokens: ContextTokens;
-  /** What clients are told of keys. */
+  /** Builds the key states that clients receive. */
   readonly answers: KeyAnswers;
   readonly stamps = new WriteStamps();
   readonly buckets: Buckets;
@@ -97,19 +98,19 @@ export class LocalNode {
   readonly floors: BucketFloors;
   readonly copies: BucketCopies;
   readonly replica: Replica;
-  /** Writes that are kept here for owners that are away. */
+  /** The writes that are stored here for replicas that are down. */
   readonly hints: HintStore;
-  /** What it has promised as an owner of strong keys. */
+  /** The promises that this node has made as a replica of strong keys. */
   readonly terms: Terms;
   readonly keyCount: KeyCount;
-  /** Makes sure that the next process knows what this one has lost. */
+  /** Ensures that the next process knows about the data that this one has lost. */
   readonly amnesia: Amnesia;
   readonly leftOver = new LeftOver();
-  /** What clients want of this node, also by way of others; background work makes room for it. */
+  /** The client load on this node, including requests from other nodes. Background work yields to it. */
   readonly foreground = { inFlight: 0, operations: 0, awaitsQuorum: () => awaitsQuorum(this.view) };
   readonly pace: BackgroundPace;
   readonly deadlines: Deadlines;
-  /** Writes of clients under way, by the view that they began with. */
+  /** The client writes in flight, by the view with which they began. */
   readonly writes = new OperationEpochs();
   private readonly partitionBits: number;
 
@@ -143,7 +144,7 @@ export class LocalNode {
     this.floors = new BucketFloors(store);
     this.copies = new BucketCopies(this.buckets, views);
     const writer = new RecordWriter(store, this.buckets, views, this.stamps, logger);
-    // Where nobody else knows a name it need not change.
+    // A standalone node need not change its incarnation, because no other node knows it.
     const nextActor = peers === NO_PEERS ? undefined : () => this.nextActor();
     const name = new ReplicaName(makeActor(nodeId, incarnation), nextActor, logger);
     this.turnWork = TurnWork.of(clock);
@@ -167,7 +168,7 @@ export class LocalNode {
     return this.trusted.nowMs();
   }
 
-  /** A stamp above all that this node has given out or seen. */
+  /** A timestamp above all that this node has issued or seen. */
   tick(): number {
     return this.replica.clock.tick(this.trusted.nowMs());
   }
@@ -177,7 +178,7 @@ export class LocalNode {
     return condition.kind === "command" && this.turnWork.isOver;
   }
 
-  /** Where an internal key lives. Throws `bad-request` for what is none. */
+  /** The bucket and partition of an internal key. Throws `bad-request` for an invalid key. */
   locate(internalKey: Uint8Array): KeyPlace {
     const name = bucketNameOf(internalKey);
     const bucket = name === "" ? undefined : this.buckets.get(name);
@@ -191,9 +192,9 @@ export class LocalNode {
   }
 
   /**
-   * A bucket for a request. Where damage has taken what was known of buckets, others know it, and somebody else can be
-   * asked until it is fetched. The same where a later version has set what this one does not know: it alone would do
-   * something else than was wanted.
+   * The bucket for a request. Throws if damage has destroyed its entry, so that the client can ask another node until
+   * the entry is fetched. It also throws if a later version has set a property that this one does not know, because
+   * this node would then behave differently from the others.
    */
   bucket(name: string): Bucket {
     const bucket = this.readableBucket(name);
@@ -217,7 +218,7 @@ export class LocalNode {
     }
   }
 
-  /** Is this node one of the key's owners, in any active layout, and may it store the key now? */
+  /** True if this node is a replica of the key in any active layout, and may store the key now. */
   isOwner(place: KeyPlace): boolean {
     const { view } = this.views;
     if (!view.holdersOf(place).includes(view.self)) return false;
@@ -241,7 +242,7 @@ export class LocalNode {
     return store.whenAllCached([internalKey, ...hinted, ...(others ?? [])]);
   }
 
-  /** An owner's copy, or what a fallback keeps for owners as hints. Throws `CorruptionError`. */
+  /** Reads the local replica or, on a fallback node, the hints for the key. Throws `CorruptionError`. */
   readHere(place: KeyPlace, isFallback: boolean): LocalState {
     const { store, hints, replica } = this;
     const held = isFallback ? hints.read(place.internalKey) : replica.read(place);
@@ -250,13 +251,13 @@ export class LocalNode {
     return { value, durable: store.whenDurable(held.sequence) };
   }
 
-  /** What the own disk is waited for: it may hang, and has the time that another node would have. */
+  /** Bounds a wait for the local disk, which may hang, by the timeout that another node would get. */
   inTime<T>(answer: Promise<T>, timeoutMs: number): Promise<T> {
     const deadlineMonoMs = this.clock.monoMs() + timeoutMs;
     return this.deadlines.within(answer, deadlineMonoMs, () => readTimeout(timeoutMs));
   }
 
-  /** This node costs nothing; then those that serve and can be reached now, the quickest first. */
+  /** Sorts nodes for reads: this node first, then the reachable serving nodes by latency, then the rest. */
   quickestFirst(nodes: readonly NodeId[]): readonly NodeId[] {
     const { view, peers } = this;
     const costOf = (node: NodeId): number => {
@@ -269,7 +270,7 @@ export class LocalNode {
     return nodes.toSorted((a, b) => costs.get(a)! - costs.get(b)!);
   }
 
-  /** What only this node itself knows of what it holds, for all that ask how it is. */
+  /** This node's own statistics, for status requests. */
   async status(): Promise<StatusReply> {
     const { store, hints, directory } = this;
     const keys = await this.keyCount.in(partitionsOwned(this.view));
@@ -284,8 +285,7 @@ export class LocalNode {
   }
 
   /**
-   * Something that this node had is gone: it vouches for nothing that is older, nor for having kept all that others
-   * miss.
+   * Records that this node has lost data. It no longer vouches for older data, or for having all hints for other nodes.
    */
   forget(): void {
     this.events.forgotten.tell(undefined);
@@ -316,17 +316,17 @@ export class LocalNode {
   }
 
   /**
-   * To a machine that was put back to an earlier state, memory and all, nothing has happened but that its clock is
-   * set right. What it has written since then only the others know, and they may have let go of what it still holds.
+   * A machine that was rolled back together with its memory notices only that its clock is corrected. Only the other
+   * nodes know its later writes, and they may have garbage-collected data that it still holds.
    */
   private clockStepped(): void {
     this.replica.name.taint();
-    // The caller that asked for the time is in the middle of something.
+    // Deferred, because the caller that read the clock is in the middle of an operation.
     this.clock.after(0, () => this.forget());
   }
 }
 
-/** The partitions of which this node keeps a copy in the newest layout. */
+/** The partitions that this node replicates in the newest layout. */
 function partitionsOwned({ self, layout: { q, n, members, owners } }: ClusterView): number[] {
   const member = members.findIndex(({ id }) => id === self);
   const partitions = Array.from({ length: q }, (_, partition) => partition);

@@ -1,6 +1,6 @@
 /**
- * What a node does by itself for as long as it runs, as its composition sees it. The mechanisms of a node are a
- * list: started in order, stopped in reverse, asked for their metrics and for what they answer to other nodes.
+ * A mechanism is a component that runs for the lifetime of a node. The mechanisms of a node form a list. They start in
+ * order and stop in reverse order, and each declares its metrics and the peer requests that it handles.
  */
 import type { Metrics } from "../../base/metrics.ts";
 import type { Topics } from "../peers/topics.ts";
@@ -8,9 +8,9 @@ import type { Topics } from "../peers/topics.ts";
 export interface Mechanism {
   readonly topics?: Topics;
   start?(): void;
-  /** The first step of an end: nothing more begins. Settles when what clients have under way has ended. */
+  /** The first step of a shutdown: no new work starts. Settles when the client requests in flight have ended. */
   stop?(): void | Promise<void>;
-  /** After the last write; what it keeps is on disk when this settles. */
+  /** Called after the last write. Settles when the mechanism's state is on disk. */
   close?(): Promise<void>;
   defineMetrics?(metrics: Metrics): void;
 }
@@ -28,7 +28,7 @@ export class MechanismList {
     for (const mechanism of this.all) mechanism.start?.();
   }
 
-  /** All at once, so that nobody begins anew what another one has ended. */
+  /** Stops all at once, so that no mechanism restarts work that another has stopped. */
   async stop(): Promise<void> {
     await Promise.all(this.all.toReversed().map((mechanism) => mechanism.stop?.()));
   }

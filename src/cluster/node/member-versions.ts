@@ -1,13 +1,16 @@
-/** Some kinds of buckets and values are there when every member of the cluster knows them. */
+/**
+ * Version gates for a rolling upgrade: some kinds of buckets and values are available only when every member supports
+ * them.
+ */
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "./local-node.ts";
 
 /**
- * Throws `not-implemented` where a member speaks no version as late as `version`, and `unavailable` where one has not
- * said what it speaks.
+ * Throws `not-implemented` if a member does not support `version`, and `unavailable` if one has not announced its
+ * versions.
  *
- * @param what is wanted, for the message: "make the bucket strong"
+ * @param what the requested action, for the message: "make the bucket strong"
  */
 export async function expectMembers(node: LocalNode, version: number, what: string): Promise<void> {
   const { peers, view } = node;
@@ -17,7 +20,7 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
     name: view.nameOf(other),
     ...peers.versionsOf(other),
   }));
-  // A member that speaks nothing older holds such values already, and no older program is let in.
+  // A member whose minimum is this version already holds such values, and admits no older node.
   if (versions.some(({ min = 0 }) => min >= version)) return;
   const old = versions.find(({ max }) => max !== undefined && max < version);
   if (old !== undefined)
@@ -33,7 +36,7 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
     );
 }
 
-/** A node that is met says its versions before it answers anything; an old one may have been upgraded since. */
+/** A node announces its versions in the handshake. An old node may have been upgraded since the last one. */
 async function meet({ peers, config }: LocalNode, other: NodeId, version: number): Promise<void> {
   if ((peers.versionsOf(other)?.max ?? 0) >= version) return;
   const { replicaTimeoutMs } = config;

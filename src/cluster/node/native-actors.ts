@@ -1,4 +1,4 @@
-/** Which versions this cluster has assigned itself, and which came with a backup or an import. */
+/** Distinguishes the versions that this cluster has assigned from those that came with a backup or an import. */
 import { type Actor, joinActor, nodeOf } from "../../causality/actor.ts";
 import { clusterWideNode } from "../../causality/timeline.ts";
 import type { LocalNode } from "./local-node.ts";

@@ -1,25 +1,25 @@
-/** What a node is told at its start, and what its data directory says of it. */
+/** The configuration of a node, and the identity that its data directory holds. */
 import type { PeerAddress } from "../../ports/transport.ts";
 import type { LayoutMember } from "../../ring/layout.ts";
 import type { ClusterIds } from "../../storage/store.ts";
 
-/** What mechanisms of the cluster go by; the knobs among it have the names of `config.ts`, which explains them. */
+/** The settings that the cluster's mechanisms use. They have the same names as in `config.ts`, which explains them. */
 export interface NodeConfig {
   /** This node, as layouts name it. */
   readonly self: LayoutMember;
   /** Where clients reach it. */
   readonly clientAddress: string;
-  /** Where others may be met when nobody is where they were last. */
+  /** The addresses to try when no member is reachable at its last known address. */
   readonly seeds: readonly PeerAddress[];
   /** Name of the cluster. */
   readonly cluster: string;
   /** Name of the member whose place this node takes; empty for none. */
   readonly replaces: string;
-  /** Joins that are staged here are applied without anybody's further doing. */
+  /** Joins that are staged here are applied automatically. */
   readonly areJoinsApplied: boolean;
   /** Does an acknowledged write survive a power loss (`fsync` is not `os`)? */
   readonly isDurable: boolean;
-  /** Copies wanted per partition. */
+  /** The default replication factor. */
   readonly n: number;
   /** For all caches together. */
   readonly cacheBytes: number;
@@ -37,31 +37,31 @@ export interface NodeConfig {
 }
 
 export interface NodeIdentity extends ClusterIds {
-  /** Eight bytes, random, for ever this node's. */
+  /** Eight random bytes that identify this node permanently. */
   readonly nodeId: Uint8Array;
-  /** Of this start: it grows with each. */
+  /** Identifies this start of the node, and grows with each start. */
   readonly generation: number;
-  /** New whenever the data may have forgotten something: no dot is minted twice. */
+  /** Changes whenever data may have been lost, so that no dot is assigned twice. */
   readonly incarnation: number;
-  /** Sixteen bytes that seal tokens; known to the nodes only. */
+  /** Sixteen bytes that sign tokens. Only the nodes know them. */
   readonly clusterSecret: Uint8Array;
-  /** Partitions of the ring, for ever the cluster's. */
+  /** The number of partitions, which is fixed for the lifetime of the cluster. */
   readonly q: number;
 }
 
-/** Where this node writes down who it is: `DataDirectory`, which this layer does not import. */
+/** The store of this node's identity. `DataDirectory` implements it, and this layer does not import that class. */
 export interface NodeDirectory {
   readonly identity: NodeIdentity;
-  /** It began with data that were copied, or put back from a backup. */
+  /** The node started from data that was copied, or restored from a backup. */
   readonly isCopied: boolean;
-  /** Of the start before this one, as this disk knows. */
+  /** The generation of the previous start, according to this disk. */
   readonly previousGeneration: number;
-  /** A new incarnation, on disk when this returns; throws where the disk does not take it. */
+  /** Takes a new incarnation, which is on disk when this returns. Throws if the disk refuses it. */
   renewIncarnation(): void;
-  /** From now on each start is one with a copy. Throws where the disk does not take that now. */
+  /** Makes each later start treat the directory as a copy. Throws if the disk refuses that now. */
   forget(): void;
-  /** Not any more. */
+  /** Undoes `forget`. */
   settle(): void;
-  /** What the IDENTITY of a snapshot holds. */
+  /** The content of the IDENTITY file of a snapshot. */
   identityOfSnapshot(): Uint8Array;
 }

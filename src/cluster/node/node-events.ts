@@ -1,13 +1,10 @@
-/** What a mechanism of this node tells the others, which are made before it or know nothing of it. */
+/** The events by which a mechanism notifies others that were created before it, or do not know it. */
 import type { HutchError } from "../../base/errors.ts";
 import type { Doubt, MemberChange } from "../../gossip/effects.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 
-/**
- * Something that happens on this node, for all that want to hear of it. All hear it in the turn in which it is told,
- * in the order in which they came.
- */
+/** An event of this node. Its listeners are called synchronously, in the order in which they were added. */
 export class Signal<T = void> {
   private readonly listeners: ((news: T) => void)[] = [];
 
@@ -21,42 +18,42 @@ export class Signal<T = void> {
 }
 
 export class NodeEvents {
-  /** This node knows more of layouts. Gossip puts it into the view at once, and tells the others. */
+  /** This node has learned a newer layout state. Gossip puts it into the view at once, and announces it. */
   readonly layoutsLearned = new Signal<LayoutState>();
-  /** What this node believes of others has changed; a node may be in it more than once, in order. */
+  /** This node's view of other members has changed. The changes are in order, and may name a node more than once. */
   readonly viewChanged = new Signal<readonly MemberChange[]>();
-  /** Somebody holds another layout or other properties of buckets. Repeated while it is so. */
+  /**
+   * Another node holds a different layout or different bucket properties. It is repeated while the difference lasts.
+   */
   readonly staleState = new Signal<{
     readonly holder: NodeId;
     readonly topic: "layout" | "buckets";
   }>();
-  /**
-   * The others had given this node up and may hold hints for it. The view shows the refutation already.
-   */
+  /** Other nodes had declared this node down, and may hold hints for it. The view already shows the refutation. */
   readonly declaredDown = new Signal();
-  /** An owner that should have this key did not say so: it gets what the key holds later. */
+  /** A replica did not acknowledge a write of this key. It is sent the state of the key later. */
   readonly unacknowledged = new Signal<{
     readonly owner: NodeId;
     readonly internalKey: Uint8Array;
   }>();
-  /** Gossip alone cannot tell who a node is; a link can. */
+  /** Gossip alone cannot verify the identity of a node, so a link has to. */
   readonly doubted = new Signal<Doubt>();
-  /** This node has all that it may have missed: its word counts. Told each time. */
+  /** This node has caught up, and its responses count. The event fires each time that happens. */
   readonly serving = new Signal();
-  /** Other layouts are active: partitions may have other owners. */
+  /** The active layouts have changed, so partitions may have other replicas. */
   readonly layoutsChanged = new Signal();
-  /** Properties of some bucket are not what they were. */
+  /** The properties of a bucket have changed. */
   readonly bucketsChanged = new Signal();
-  /** This copy may lack something that it had, of these partitions, or of all: it vouches for nothing that is older. */
+  /** This replica may have lost data of these partitions, or of all. It no longer vouches for older data. */
   readonly forgotten = new Signal<readonly number[] | undefined>();
-  /** Another node has told of tombstones that were collected in a partition without this one. */
+  /** Another node has reported tombstones that were collected in a partition without this node. */
   readonly floorLearned = new Signal<{ readonly partition: number; readonly gcFloor: number }>();
-  /** This node is in a state that it had before: whatever it has told others since, it does not know. */
+  /** This node was rolled back to an earlier state, and does not know what it has told other nodes since. */
   readonly rolledBack = new Signal();
-  /** This process stood still for so many ms: what it knows of the others is old, and so is what has queued up. */
+  /** This process was paused for this many ms. Its view of other nodes and its queued work are stale. */
   readonly paused = new Signal<number>();
-  /** The node cannot go on: a later process is this node now, or the cluster will not have it. */
+  /** The node cannot continue, because a later process has its id or the cluster rejects it. */
   readonly failed = new Signal<HutchError>();
-  /** The node has left, or was removed: it should end, and not come back with its data. */
+  /** The node has left or was removed. It should exit, and must not return with its data. */
   readonly gone = new Signal();
 }

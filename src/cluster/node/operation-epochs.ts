@@ -1,15 +1,15 @@
 /**
- * Counts operations under way by *epoch*, so that somebody can wait for those that began before a moment without
+ * Counts the operations in flight by *epoch*, so that a caller can wait for those that began before a moment without
  * waiting for later ones.
  *
- * Each wait closes the present epoch; an epoch is over when it is closed and nothing of it or of an earlier one is
- * under way. Operations have deadlines, so every wait ends.
+ * Each wait closes the current epoch. An epoch is over when it is closed and no operation of it or of an earlier epoch
+ * is in flight. Operations have deadlines, so every wait ends.
  */
 export class OperationEpochs {
   /** The oldest first; the last one is open. One more for each wait that has not ended. */
   private readonly epochs: Epoch[] = [newEpoch()];
 
-  /** @returns what to give to `leave` */
+  /** @returns the argument for `leave` */
   enter(): Epoch {
     const epoch = this.epochs.at(-1)!; // one is always open
     epoch.count++;
@@ -21,7 +21,7 @@ export class OperationEpochs {
     if (epoch.count === 0) this.settle();
   }
 
-  /** Settles when nothing is under way that has entered before this call. */
+  /** Settles when all operations that entered before this call have ended. */
   olderEnded(): Promise<void> {
     const closed = this.epochs.at(-1)!; // one is always open
     this.epochs.push(newEpoch());

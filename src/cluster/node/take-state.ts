@@ -1,4 +1,4 @@
-/** A state from another node on its way into this node's copy of the key. */
+/** Merges a state from another node into the local replica of the key. */
 import { readSent } from "../../base/byte-reader.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -7,7 +7,7 @@ import { notOwner } from "../replica/replica-rules.ts";
 import type { Store } from "../../storage/store.ts";
 import type { LocalNode } from "./local-node.ts";
 
-/** A write that was told to wait asks again this often before it goes on; each wait is short or ends with a flush. */
+/** The maximum number of back-pressure waits of a write. Each wait is short, or ends with a flush. */
 const ADMISSION_WAITS_MAX = 3;
 
 const ON_DISK: PeerReply = { kind: "stored", isDurable: true };
@@ -16,9 +16,9 @@ const onDisk = (): PeerReply => ON_DISK;
 const accepted = (): PeerReply => ACCEPTED;
 
 /**
- * Answers as a peer does; throws where it does not take the state.
+ * Returns the reply of a peer, and throws if it rejects the state.
  *
- * @param from the sender; this node itself, where it delivers a hint to its own copy
+ * @param from the sender, which is this node itself when it delivers a hint to its own replica
  */
 export function takeState(
   node: LocalNode,
@@ -29,13 +29,13 @@ export function takeState(
   const { store } = node;
   const waiting =
     store.whenCached(message.internalKey)?.then(() => admitted(store)) ?? admitted(store);
-  // Meanwhile properties of the bucket may change, and the owners of the key.
+  // The bucket's properties and the key's replicas may change during the wait.
   return waiting === undefined
     ? merge(node, message, from)
     : waiting.then(() => merge(node, message, from));
 }
 
-/** No `await` stands between here and the merge. */
+/** There is no `await` between this point and the merge. */
 function merge(
   node: LocalNode,
   { internalKey, record, purpose, isConditional, side }: MergeMessage,
@@ -45,7 +45,7 @@ function merge(
   if (!node.isOwner(place)) throw notOwner(node.view, place);
   const incoming = recordIn(record);
   const source = { node: from, purpose, ownedSince: 0 };
-  // What comes from another cluster is older than deletions of this one that it has nothing to do with.
+  // A state from a linked cluster may be older than unrelated local tombstones, so the floor does not apply.
   const isVerified = purpose === "link";
   const options = { encoded: record, isConditional, side, isFromPeer: true, isVerified, source };
   const durable = node.replica.merge(place, incoming, options);
@@ -53,7 +53,7 @@ function merge(
   return durable === undefined ? reply() : durable.then(reply);
 }
 
-/** Back-pressure of our own storage; `undefined` where there is none. Throws `overloaded` and `disk-full`. */
+/** The back-pressure of the local storage; `undefined` if there is none. Throws `overloaded` and `disk-full`. */
 export function admitted(
   store: Store,
   purpose: "put" | "delete" = "put",
@@ -74,7 +74,7 @@ async function untilAdmitted(
   }
 }
 
-/** Throws `bad-request` for what is no state. */
+/** Throws `bad-request` for a malformed state. */
 export function recordIn(record: Uint8Array): Record {
   return readSent(() => decodeRecord(record), "Cannot read the state: ");
 }

@@ -1,8 +1,8 @@
 /**
- * A client's read: from our own copy, without a promise, where one copy is enough and it is here; else from several
- * (`coordinate-get.ts`).
+ * A client's read of an ordinary bucket. It is served synchronously from the local replica if that is enough, and
+ * otherwise by a quorum read (`coordinate-get.ts`).
  *
- * An answer is given only when what it tells is durable: nobody sees what a power loss could take back.
+ * A response is sent only when its state is durable, so no client sees a value that a power loss could undo.
  */
 import { CorruptionError, HutchError } from "../../base/errors.ts";
 import type { ReadRequest } from "../../quorum/operation.ts";
@@ -16,7 +16,7 @@ import { ReadOperation, type ReadOptions, type ReadOutcome } from "./coordinate-
 import type { Coordination } from "./coordination.ts";
 import { SharedReads } from "./shared-reads.ts";
 
-/** Before a read begins anew. */
+/** The pause before a read is retried. */
 const AGAIN_MS = 100;
 
 export class ClientReads {
@@ -47,22 +47,22 @@ export class ClientReads {
     return this.readCached(place, request);
   }
 
-  /** Decides anew: during a wait the key may have gone to other owners. */
+  /** Decides again, because the key may have moved to other replicas during a wait. */
   private readCached(place: KeyPlace, request: ReadRequest): KeyAnswer | Promise<KeyAnswer> {
     if (this.node.view.isWhole) return this.readHere(place, request, true);
     if (!this.isEnough(place, request)) return this.readSeveral(place, request);
     try {
       return this.readHere(place, request, false);
     } catch (thrown) {
-      // A damaged copy is answered for by the other owners.
+      // If the local replica is damaged, the other replicas serve the read.
       if (!(thrown instanceof CorruptionError)) throw thrown;
       return this.readSeveral(place, request);
     }
   }
 
   /**
-   * Is one copy enough, this node one of the owners that reads ask, and are they no more than the `n` of which the
-   * request was told?
+   * True if one response is enough, this node is a replica in the read layout, and there are no more replicas than the
+   * request's `n`.
    */
   private isEnough(place: KeyPlace, { consistency, session }: ReadRequest): boolean {
     const { view } = this.node;
@@ -72,9 +72,9 @@ export class ClientReads {
   }
 
   /**
-   * One owner's answer, without a promise where nothing has to be waited for.
+   * Reads the local replica, synchronously if there is nothing to wait for.
    *
-   * @param isOnly no other node has a say, so the answer holds until the key is written here
+   * @param isOnly this node is the only replica, so the result stays valid until the key is written here
    */
   private readHere(
     place: KeyPlace,
@@ -93,7 +93,7 @@ export class ClientReads {
     return answer;
   }
 
-  /** What is waited for is `value`; if the disk refuses it, look again. */
+  /** Waits until `value` is durable, and reads again if the disk rejects it. */
   private async readWhen(
     durable: Promise<void>,
     place: KeyPlace,
@@ -140,8 +140,8 @@ export class ClientReads {
   }
 
   /**
-   * While time is left, a read that got too few answers begins anew: by then a silent node may be known to be down, and
-   * another one stands in.
+   * Retries a read that got too few responses while time is left. By then, a silent node may be known to be down, so
+   * that a fallback node replaces it.
    */
   private async outcomeOf(place: KeyPlace, options: ReadOptions): Promise<ReadOutcome> {
     const { clock } = this.node;
@@ -157,7 +157,7 @@ export class ClientReads {
   }
 }
 
-/** One live value without an expiry: nothing but a write changes what a read answers. */
+/** True for one live value without an expiry, whose read result only a write can change. */
 function holdsUntilWritten({ siblings, session }: KeyAnswer): boolean {
   const only = siblings.length === 1 ? siblings[0]! : undefined;
   return only !== undefined && !only.isDeleted && only.expiresAtMs === 0 && session === "";

@@ -1,15 +1,15 @@
 /**
- * One quorum read, as a state machine that replies drive: nothing here waits in a loop.
+ * One quorum read, as a state machine that replies drive.
  *
- *   ask r replicas (the own copy first, then the quickest) -> merge what they say
+ *   ask r replicas (the local one first, then the fastest) -> merge their states
  *     a failure, or a reply that does not count       ask the next one
- *     the slowest peer's p95 has passed               ask one more
- *   enough replies, the session satisfied             replies equal: answer
- *                                                     they differ:   write the merge back until a quorum holds it, then
- *                                                                    answer
+ *     the slowest peer's p95 has passed               ask one more (a hedged request)
+ *   enough replies, and the session is satisfied      replies are equal: respond
+ *                                                     replies differ: write the merge back until a quorum holds it
+ *                                                     (read repair), then respond
  *
- * What counts (proven absence): any state from a serving owner, its absence included; a value, never an absence, from a
- * fallback while the owner it stands for is down; from a syncing owner a value joins the merge and counts for nothing.
+ * These replies count (proven absence): any state from a serving replica, including an absence, and a value, but never
+ * an absence, from a fallback node whose replica is down. A value from a syncing replica is merged, but does not count.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
@@ -35,13 +35,13 @@ import { joinStates } from "../replica/join-states.ts";
 import { notOwner } from "../replica/replica-rules.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-/** No hedge before this: faster peers only differ by chance. */
+/** No hedged request is sent earlier, because smaller differences in latency are noise. */
 const HEDGE_MS_MIN = 5;
-/** Of all reads, as many may ask one replica more than they need. */
+/** The fraction of all reads that may send a hedged request. */
 const HEDGE_SHARE = 0.05;
 
 export interface ReadOutcome {
-  /** The merged state, encoded; `undefined` where nobody has one. The receiver's to keep. */
+  /** The encoded merged state, which the receiver may keep; `undefined` if no replica has one. */
   readonly value: Uint8Array | undefined;
   readonly replies: ReadQuorum;
   readonly readRepair: "" | "done" | "incomplete";
@@ -81,7 +81,7 @@ export class ReadOperation {
   private hasTimeout = false;
   private failure: HutchError | undefined;
   private isDone = false;
-  /** Whose reply came last; the read waited for it. */
+  /** The node whose reply came last, and for which the read waited. */
   private lastHeard = "";
   private cancelAlarm: (() => void) | undefined;
 
@@ -100,8 +100,8 @@ export class ReadOperation {
   }
 
   /**
-   * The own copy costs nothing, serving owners prove most, the quickest first; copies that will hardly answer or count
-   * come last.
+   * Orders the replicas: the local one, then serving replicas by latency, and last those that are unlikely to respond
+   * or count.
    */
   private inOrder(acting: ActingReplica[]): ActingReplica[] {
     if (acting.length < 2) return acting;
@@ -139,13 +139,13 @@ export class ReadOperation {
     return true;
   }
 
-  /** A cold copy is waited for as another node's reply is, so the read can hedge and time out. */
+  /** An uncached local read is awaited like a remote reply, so the read can hedge and time out. */
   private readHere(replica: ActingReplica): void {
     const { node, place } = this;
     const fetching = node.whenCached(place.internalKey, replica.role === "fallback");
     if (fetching === undefined) return this.readCached(replica, this.set.view);
     void fetching.then(() => {
-      // Meanwhile the key may have gone to other owners, and been dropped here.
+      // The key may have moved to other replicas meanwhile, and been dropped here.
       if (replica.role === "primary" && !node.isOwner(place))
         this.failed(replica, notOwner(node.view, place));
       else this.readCached(replica, node.view);
@@ -211,7 +211,7 @@ export class ReadOperation {
     else this.replied(replica, valueOf(reply, own), reply.isServing);
   }
 
-  /** `isServing` as the replica says of itself; it knows first. */
+  /** `isServing` is the replica's own report, which is more current than gossip. */
   private replied(replica: ActingReplica, value: Uint8Array | undefined, isServing: boolean): void {
     this.outstanding--;
     if (this.isDone) {
@@ -229,7 +229,9 @@ export class ReadOperation {
     this.look();
   }
 
-  /** The answer is out already; copies that lag, this one or those that were heard, are mended all the same. */
+  /**
+   * Handles a reply after the response was sent. Stale replicas, whether this one or earlier ones, are still repaired.
+   */
   private late(replica: ActingReplica, value: Uint8Array | undefined): void {
     const reply = { replica, value };
     const before = this.merged;
@@ -245,7 +247,7 @@ export class ReadOperation {
         this.shared.repairs.repairLater(this.place, replica, state);
   }
 
-  /** A reply that joins the merge and counts for nothing. */
+  /** Handles a reply that is merged but does not count towards the quorum. */
   private contributed(replica: ActingReplica, value: Uint8Array | undefined): void {
     this.quorum.fail(replica.role);
     if (value === undefined) this.hasUnprovenAbsence = true;
@@ -258,7 +260,7 @@ export class ReadOperation {
     this.outstanding--;
     if (this.isDone) return;
     this.quorum.fail(replica.role);
-    // A full queue, and a node that is up and cannot be reached at the moment, are matters of time as well.
+    // A full queue, and a node that is up but currently unreachable, count as timeouts too.
     if (thrown instanceof PeerError)
       this.hasTimeout ||=
         thrown.outcome === "unknown" ||
@@ -310,7 +312,7 @@ export class ReadOperation {
 
   private whyNot(): HutchError {
     const { r } = this.options.consistency;
-    // With one owner there is no other copy; with several the damaged ones are being mended.
+    // With one replica, corruption is final. With several, the damaged ones are being healed.
     if (this.failure?.code === "data-corrupt" && this.set.owners.length === 1) return this.failure;
     if (this.hasUnprovenAbsence && this.merged === undefined)
       return new HutchError(
@@ -321,7 +323,7 @@ export class ReadOperation {
     return unavailable("read", this.quorum.ok, r);
   }
 
-  /** Nobody is shown a state that the next reader might not find. */
+  /** Read repair: no client sees a state that the next read might not find. */
   private repair(): void {
     const { consistency, deadlineMonoMs } = this.options;
     const value = this.merged!;
@@ -341,7 +343,7 @@ export class ReadOperation {
     return this.replies.find(({ replica }) => replica.node === node)?.value;
   }
 
-  /** To everybody who acts: a fallback keeps it for its owner, so that a read is not refused while owners are down. */
+  /** Writes to all acting nodes. A fallback node stores a hint, so that the read succeeds while replicas are down. */
   private writeBack(
     stale: readonly Reply[],
     value: Uint8Array,
@@ -373,7 +375,7 @@ export class ReadOperation {
       void this.shared.repairs.repair(this.place, replica, value).then(settle);
   }
 
-  /** @param value without what has come since it was written back */
+  /** @param value the state that was written back, without later replies */
   private resolve(readRepair: "" | "done" | "incomplete", value = this.merged): void {
     this.result.resolve({ value, replies: this.quorum, readRepair });
   }
@@ -399,7 +401,7 @@ export class ReadOperation {
     return this.candidates.find(({ node }) => !heard.includes(node))?.node ?? this.lastHeard;
   }
 
-  /** One alarm at a time: for a hedge, where somebody is left to ask, and then for the deadline. */
+  /** Only one alarm is set at a time: first for a hedge, if a replica is left to ask, and then for the deadline. */
   private arm(): void {
     const { clock, deadlines } = this.node;
     const isSomebodyLeft = this.nextCandidate < this.candidates.length && this.outstanding > 0;
@@ -416,7 +418,7 @@ export class ReadOperation {
     );
   }
 
-  /** An asked replica is slower when it takes longer than it nearly always does. */
+  /** A hedge is due when the replicas that were asked have exceeded their p95 latency. */
   private hedgeAfterMs(): number {
     let slowestMs = HEDGE_MS_MIN;
     for (let i = 0; i < this.nextCandidate; i++) {
@@ -434,8 +436,8 @@ export class ReadOperation {
 }
 
 /**
- * What so many of its owners have of a key together, with nobody standing in, as it is stored; `undefined` for nothing.
- * Rejects where they do not answer in time.
+ * Reads the merged stored state of a key from its primary replicas at `level`, without fallback nodes; `undefined` if
+ * there is none. Rejects if they do not respond in time.
  */
 export async function gatherState(
   shared: Coordination,
@@ -450,7 +452,7 @@ export async function gatherState(
   return (await new ReadOperation(shared, place, options).run()).value;
 }
 
-/** What no replica of ours would say. */
+/** True for a reply that no correct replica sends. */
 function isGarbage({ state, record }: RecordReply, own: Uint8Array | undefined): boolean {
   if (state === "same") return own === undefined;
   if (state === "absent") return false;

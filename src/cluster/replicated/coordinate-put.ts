@@ -1,23 +1,25 @@
 /**
- * One client's write, from the node that took it to its replicas.
+ * Coordinates one client write, from the node that received it to its replicas. The code calls the coordinator, which
+ * assigns the version, the minter.
  *
- *   the minter   of a write without a context: the first owner in ring order that serves
- *                with one: this node, if it is a serving owner; else the first
- *                no owner can be reached and the level is sloppy: the first healthy fallback
- *   not us       forward the whole write; there it is coordinated as below, and never forwarded again (minted once)
- *   us           read first where the write depends on more than our own copy -> mint -> replicate -> answer at W
+ *   coordinator   for a write without a context: the first serving replica in ring order
+ *                 with a context: this node if it is a serving replica, and otherwise the first
+ *                 if no replica is reachable and the level is sloppy: the first healthy fallback node
+ *   another node  forward the whole write; that node coordinates it and never forwards it again (minted once)
+ *   this node     read a quorum if the write depends on it -> assign the version -> replicate -> respond at W
  *
- * A minter that surely has not taken the write is passed over, the node itself included. A forwarded write whose minter
- * dies on the way goes to the next one: two dots of one write hold equal values, which readers see as one. A
- * conditional write does not, because its condition could fail on its own first attempt, nor does a PATCH, which would
- * count twice.
+ * A coordinator that has certainly not stored the write is skipped, even if it is this node. A forwarded write whose
+ * coordinator fails goes to the next one, because two versions of one write hold equal values, which readers see as
+ * one. A conditional write is not retried, because its condition could fail on its own first attempt. Neither is a
+ * PATCH, which would be applied twice.
  *
- * A Redis command does not pass over a minter that is alive for the other nodes: two minters would count twice.
+ * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
+ * the same counts.
  *
- * An owner that stands aside (docs/decisions/slow-nodes.md) passes a write on. Where no other owner takes it, the first
- * of those in ring order has to mint it.
+ * A replica that stands aside (docs/decisions/slow-nodes.md) passes a write on. If no other replica accepts it, the
+ * first of those in ring order has to coordinate it.
  *
- * Until something has been sent, a failure is 503 and certain; afterwards it is 504.
+ * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -56,7 +58,7 @@ import type { StandAside } from "../peers/stand-aside.ts";
 import { isRemembered, recallElsewhere } from "./recall-attempt.ts";
 import { hintKey } from "../hints/hint-format.ts";
 
-/** A write is offered to this many minters at most. */
+/** A write is offered to at most this many coordinators. */
 const MINTERS_MAX = 3;
 
 type NotRefused = Exclude<MintOutcome, { readonly kind: "refused" }>;
@@ -74,7 +76,7 @@ export class WriteCoordination {
     this.forwarding = new WriteForwarding(shared.node);
   }
 
-  /** A client's write, taken by this node. */
+  /** Handles a write that this node has received from a client. */
   async write(client: PendingWrite): Promise<CoordinatedWrite> {
     const write = withQuorumOfOwners(client);
     const { aside } = this.node;
@@ -83,7 +85,7 @@ export class WriteCoordination {
     const set = new ReplicaSet(this.node.view, this.node.peers, write.place);
     this.refuseHopeless(set, write.request);
     const { request } = write;
-    // From the first merged value on no older program is let in.
+    // From the first CRDT value on, nodes of older versions are not admitted.
     if (request.kind === "patch" && this.node.store.format < MERGING_FORMAT)
       await expectMembers(this.node, MERGING_VERSION, "change the key");
     const isCommand = request.condition.kind === "command";
@@ -116,7 +118,7 @@ export class WriteCoordination {
     }
     const lastResort = set.owners.find((node) => passing?.includes(node));
     if (doubt === undefined && lastResort !== undefined) return this.insist(write, set, lastResort);
-    // Once somebody may have taken it, no refusal of somebody else makes the outcome certain.
+    // Once a node may have stored the write, a refusal by another node does not make the outcome certain.
     throw doubt ?? refusal ?? unavailable("write", 0, request.consistency.w);
   }
 
@@ -139,7 +141,7 @@ export class WriteCoordination {
     }
   }
 
-  /** A write that another node has taken and sent here to be minted. Throws where this one is not to do that. */
+  /** Coordinates a write that another node has forwarded. Throws if this node must not coordinate it. */
   coordinate(forwarded: PendingWrite): Promise<CoordinatedWrite> {
     const write = withQuorumOfOwners(forwarded);
     const set = new ReplicaSet(this.node.view, this.node.peers, write.place);
@@ -158,7 +160,9 @@ export class WriteCoordination {
     return aside.has(id) && (set.minters(aside)[0] ?? id) !== id;
   }
 
-  /** The sender goes to the next owner, which must not mint before this node's earlier writes have ended. */
+  /**
+   * The sender goes to the next replica, which must not assign a version before this node's earlier writes have ended.
+   */
   private async passOn(write: PendingWrite): Promise<never> {
     const { draining } = this.node.aside;
     if (draining !== undefined && dependsOnStored(write.request))
@@ -199,7 +203,7 @@ export class WriteCoordination {
       : undefined;
     if (returning !== undefined) await this.inTime(returning, write);
     if (request.kind === "patch") await this.prepareChange(write, isOwner);
-    // Where there is only our own copy, nobody else can know more.
+    // With only the local replica, no other node can know more.
     if (set.holders.length > 1) {
       const mustRead = isOwner && this.mustReadFirst(write);
       if (request.idempotencyKey !== "") await recallElsewhere(this.node, write, set);
@@ -207,7 +211,7 @@ export class WriteCoordination {
     }
     if (!isOwner) await this.leaseActor(write);
     while (this.node.mustYield(request)) await this.node.turnWork.next(write);
-    // Nothing has been sent yet, and by now the write may be in other hands.
+    // Nothing has been sent yet, and another coordinator may have the write by now.
     const { clock } = this.node;
     if (clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs)
       throw unavailable("write", 0, request.consistency.w);
@@ -239,20 +243,20 @@ export class WriteCoordination {
     return this.node.whenCached(internalKey, !isOwner, others);
   }
 
-  /** Throws where minting would break what this node has told those that hold its lease. */
+  /** Throws if coordinating the write would violate the lease that this node has granted. */
   private keepPromises(request: WriteRequest, wasAside: boolean): void {
     const { aside, clock, id } = this.node;
     if (mayBeMintedTwice(request) || !aside.has(id)) return;
-    // The write has outlasted the drain, and the next owner may be minting.
+    // The write has outlasted the drain, and the next replica may already be coordinating.
     if (!wasAside && aside.draining === undefined && dependsOnStored(request))
       throw standingAside();
     if (request.idempotencyKey === "" || clock.monoMs() >= aside.sparedUntilMs) return;
-    // No other owner takes it, so further leases make no such promise.
+    // No other replica accepts the write, so further leases do not exempt this node from the lookup of retries.
     if (wasAside) aside.lastDoubtMs = clock.monoMs();
     throw standingAside();
   }
 
-  /** No other owner may have heard of this attempt, so its retry has to ask this node, however slow it is. */
+  /** No other replica may know this attempt, so its retry has to ask this node, however slow it is. */
   private async notingDoubt(done: Promise<void>): Promise<void> {
     const { aside, clock } = this.node;
     aside.unsettled++;
@@ -280,7 +284,7 @@ export class WriteCoordination {
     }
   }
 
-  /** The disk has to be ready for it. A fallback does not know what there is to be taken away. */
+  /** Raises the store's format for CRDTs. A fallback node cannot remove parts, because it does not know the state. */
   private async prepareChange(write: PendingWrite, isOwner: boolean): Promise<void> {
     const { request } = write;
     if (!isOwner && takesAway(decodeChange(request.value)))
@@ -289,29 +293,32 @@ export class WriteCoordination {
     if (store.format < MERGING_FORMAT) await this.inTime(store.raiseFormat(MERGING_FORMAT), write);
   }
 
-  /** Its memory may have come here without the change itself, and the answer has to have it. */
+  /** The idempotency entry may have arrived without the PATCH itself, and the response has to include its effect. */
   private isRepeatedChange({ request, place }: PendingWrite): boolean {
     if (request.kind !== "patch" || request.idempotencyKey === "") return false;
     return isRemembered(this.node, idempotencyKeyOf(place.internalKey, request.idempotencyKey));
   }
 
-  /** Others that waited for the same lease may have used it up, so look again. */
+  /** Other writes that waited for the same lease may have used it up, so the check is repeated. */
   private async leaseActor(write: PendingWrite): Promise<void> {
     const { fallbackActor } = this;
     for (let lease = fallbackActor.prepare(); lease; lease = fallbackActor.prepare())
       await this.inTime(lease, write);
   }
 
-  /** For the disk, before anything is written: a slow one does not keep the client beyond its deadline. */
+  /**
+   * Bounds a wait for the disk before anything is written, so that a slow disk does not hold the client past its
+   * deadline.
+   */
   private inTime<T>(promise: Promise<T>, { request, deadlineMonoMs }: PendingWrite): Promise<T> {
     const late = (): HutchError => unavailable("write", 0, request.consistency.w);
     return this.node.deadlines.within(promise, deadlineMonoMs, late);
   }
 
-  /** From here on the write goes on by itself. */
+  /** Starts the replication, which then continues independently. */
   private replicate(write: PendingWrite, replication: Replication, outcome: NotRefused): void {
     const isReplay = outcome.kind === "replayed";
-    // Of a replay nothing was added to a batch.
+    // A replay has added nothing to a batch.
     if (isReplay) replication.record = encodeState(outcome.record);
     replication.start(outcome.side, isReplay);
     replication.storing(isReplay ? this.keepAgain(write, replication, outcome) : outcome.durable);
@@ -325,8 +332,8 @@ export class WriteCoordination {
   }
 
   /**
-   * The memory of a write may have come here without the write itself, and owners that were up then may be down now: a
-   * replay acknowledges only what is here for certain.
+   * Stores a replayed write again. Its idempotency entry may have arrived without the write itself, and replicas that
+   * were up then may be down now, so a replay acknowledges only a state that is certainly stored here.
    */
   private async keepAgain(
     { place, request }: PendingWrite,
@@ -345,7 +352,7 @@ export class WriteCoordination {
     replication: Replication,
     nowMs: number,
   ): CoordinatedWrite {
-    // The sender of a command wants to know what it said, and not the whole value; linked clusters want that.
+    // The sender of a command needs its result, and not the whole value. Linked clusters do need the value.
     const isCommand =
       request.condition.kind === "command" && place.bucket.properties.links.length === 0;
     return {
@@ -372,8 +379,9 @@ export class WriteCoordination {
   }
 
   /**
-   * A condition is judged on what a quorum holds, a delete without a context deletes what a quorum read shows, and
-   * neither a session's own earlier writes nor what the context names one by one may become siblings of this one.
+   * Decides whether the write needs a quorum read first. A condition is evaluated against a quorum, and a delete
+   * without a context deletes the values that a quorum holds. Neither a session's earlier writes nor the single dots of
+   * the context may become siblings of this write.
    */
   private mustReadFirst(write: PendingWrite): boolean {
     const { request, place } = write;
@@ -382,23 +390,23 @@ export class WriteCoordination {
     if (request.session === "" && request.context === "") return false;
     const { store, tokens } = this.node;
     const seen = this.seenBefore(write);
-    // A memo says how far the counts had come that a write takes away (`causality/memos.ts`). So where there may be
-    // some, our copy has to hold all that the context covers.
+    // A memo records the totals of the counters that a write removes (`causality/memos.ts`). If the key may have
+    // counters, the local replica therefore has to hold everything that the context covers.
     const hasCounts = store.format >= MERGING_FORMAT && request.context !== "";
     const counts = hasCounts ? tokens.decode(place.fingerprint, request.context).entries : [];
     const dots = [...seen, ...counts];
     return dots.length > 0 && !satisfies(this.held(place), dots);
   }
 
-  /** Our own copy; its values are views, until the next `await`. */
+  /** The local replica's state. Its values are views, valid until the next `await`. */
   private held(place: KeyPlace): Record {
     const stored = this.node.replica.read(place);
     return stored === undefined ? [] : decodeStored(stored.value);
   }
 
   /**
-   * What the write may not be blind to. The vector of a context goes with the write, its single dots have to be here to
-   * be replaced.
+   * The dots that the write must know. The vector of a context is applied with the write, but its single dots can be
+   * replaced only if they are stored here.
    */
   private seenBefore({ request: { session, context }, place }: PendingWrite): Dots {
     const { sessions } = this.shared;
@@ -407,13 +415,13 @@ export class WriteCoordination {
     return [...(seen ?? []), ...named];
   }
 
-  /** Joins what a quorum holds with our own copy, so that the write is decided on both. */
+  /** Merges the state of a quorum into the local replica, so that the write is decided on both. */
   private async readFirst(write: PendingWrite): Promise<void> {
     const value = await this.readQuorum(write);
     if (value !== undefined) await this.join(write, value);
   }
 
-  /** Conditions need it, and deletes that promise a quorum of owners; other deletes go on with what was reached. */
+  /** Conditions and strict deletes require the quorum. Other deletes continue with the replicas that were reached. */
   private async readQuorum(write: PendingWrite): Promise<Uint8Array | undefined> {
     const { place, request, deadlineMonoMs } = write;
     const { n, isSloppy } = request.consistency;
@@ -435,8 +443,8 @@ export class WriteCoordination {
   }
 
   /**
-   * Nothing may be minted before it settles: a dot of ours would claim that we had seen `value`, and the others would
-   * let go of it.
+   * No version may be assigned before this settles. A new local dot would imply that this replica had seen `value`, and
+   * the others would drop it.
    */
   private async join(write: PendingWrite, value: Uint8Array): Promise<void> {
     const { place, request } = write;
@@ -445,18 +453,18 @@ export class WriteCoordination {
     const merging = this.node.replica.mergeAhead(place, shown, options);
     try {
       const { durable } = await this.inTime(merging, write);
-      durable?.catch(() => undefined); // the write itself is behind it in the log
+      durable?.catch(() => undefined); // the write itself follows it in the log
     } catch (thrown) {
       if (mayGoOnWithout(thrown, request)) return;
       throw thrown;
     }
-    // An owner may know what has replaced it, and that is not here yet.
+    // A replica may know a version that has replaced it, and that has not arrived here yet.
     if (dependsOnStored(request) && !knowsAll(this.held(place), shown))
       throw unavailable("write", 0, request.consistency.w);
   }
 }
 
-/** As for other writes, but an owner that only this node cannot reach keeps its place. */
+/** The coordinators as for other writes, except that a replica which only this node cannot reach keeps its position. */
 function commandMinters(set: ReplicaSet, aside: StandAside): readonly NodeId[] {
   const minters = set.minters(aside);
   const isFit = (node: NodeId): boolean =>
@@ -473,7 +481,7 @@ function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {
   );
 }
 
-/** A condition holds only where a quorum of owners says so, whatever the level. */
+/** A conditional write needs a quorum of primary replicas, whatever its level. */
 function withQuorumOfOwners(write: PendingWrite): PendingWrite {
   const { request } = write;
   if (!dependsOnStored(request)) return write;
@@ -484,16 +492,18 @@ function withQuorumOfOwners(write: PendingWrite): PendingWrite {
   return { ...write, request: { ...request, consistency: { ...consistency, w, pw } } };
 }
 
-/** A delete, or a change that removes something: without a context of what a quorum shows. */
+/**
+ * True for a delete, or a PATCH that removes something. Without a context, these remove the state that a quorum holds.
+ */
 function isTakingAway({ kind, value }: WriteRequest): boolean {
   return kind === "delete" || (kind === "patch" && takesAway(decodeChange(value)));
 }
 
-/** May a write be decided without a state that a quorum read has shown, because `thrown` keeps it from being merged? */
+/** True if a write may be decided without the state from its quorum read, which `thrown` has kept from being merged. */
 function mayGoOnWithout(thrown: unknown, request: WriteRequest): boolean {
-  // A quorum of the owners does not have it, and nobody vouches for it: it is kept aside.
+  // A quorum of the replicas lacks the state and none vouches for it, so it is quarantined.
   if (isSuspectState(thrown)) return true;
-  // What will pass, or is not so for the next minter, is no reason to leave behind what a delete was to delete.
+  // A temporary or local error does not justify leaving values behind that a delete should remove.
   return thrown instanceof HutchError && !dependsOnStored(request) && !isRefusal(thrown);
 }
 
@@ -506,7 +516,7 @@ function isPassedOn(thrown: unknown): boolean {
   return thrown instanceof HutchError && thrown.data["standsAside"] === true;
 }
 
-/** A sibling too many may be the first attempt's own. */
+/** The sibling that exceeds the limit may come from the first attempt of the same write. */
 function isSiblingLimit(thrown: unknown): boolean {
   return thrown instanceof HutchError && thrown.code === "too-many-siblings";
 }

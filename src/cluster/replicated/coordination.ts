@@ -1,11 +1,11 @@
-/** What all operations of a coordinator share: the node, and what lasts longer than one operation. */
+/** The state that all operations of a coordinator share: the node, and everything that outlasts one operation. */
 import { JointWait } from "../../base/joint-wait.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { Budget } from "../pacing/budget.ts";
 import { ReadRepair } from "./read-repair.ts";
 import { Sessions } from "../request/sessions.ts";
 
-/** Hedged reads at once; over time a share of all reads (`coordinate-get.ts`). */
+/** The maximum burst of hedged reads. Over time, they are a fraction of all reads (`coordinate-get.ts`). */
 const HEDGES_SAVED_MAX = 10;
 
 /** A write that waits for this node's own disk. */
@@ -17,13 +17,13 @@ export interface StoredHere {
 export class Coordination {
   readonly node: LocalNode;
   readonly sessions: Sessions;
-  /** Writes that wait for the own disk; one sync ends many. */
+  /** The writes that wait for the local disk. One fsync completes many of them. */
   readonly syncing = new JointWait<StoredHere>(
     (write) => write.storedHere(),
     (write, thrown) => write.failedHere(thrown),
   );
   readonly repairs: ReadRepair;
-  /** Reads that may ask one replica more than they need. */
+  /** The budget for hedged reads. */
   readonly hedges = new Budget(HEDGES_SAVED_MAX);
 
   constructor(node: LocalNode) {

@@ -1,11 +1,11 @@
 /**
- * The actor under which this node mints for owners that are all down.
+ * The actor under which this node assigns versions as a fallback node, when all replicas of a key are down.
  *
- * What a fallback has minted it hands over and forgets, so it must not go on under the same name: a later dot would
- * claim that the forgotten ones are superseded. Its incarnations have the highest bit set, which no incarnation of the
- * node itself reaches, and a new one is taken whenever a hint has gone since the last mint. They come from a lease that
- * is on disk before the first of them is used. Where the lease is lost with a damaged table they go on from the time in
- * seconds, which no lease has reached.
+ * A fallback node hands its writes off and then drops them, so it must not keep using the same actor: a later dot would
+ * imply that the dropped ones are superseded. Its incarnations have the highest bit set, which the node's own
+ * incarnations never reach, and it takes a new one whenever a hint has been removed since its last write. They come
+ * from a leased range that is on disk before the first of them is used. If the lease is lost with a damaged SSTable,
+ * they continue from the time in seconds, which no lease has reached.
  */
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Actor, makeActor } from "../../causality/actor.ts";
@@ -35,7 +35,7 @@ export class FallbackActor {
     this.node = node;
   }
 
-  /** Hints that have gone so far. */
+  /** The number of hints that have been removed so far, for any reason. */
   private get removals(): number {
     const { removed, dropped, takenBack } = this.node.hints.counters;
     return removed + dropped + takenBack;
@@ -49,14 +49,14 @@ export class FallbackActor {
   }
 
   private async renew(): Promise<void> {
-    // What an earlier process leased it may have used.
+    // An earlier process may have used its whole lease.
     if (this.next === 0) this.next = this.lastLeaseEnd();
     const end = Math.min(this.next + LEASED_AT_ONCE, LAST);
     await this.node.store.apply(new WriteBatch().put(LEASE.start, LEASE_END.encode(end)));
     this.leaseEnd = end;
   }
 
-  /** Damage has taken the lease: names go on from where they are, under a new one. Settles when that is on disk. */
+  /** Takes a new lease after damage has destroyed the stored one. Settles when it is on disk. */
   async leaseAnew(): Promise<void> {
     if (this.next === 0) this.next = this.afterLoss();
     this.leaseEnd = 0;

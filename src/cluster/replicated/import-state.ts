@@ -1,4 +1,7 @@
-/** A state from an export on its way to the owners of its key: merged, never minted, acknowledged by a quorum. */
+/**
+ * Imports an exported state. It is merged at the replicas of its key without a new version, and a quorum acknowledges
+ * it.
+ */
 import { HutchError } from "../../base/errors.ts";
 import type { Record } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -16,28 +19,32 @@ import { LINK_VERSION } from "../peers/peer-protocol.ts";
 import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 
-/** Of values. To read, to encode and to store a state that is longer are three long things: others come in between. */
+/**
+ * Above this size of its values, reading, encoding and storing a state each take long, so other work runs in between.
+ */
 const LONG_STATE_BYTES = 1024 * 1024;
 
 export interface ImportedState {
   readonly place: KeyPlace;
   readonly record: Record;
   /**
-   * Another cluster sends it: only owners count, and no deletion of this cluster speaks against it. Monotonic ms at
-   * which it is too old for that; left out for a state from anywhere else.
+   * Set for a state from a linked cluster, for which only primary replicas count and local floors do not apply. It is
+   * the monotonic time in ms at which the state is too old for that.
    */
   readonly linkedUntilMs?: number;
-  /** The floors of the bucket prove that it undoes no deletion, or an operator has asked for that. */
+  /**
+   * The floors of the bucket prove that the state resurrects no deleted key, or an operator has asked for it anyway.
+   */
   readonly isVerified?: boolean;
-  /** Nobody stands in for an owner; so it is with what is linked. */
+  /** No fallback nodes are used, as is always the case for a linked state. */
   readonly isStrict?: boolean;
 }
 
 /**
- * Settles when our clock has come to the state by itself, and only then may it be imported: merged earlier it would
- * take the clock along, and with it those of all nodes and the order of all writes, which is not for the writer of one
- * key to move. It waits, rather than being refused, because states from a cluster whose clocks are a little fast are
- * honest, and their sender could do nothing but try again. Throws `clock-skew` beyond `drift-max`.
+ * Waits until the local clock has reached the timestamps of the state. An earlier merge would advance this clock, and
+ * with it the clocks of all nodes and the order of all writes, which the writer of one key must not be able to do. The
+ * import waits instead of failing, because states from a cluster with slightly fast clocks are legitimate, and their
+ * sender could only retry. Throws `clock-skew` beyond `drift-max`.
  */
 export async function untilReached({ clock, replica }: LocalNode, record: Record): Promise<void> {
   for (;;) {
@@ -47,7 +54,10 @@ export async function untilReached({ clock, replica }: LocalNode, record: Record
   }
 }
 
-/** Settles when a quorum has it; with the number of concurrent values that our copy of a lww bucket gave up for it. */
+/**
+ * Settles when a quorum has the state, with the number of concurrent values that the local replica of an `lww` bucket
+ * dropped for it.
+ */
 export async function importState(shared: Coordination, imported: ImportedState): Promise<number> {
   const { clock, store } = shared.node;
   const { record } = imported;
@@ -76,7 +86,7 @@ export function mayBeDeleted(cause?: unknown): HutchError {
 }
 
 /**
- * Merges a state at the owners of its key, this node among them if it is one; settles when a quorum has it.
+ * Merges a state at the replicas of its key, including this node if it is one. Settles when a quorum has it.
  *
  * @param encoded the same record
  */
@@ -92,7 +102,7 @@ export async function spreadState(
   const { isVerified = linkedUntilMs < Infinity, isStrict = isVerified } = imported;
   const set = new ReplicaSet(view, peers, place);
   const request = requestFor(set.owners.length, isStrict);
-  // A hint of our own is no acknowledgement here: only what others store is.
+  // A local hint is not an acknowledgement here. Only hints on other nodes are.
   const standing = set.fallbacks().filter((node) => node !== view.self).length;
   const { primary } = set.countPossible(true);
   const possible = Math.min(set.owners.length, isStrict ? primary : primary + standing);
@@ -102,8 +112,8 @@ export async function spreadState(
   if (clock.monoMs() >= deadline) throw unavailable("write", 0, request.consistency.w);
   const tally = { conflictDropped: 0 };
   const options = { tally, encoded, isVerified };
-  // What the other owners have to be asked about first is refused here, if at all, before anybody is sent anything.
-  // Neither is anything stamped here while the wall clock is not believed.
+  // A suspect state is rejected here, if at all, before anything is sent. Nothing is stamped here either while the wall
+  // clock is not trusted.
   if (isOwner) trusted.nowMsForWrite();
   const merged = isOwner ? await replica.mergeAhead(place, record, options) : undefined;
   const replication = new Replication(shared, set, place, request, deadline, isOwner);
@@ -117,7 +127,7 @@ export async function spreadState(
   return tally.conflictDropped;
 }
 
-/** An older program would end the connection; one may have come back since the bucket was linked. */
+/** An older version would close the connection, and such a node may have returned since the bucket was linked. */
 function knowLinks({ peers, view }: LocalNode, owners: readonly NodeId[]): boolean {
   return owners.every(
     (owner) =>
@@ -133,7 +143,7 @@ function valueBytesOf(record: Record): number {
   return bytes;
 }
 
-/** Of a state that is merged it says how many must answer; nothing of it is minted. */
+/** A request that only carries the consistency level of an import. No version is assigned for it. */
 function requestFor(n: number, isStrict: boolean): WriteRequest {
   return emptyWrite("put", levelConsistency("QUORUM", n, isStrict), IMPORT_MS_MAX);
 }

@@ -1,7 +1,7 @@
 /**
- * Brings lagging copies up to a state that a read has merged: at once where the answer waits for it, and otherwise in
- * the background under a budget, because a repair that is not done now is done by the next read or by anti-entropy. A
- * fallback for an owner that is down keeps the state for it as a hint.
+ * Read repair: updates stale replicas to the state that a read has merged. It runs at once if the response waits for
+ * it. Otherwise it runs in the background under a budget, because the next read or anti-entropy makes up for a skipped
+ * repair. A fallback node stores the state as a hint for the replica that is down.
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { decodeRecord } from "../../causality/record.ts";
@@ -12,7 +12,7 @@ import { PeerError, type PeerRequest } from "../peers/peer-messages.ts";
 import type { ActingReplica } from "../view/replica-set.ts";
 import { Budget } from "../pacing/budget.ts";
 
-/** Background repairs a second, and at once. */
+/** The limits for background repairs: per second, and concurrently. */
 const REPAIRS_PER_SECOND = 1000;
 const REPAIRS_AT_ONCE_MAX = 256;
 
@@ -57,7 +57,7 @@ export class ReadRepair {
         ? await this.bringHere(place, replica, value)
         : await this.bringThere(place, replica, value);
     } catch (thrown) {
-      // A replica that cannot be reached or cannot take it now: somebody else will mend it.
+      // The replica is unreachable or cannot store the state now. A later read or anti-entropy repairs it.
       if (thrown instanceof PeerError) return false;
       if (!(thrown instanceof HutchError))
         this.node.logger.error("read_repair_failed", {
@@ -77,7 +77,7 @@ export class ReadRepair {
     const fetching = owner === id ? this.node.store.whenCached(place.internalKey) : undefined;
     if (fetching !== undefined) await fetching;
     if (owner !== id) await hints.add(owner, place.internalKey, value, undefined);
-    // The read began under an older layout perhaps, and what was this node's may have been dropped since.
+    // The read may have begun under an older layout, and this node may have dropped the partition since.
     else if (!this.node.isOwner(place)) return false;
     else await replica.merge(place, decodeRecord(value), options);
     return true;

@@ -1,6 +1,6 @@
 /**
- * The search for an earlier attempt of a write with an `Idempotency-Key`. That attempt may have been minted elsewhere;
- * its memory travels with it, so a quorum knows of one that was acknowledged.
+ * Looks for an earlier attempt of a write with an `Idempotency-Key`. Another node may have coordinated that attempt.
+ * Its idempotency entry is replicated with it, so a quorum knows of an attempt that was acknowledged.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { isIdempotencyOver } from "../../causality/retention.ts";
@@ -19,15 +19,16 @@ interface Unaware {
   owners: number;
 }
 
-/** Clients may use a key again when its time is over; what is left of the older use says nothing then. */
+/** Clients may reuse a key after its window, so an expired entry does not count. */
 export function isRemembered(node: LocalNode, key: Uint8Array): boolean {
   const stored = node.store.get(key);
   return stored !== undefined && !isIdempotencyOver(stored.value, node.nowMs());
 }
 
 /**
- * Stores the memory of an earlier attempt here, where another replica has one. All replicas are asked, since an attempt
- * that ended in doubt may be at one only. A node that stands aside is spared where it has minted no such attempt.
+ * Stores the idempotency entry of an earlier attempt here, if another replica has one. All replicas are asked, because
+ * an attempt with an unknown outcome may exist at only one. A node that stands aside is skipped if it has coordinated
+ * no such attempt.
  */
 export async function recallElsewhere(
   node: LocalNode,
@@ -50,14 +51,14 @@ export async function recallElsewhere(
   if (spared.length > 0 && unaware.owners < Math.max(quorumOf(n), w, n - w + 1))
     found ??= await askFor(node, write, key, spared, unaware);
   if (found === undefined) return expectUnaware(request, unaware);
-  // The write itself is behind it in the log, and hears of a failure.
+  // The write itself follows it in the log, and reports a failure.
   if (!isRemembered(node, key))
     node.store.apply(new WriteBatch().put(key, found)).catch(() => undefined);
 }
 
 const NOTHING = new Error("the replica does not know it");
 
-/** The first memory that one of the replicas has; `undefined` when none has answered with one. */
+/** The first idempotency entry that a replica returns; `undefined` if none returns one. */
 function askFor(
   node: LocalNode,
   { request, deadlineMonoMs }: PendingWrite,
@@ -86,8 +87,9 @@ function askFor(
 }
 
 /**
- * Throws where too few can say that there was no first attempt: a condition could fail on it, and a count would count
- * twice. An attempt that was acknowledged is known to W of them. Minted anew, any other write does no harm.
+ * Throws if too few replicas confirm that there was no first attempt. A condition could fail on that attempt, and an
+ * increment would be applied twice. An acknowledged attempt is known to W replicas. Any other write is harmless to
+ * apply again.
  */
 function expectUnaware(request: WriteRequest, { all, owners }: Unaware): void {
   const { consistency, kind } = request;

@@ -21,7 +21,7 @@ import type { LinkedClusters } from "./linked-clusters.ts";
 export class ReplicatedKeys implements KeyProtocol {
   readonly reads: ClientReads;
   readonly fallbackActor: FallbackActor;
-  /** Left out where nothing can be linked. */
+  /** `undefined` if the node cannot link buckets. */
   linked: LinkedClusters | undefined = undefined;
   readonly #shared: Coordination;
   readonly #writes: WriteCoordination;
@@ -43,7 +43,7 @@ export class ReplicatedKeys implements KeyProtocol {
     return this.reads.read(place, request);
   }
 
-  /** What linked clusters know is on a quorum here before anybody sees it. */
+  /** The state of the linked clusters is stored on a local quorum before a client sees it. */
   async #readEverywhere(
     place: KeyPlace,
     key: Uint8Array,
@@ -64,7 +64,7 @@ export class ReplicatedKeys implements KeyProtocol {
     if (write.request.consistency.level === "EACH_QUORUM")
       this.linked?.expectAll(write.place.bucket);
     const written = await this.#writes.write(write);
-    // A write that only fallback nodes have leaves the cluster once an owner has it.
+    // A write that only fallback nodes hold is sent to other clusters once a replica has it.
     if (written.acks.primary > 0) await this.linked?.tell(write, written);
     return written;
   }
@@ -73,7 +73,7 @@ export class ReplicatedKeys implements KeyProtocol {
     return this.#writes.coordinate(write);
   }
 
-  /** The record is merged, so a later write stays beside it or above it. The caller has verified it. */
+  /** The record is merged, so a later write becomes its sibling or supersedes it. The caller has verified it. */
   async import(place: KeyPlace, _key: Uint8Array, record: Record): Promise<boolean> {
     await importState(this.#shared, { place, record, isVerified: true });
     return true;

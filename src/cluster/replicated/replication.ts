@@ -1,13 +1,15 @@
 /**
- * One write on its way to its replicas: who gets it, who has it, when that is enough.
+ * Replicates one write: it selects the recipients, collects their acknowledgements, and decides when they are enough.
  *
- *   plan     owners in any active layout that are up; for each that is down the next healthy fallback, with a hint;
- *            where there is none left, or the request is strict, a hint of our own in the write's own batch
- *   start    all at once, before our own sync has returned (a new name after amnesia makes that safe)
- *   done     settles at W, or when W cannot be reached any more, or at the deadline; what is still under way goes on
+ *   plan     The recipients are the replicas of all active layouts that are up. For each one that is down, the next
+ *            healthy fallback node gets a hint. If none is left, or the request is strict, the hint goes into the
+ *            write's own local batch.
+ *   start    All are sent at once, before the local sync has returned (a new name after amnesia makes that safe).
+ *   done     Settles at W, when W is no longer reachable, or at the deadline. Requests in flight continue.
  *
- * A replica that refuses the connection is down whatever gossip says: its share goes to a fallback at once. One that is
- * only slow gets no hint: it is asked again while its answer is needed, and then its key is noted and sent again later.
+ * A replica that refuses the connection is down whatever gossip says, and a fallback node replaces it at once. A
+ * replica that is only slow gets no hint. It is retried while its response is needed, and after that its key is noted
+ * and resent later.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -37,7 +39,7 @@ import { keptState } from "../replica/replica.ts";
 import type { ActingReplica, ReplicaSet } from "../view/replica-set.ts";
 
 interface Share extends ActingReplica {
-  /** What people call the node. */
+  /** The configured name of the node. */
   readonly name: string;
 }
 
@@ -46,16 +48,16 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   readonly done: Promise<void>;
   readonly deadlineMonoMs: number;
   slot = -1;
-  /** Of a fallback: under which name it mints, and on what state. */
+  /** For a fallback node as coordinator: its actor, and the state on which it writes. */
   actor: Actor | undefined = undefined;
   before: Record | undefined = undefined;
-  /** What the others get; this object's from the moment that it is set. */
+  /** The record that the other nodes get. This object owns it once it is set. */
   record: Uint8Array = EMPTY_BYTES;
-  /** What owners are told that it is. */
+  /** The purpose that the replicas are told. */
   purpose: MergeMessage["purpose"] = "write";
-  /** The owner whose share this node's own copy is. */
+  /** The replica for which this node's own copy counts. */
   private standsFor: NodeId;
-  /** Owners whose share this node keeps itself, as hints. */
+  /** The replicas for which this node stores hints itself. */
   readonly ownHints: NodeId[] = [];
   private readonly shared: Coordination;
   private readonly node: LocalNode;
@@ -67,19 +69,19 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   private readonly settled = Promise.withResolvers<void>();
   private side: SideEntry | undefined;
   private isConditional = false;
-  /** What all owners are sent. */
+  /** The message that all replicas are sent. */
   private merging: PeerRequest | undefined;
   private hintsInBatch = 0;
-  /** The write's own batch, where hints are in it. */
+  /** The write's own batch, if it contains hints. */
   private batch: WriteBatch | undefined;
   /**
-   * One film would take all the room that there is for hints. A missing chunk is no answer to anybody, so it may wait
-   * until copies are compared.
+   * False for chunks, because one large value would use up the space for hints. A missing chunk proves nothing to a
+   * reader, so it can wait for anti-entropy.
    */
   private readonly keepsHints: boolean;
   private isSettled = false;
   private startedMonoMs = 0;
-  /** Whose acknowledgement came last; the write waited for it. */
+  /** The node whose acknowledgement came last, and for which the write waited. */
   private lastHeard = "";
 
   constructor(
@@ -112,7 +114,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     const { isSloppy } = this.request.consistency;
     const { isOwner } = this;
     if (isStoredHere && isOwner) this.quorums.send(this.ownName, "primary", this.self);
-    // A fallback that mints stands for the first owner that is down; its share of the walk is taken.
+    // A coordinating fallback node replaces the first replica that is down, and is not used as a fallback again.
     let isStanding = isOwner || !isStoredHere;
     for (const owner of this.set.holders) {
       if (owner === this.self) continue;
@@ -141,7 +143,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.quorums.send(name, role, owner);
   }
 
-  /** Keeps the minted state, and puts this node's own hints into the write's batch. */
+  /** Keeps the new state, and adds this node's own hints to the write's batch. */
   addTo(batch: WriteBatch, encoded: Uint8Array, side: SideEntry | undefined): void {
     const { hints } = this.node;
     const { internalKey } = this.place;
@@ -150,25 +152,28 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     for (const owner of this.ownHints)
       if (hints.addTo(batch, owner, internalKey, this.record, side) === "added")
         this.hintsInBatch++;
-    // A fallback has no other copy: without a hint there would be nothing behind its acknowledgement.
+    // A fallback node has no other copy, so without a hint its acknowledgement would be false.
     if (!this.isOwner && this.hintsInBatch === 0)
       throw unavailable("write", 0, this.request.consistency.w);
   }
 
-  /** The same where this node makes no batch for the write, after `start`. Settles with the number that are on disk. */
+  /**
+   * Stores the local hints after `start`, if this node makes no batch for the write. Settles with the number that are
+   * on disk.
+   */
   async keepOwnHints(): Promise<number> {
     const kept = await Promise.all(this.ownHints.map((owner) => this.keepHint(owner)));
     return kept.filter((isKept) => isKept).length;
   }
 
-  /** A fallback's own hint is its acknowledgement; an owner's is one more copy on a node that counts already. */
+  /** A fallback node's local hint is its acknowledgement. A replica's local hint is on a node that already counts. */
   get isOwner(): boolean {
     return this.set.isOwner(this.self);
   }
 
   /**
-   * Sends `record` to everybody in the plan. A replay's condition has held once; what has been written since then does
-   * not undo that.
+   * Sends `record` to all recipients of the plan. A replay is sent unconditionally, because its condition has already
+   * held once.
    */
   start(side: SideEntry | undefined, isReplay = false): void {
     this.side = side;
@@ -177,7 +182,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     for (const share of this.shares) this.send(share);
   }
 
-  /** Our own disk has the write when `durable` settles; `undefined` where it has it already. */
+  /** The local disk has the write when `durable` settles, or already has it if that is `undefined`. */
   storing(durable: Promise<void> | undefined): void {
     if (durable === undefined) this.storedHere();
     else this.shared.syncing.add(durable, this);
@@ -190,19 +195,19 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.look();
   }
 
-  /** Our own disk has refused it; nobody can be told that it worked. */
+  /** The local disk has rejected the write, so this node does not acknowledge it. */
   failedHere(thrown: unknown): void {
     this.takenBack();
     this.quorums.fail(this.ownName, this.standsFor, "failed");
     this.look(thrown);
   }
 
-  /** The batch is not in our own log: what `addTo` has put into it is not held. */
+  /** The batch is not in the local log, so the hints that `addTo` added are not held. */
   takenBack(): void {
     if (this.batch !== undefined) this.node.hints.takenBack(this.batch);
   }
 
-  /** From here on the deadline counts; call after `start`. */
+  /** Starts to enforce the deadline. Call it after `start`. */
   arm(): void {
     if (!this.isSettled) this.node.deadlines.add(this);
   }
@@ -270,9 +275,8 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   }
 
   /**
-   * An owner that is silent and not known to be down is asked again for as long as its answer is needed: by then it may
-   * answer, or be down for the failure detector too, and then somebody may stand in. False where it is no longer
-   * needed.
+   * Retries a silent replica that is not known to be down, for as long as its response is needed. By then it may
+   * respond, or be declared down so that a fallback node can replace it. Returns false if it is no longer needed.
    */
   private tryAgainLater(share: Share, patience: number): boolean {
     const { clock, deadlines } = this.node;
@@ -293,7 +297,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     return !view.isUp(owner) || peers.isConnectionRefused(owner);
   }
 
-  /** The owner turned out to be down after the plan was made. */
+  /** Uses a fallback node or a hint for a replica that turned out to be down after the plan was made. */
   private standIn(owner: NodeId): void {
     if (!this.keepsHints) return;
     if (this.request.consistency.isSloppy && this.addFallback(owner)) {
@@ -304,7 +308,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   }
 
   private async keepHint(owner: NodeId): Promise<boolean> {
-    // A hint lives for longer than anything from another cluster may be under way.
+    // A hint lives longer than a state from another cluster may be in flight.
     if (this.purpose === "link") return false;
     try {
       await this.node.hints.add(owner, this.place.internalKey, this.record, this.side);
@@ -328,7 +332,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     else if (state === "unreachable") this.giveUp(cause);
   }
 
-  /** @param node that the write waited for until now */
+  /** @param node the node for which the write has waited until now */
   private endWaiting(node: NodeId): void {
     this.isSettled = true;
     this.node.deadlines.remove(this);
@@ -346,7 +350,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   private giveUp(cause: unknown): void {
     if (this.isSettled) return;
     this.endWaiting(this.shares.find(({ node }) => node !== this.lastHeard)?.node ?? this.self);
-    // Nobody else was sent anything: what our own disk says is the whole truth.
+    // If nothing was sent to other nodes, the result of the local disk is the certain outcome.
     const isCertain = this.shares.length === 0 && isDefinite(cause);
     this.settled.reject(isCertain ? cause : this.outcomeUnknown(cause));
   }
@@ -361,9 +365,9 @@ function isDefinite(cause: unknown): boolean {
   return cause instanceof HutchError && cause.code !== "write-indeterminate";
 }
 
-/** `overloaded`: our own queue for it is full, which passes. */
+/** `overloaded` means that the local queue for the node is full, which is temporary. */
 const MAY_ANSWER_LATER: ReadonlySet<string> = new Set(["timeout", "unreachable", "overloaded"]);
-/** Before an owner that did not answer is asked again. */
+/** The pause before a replica that did not respond is asked again. */
 const AGAIN_MS = 100;
-/** What a replica says that cannot take the write now and will not soon; somebody else keeps it meanwhile. */
+/** The errors of a replica that cannot store the write now or soon. A hint keeps the write meanwhile. */
 const CANNOT_TAKE: ReadonlySet<string> = new Set(["disk-full", "shutting-down", "not-owner"]);

@@ -1,12 +1,12 @@
 /**
- * What a key costs that everybody reads at the same time: a few reads of it run side by side. A request that
- * comes then waits, and shares the next one with all that wait.
+ * Coalesces the reads of a hot key. A few reads of a key run concurrently. A further request waits, and shares the next
+ * read with all other waiting requests.
  *
  *   running   a a a a            each for the request that began it
- *   next      b b b b b b ...    one read for all; begins when one of those has ended, or after `WAIT_MS_MAX`
+ *   next      b b b b b b ...    one read for all; begins when a running one has ended, or after `WAIT_MS_MAX`
  *
- * A read is shared only by requests that came before it began. One that is under way may have passed a copy by the time
- * that a write is acknowledged there: a request that joined it would be shown what is older.
+ * Only requests that arrived before a read began may share it. A read in flight may have passed a replica before a
+ * write is acknowledged there, so a request that joined it could get a stale value.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -14,15 +14,15 @@ import type { Consistency } from "../../quorum/consistency.ts";
 import type { KeyAddress } from "../../ring/partition.ts";
 import type { ReadOptions, ReadOutcome } from "./coordinate-get.ts";
 
-/** A power of two. Keys that meet in one slot do not share while both are read. */
+/** A power of two. If two keys that are being read collide in one slot, the second is not coalesced. */
 const SLOTS = 1024;
 export const RUNNING_MAX = 4;
-/** Nobody waits longer for a read that hangs. */
+/** The longest wait for a running read that hangs. */
 export const WAIT_MS_MAX = 20;
 
 type Read = () => Promise<ReadOutcome>;
 
-/** Has not begun. */
+/** A read that has not begun yet. */
 interface NextRead {
   readonly timeoutMs: number;
   readonly read: Read;
@@ -49,13 +49,13 @@ export class SharedReads {
     this.#clock = clock;
   }
 
-  /** @param read as the options say */
+  /** @param read performs the read with these options */
   run(
     { internalKey, fingerprint }: KeyAddress,
     options: ReadOptions,
     read: Read,
   ): Promise<ReadOutcome> {
-    // What a session has seen, and a trace, are of one request.
+    // A session and a trace belong to one request, so such a read is not shared.
     if (options.isSatisfied !== undefined || options.trace !== undefined) return read();
     const slot = (this.#slots[fingerprint & (SLOTS - 1)] ??= new Slot());
     if (slot.running === 0) {
@@ -86,7 +86,7 @@ export class SharedReads {
   #beginNext(slot: Slot): void {
     const { next } = slot;
     if (next === undefined) return;
-    // Before it begins: requests that come from now on wait for the one after it.
+    // Cleared before the read begins, so that later requests wait for the following one.
     slot.next = undefined;
     next.timer.cancel();
     this.#begin(slot, next.read).then(next.outcome.resolve, next.outcome.reject);

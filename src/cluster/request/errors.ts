@@ -23,7 +23,7 @@ export function unavailable(what: "read" | "write", reachable: number, needed: n
   );
 }
 
-/** Something was sent, and too few acknowledged it; what is still pending counts as timed out. */
+/** The write was sent, and too few replicas acknowledged it. Pending replicas count as timed out. */
 export function writeIndeterminate(
   quorum: WriteQuorum,
   required: number,
@@ -38,7 +38,7 @@ export function writeIndeterminate(
   );
 }
 
-/** Once no answer can come any more nobody is waited for. */
+/** A write fails before its timeout once no further response can come. */
 function shortfall(acks: readonly Ack[], timeoutMs: number): string {
   if (acks.some(({ result }) => result === "timeout")) return ` within ${timeoutMs} ms`;
   const failed = acks.filter(({ result }) => result === "failed").map(({ node }) => node);

@@ -1,6 +1,7 @@
 /**
- * What a client's write makes of a key that has one value at a time, decided in one place: keys of strong buckets at
- * their leader, keys of caches where they are held. Conditions are exact there, and a PATCH changes plain JSON.
+ * Applies a client's write to a key that has one value at a time and a single deciding node: a strong key at its
+ * leader, or a cache key at its primary. A condition is an atomic compare-and-swap there, and a PATCH changes plain
+ * JSON.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -28,7 +29,7 @@ export class ExactWrites {
     this.node = node;
   }
 
-  /** A context says as much as an ETag: exactly this is there. Throws `bad-context` for one that is none. */
+  /** A causal context acts like an ETag here, and must match exactly. Throws `bad-context` for an invalid one. */
   allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
     if (savedHlc !== undefined) return current.siblings.every(({ hlc }) => hlc < savedHlc);
     const { condition, context } = request;
@@ -38,7 +39,7 @@ export class ExactWrites {
     return false;
   }
 
-  /** What is to be written; a command makes it of what is there. */
+  /** The write to apply. A Redis command computes it from the current value. */
   changeOf({ request, place }: PendingWrite, current: KeyAnswer): CommandWrite {
     const { properties } = place.bucket;
     const nowMs = this.node.nowMs();
@@ -67,7 +68,7 @@ export class ExactWrites {
 const JSON_TYPE = "application/json";
 const JSON_TYPES = /^application\/(?:[^;]+\+)?json\s*(?:;|$)/i;
 
-/** The PUT or the DELETE that a change comes to. */
+/** The PUT or DELETE that results from a PATCH. */
 export function madeBy(patch: WriteRequest, value: Uint8Array | undefined): WriteRequest {
   if (value === undefined) return { ...patch, kind: "delete", value: EMPTY_BYTES };
   return { ...patch, kind: "put", value, contentType: JSON_TYPE };
@@ -101,7 +102,7 @@ function describedAs(
   return { contentType: JSON_TYPES.test(contentType) ? contentType : JSON_TYPE, meta };
 }
 
-/** A key keeps its end, unless the change names a later one. */
+/** A key keeps its expiry, unless the PATCH names a later one. */
 function expiryAfter({ expiresAtMs }: Sibling, { expiry }: WriteRequest, nowMs: number): Expiry {
   const wallMs = extendedTo(expiry, nowMs);
   return expiresAtMs > 0 && wallMs > expiresAtMs ? { kind: "at", wallMs } : { kind: "keep" };

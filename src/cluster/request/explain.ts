@@ -1,4 +1,4 @@
-/** `GET ...?explain=1`: what each owner of a key holds, and what fallbacks keep for owners that are down. */
+/** `GET ...?explain=1` reports the state of a key at each replica, and the hints that fallback nodes hold for it. */
 import { CorruptionError, HutchError } from "../../base/errors.ts";
 import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
 import { dotText } from "../../causality/actor.ts";
@@ -15,20 +15,20 @@ import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { ReplicaSet } from "../view/replica-set.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 
-/** Nobody waits longer to be told why. */
+/** The timeout for the responses of the replicas. */
 const EXPLAIN_MS = 1000;
-/** Fallbacks behind the owners that are asked. */
+/** The maximum number of fallback nodes that are asked. */
 const FALLBACKS_MAX = 8;
 
-/** What one node said. */
+/** The response of one node. */
 export interface Heard {
-  /** Of its copy; `undefined` for none. */
+  /** The node's record; `undefined` for none. */
   readonly value?: Uint8Array | undefined;
-  /** `unreadable`: it has spoken, and what it has of the key cannot be read. */
+  /** `unreadable`: the node has responded, but its record of the key cannot be read. */
   readonly trouble?: "silent" | "unreadable";
 }
 
-/** `stateHash` of a copy that nobody can read: like no other, another unreadable one included. */
+/** The `stateHash` of an unreadable record. It equals no other, not even another unreadable one. */
 const UNREADABLE = "unreadable";
 
 export async function explainKey(node: LocalNode, place: KeyPlace): Promise<ExplainAnswer> {
@@ -126,7 +126,7 @@ export async function hearPeer(
     if (reply.kind !== "record" || reply.state === "same") return { trouble: "unreadable" };
     return reply.state === "present" ? { value: reply.record } : {};
   } catch {
-    // A node that does not answer is shown as that.
+    // A node that does not respond is reported as silent.
     return { trouble: "silent" };
   }
 }

@@ -1,9 +1,9 @@
 /**
- * A write on its way to the node that mints it.
+ * Forwards a write to its coordinator, the node that assigns its version.
  *
- * The minter gets a budget, and mints nothing once it is spent; the node that forwarded the write waits at least as
- * long before it gives the write to somebody else. So a write is never minted after a second minter has had it, when
- * newer writes may have been acknowledged: at worst it is minted twice before that
+ * The coordinator gets a time budget, and assigns no version after it has expired. The forwarding node waits at least
+ * that long before it offers the write to another node. A first coordinator thus never applies a write after a second
+ * one has had it, when newer writes may have been acknowledged. At worst, the write gets two versions before that
  * (docs/decisions/forwarded-writes.md).
  */
 import { HutchError } from "../../base/errors.ts";
@@ -20,7 +20,7 @@ import { type CoordinateMessage, PeerError, type PeerReply } from "../peers/peer
 import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
 import type { ReplicaSet } from "../view/replica-set.ts";
 
-/** The minter's budget ends this much before we stop waiting: clocks run apart, and a message takes time. */
+/** The coordinator's budget ends this long before the wait does, to allow for clock drift and message delay. */
 export const MINT_MARGIN_MS = 50;
 const LOOK_MS = 20;
 const GONE_TIMEOUT_MS = 100;
@@ -32,7 +32,10 @@ export class WriteForwarding {
     this.node = node;
   }
 
-  /** Rejects with `PeerError` where there is no answer; then the node has not minted it, or will not any more. */
+  /**
+   * Rejects with `PeerError` if there is no response. The node then assigns no version to the write from that moment
+   * on.
+   */
   async forward(
     write: PendingWrite,
     node: NodeId,
@@ -42,7 +45,7 @@ export class WriteForwarding {
     const { request, place, key } = write;
     const { config, clock, answers } = this.node;
     if (request.condition.kind === "command") await this.expectCommands(node);
-    // Nobody else may be asked after this one, so it has all of the time.
+    // No other node may be asked after this one, so it gets all the remaining time.
     const isOnly = isLast || !mayBeMintedTwice(request);
     const message = {
       kind: write.isLastResort === true ? "insist" : "coordinate",
@@ -69,7 +72,7 @@ export class WriteForwarding {
     throw new HutchError("internal", "Cannot use the peer's reply");
   }
 
-  /** A node that is met says its versions before it answers anything. */
+  /** A node announces its versions in the handshake, before any response. */
   private async expectCommands(node: NodeId): Promise<void> {
     const { peers, config, view } = this.node;
     if (peers.versionsOf(node) === undefined)
@@ -81,7 +84,7 @@ export class WriteForwarding {
     );
   }
 
-  /** Waits for room in the queue; after that there is one attempt. */
+  /** Waits for space in the queue, and then makes one attempt. */
   private async ask(node: NodeId, message: CoordinateMessage, untilMs: number): Promise<PeerReply> {
     const { peers, clock } = this.node;
     for (;;) {
@@ -97,7 +100,7 @@ export class WriteForwarding {
     }
   }
 
-  /** Settles when the budget is spent, or the process that had it is gone. */
+  /** Settles when the budget has expired, or the process that had it is gone. */
   private async untilTooLate(node: NodeId, tooLateMs: number): Promise<void> {
     const { clock } = this.node;
     while (clock.monoMs() < tooLateMs) {
@@ -106,7 +109,7 @@ export class WriteForwarding {
     }
   }
 
-  /** Only a new connection shows that nobody is there any more. */
+  /** Only a refused new connection proves that the process is gone. */
   private async isGone(node: NodeId): Promise<boolean> {
     const { peers } = this.node;
     try {

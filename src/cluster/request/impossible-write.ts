@@ -1,5 +1,6 @@
 /**
- * What refuses a write before anything of it is sent: input that can never work, and durability that nobody promises.
+ * Rejects a write before anything is sent, if its input can never work or it asks for durability that the node does not
+ * provide.
  */
 import { HutchError } from "../../base/errors.ts";
 import { isManifest } from "../../causality/large-value.ts";
@@ -16,7 +17,7 @@ export function refuseImpossibleWrite(
   isDurable: boolean,
 ): void {
   const kind = kindOf(properties);
-  // What a command makes is measured where it runs.
+  // The size of a command's result is checked where the command runs.
   if (condition.kind !== "command") expectRoomFor(value.length, properties);
   // The properties may have changed while the chunks were uploaded.
   if (isManifest({ meta }) && (!kind.isDurable || properties.links.length > 0))

@@ -8,7 +8,7 @@ import type { CoordinatedWrite, PendingWrite } from "./pending-write.ts";
 
 /** The caller has admitted the request (`request-gate.ts`), and counts a write until it has ended. */
 export interface KeyProtocol extends Mechanism {
-  /** Returns no promise where this node can answer at once. */
+  /** Returns no promise if this node can respond at once. */
   read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
   write(write: PendingWrite): Promise<CoordinatedWrite>;
   /** A write that another node has forwarded to this one. */

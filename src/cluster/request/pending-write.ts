@@ -1,24 +1,24 @@
-/** A client's write on its way through the nodes, and what comes back. */
+/** The types of a client's write in flight, and of its result. */
 import type { Clock } from "../../ports/clock.ts";
 import { type WriteRequest, type WriteResult, dependsOnStored } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { CoordinatedReply } from "../peers/peer-messages.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
 
-/** A write on its way: what the client asked, where it lives, when it must be answered. */
+/** A write in flight: the client's request, the location of its key, and its deadlines. */
 export interface PendingWrite {
   readonly place: KeyPlace;
   readonly key: Uint8Array;
   readonly request: WriteRequest;
-  /** The client is answered by then. */
+  /** The deadline for the response to the client. */
   readonly deadlineMonoMs: number;
-  /** Nothing is minted from then on: the node that sent it here may have given it to another one. */
+  /** No version is assigned from then on, because the forwarding node may have offered the write to another node. */
   readonly mintByMonoMs: number;
-  /** The same moment on the wall clock, which goes on while the machine sleeps. */
+  /** The same moment on the wall clock, which keeps running while the machine is suspended. */
   readonly mintByWallMs: number;
-  /** Of a restored strong key: the write keeps this time, and is refused unless the key holds an earlier one. */
+  /** For a restored strong key: the write keeps this timestamp, and is rejected unless the key holds an earlier one. */
   readonly savedHlc?: number;
-  /** No other owner has taken it, so one that stands aside mints it all the same. */
+  /** No other replica has accepted the write, so one that stands aside coordinates it anyway. */
   readonly isLastResort?: boolean;
 }
 
@@ -36,19 +36,22 @@ export function pendingWrite(
   return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
 }
 
-/** What the client gets, and what `CoordinatedReply` says besides. */
+/** The result for the client, with the additional fields of `CoordinatedReply`. */
 export interface CoordinatedWrite extends WriteResult {
   readonly state: KeyAnswer;
   readonly record: Uint8Array;
   readonly nowMs: number;
 }
 
-/** The same as another node is told it. */
+/** The result as a reply to the forwarding node. */
 export function coordinatedReply(write: CoordinatedWrite): CoordinatedReply {
   return { ...write, kind: "coordinated", conflictDropped: write.state.conflictDropped };
 }
 
-/** Two dots of one write hold equal values; a condition may fail on its own first attempt, and a count counts twice. */
+/**
+ * Two versions of a plain write hold equal values. A condition could fail on its own first attempt, and an increment
+ * would be applied twice.
+ */
 export function mayBeMintedTwice(request: WriteRequest): boolean {
   return !dependsOnStored(request) && request.kind !== "patch";
 }

@@ -9,7 +9,7 @@ import type { Epoch } from "../node/operation-epochs.ts";
 import { refuseImpossibleWrite } from "./impossible-write.ts";
 import { type PendingWrite, pendingWrite } from "./pending-write.ts";
 
-/** A node that has just been paused may have missed what the others did meanwhile. */
+/** A node that has just been paused may have missed changes in the cluster. */
 export interface PauseCheck {
   check(): void;
 }
@@ -19,13 +19,13 @@ export class RequestGate {
   readonly #node: LocalNode;
   readonly #guard: PauseCheck | undefined;
 
-  /** @param guard is left out by a lone node */
+  /** @param guard omitted by a standalone node */
   constructor(node: LocalNode, guard?: PauseCheck) {
     this.#node = node;
     this.#guard = guard;
   }
 
-  /** Comes before everything that a client asks. */
+  /** Runs before every client request. */
   admit(): void {
     this.#guard?.check();
     if (this.isClosed)

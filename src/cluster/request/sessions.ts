@@ -1,4 +1,4 @@
-/** What clients' sessions have seen, so that it is seen again (session). A token of "" is no session. */
+/** Read-your-writes and monotonic reads for client sessions (session). A token of "" means no session. */
 import type { Record } from "../../causality/record.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
 import {
@@ -26,14 +26,14 @@ export class Sessions {
     this.tokens = new SessionTokens(clusterId, clusterSecret);
   }
 
-  /** Throws `bad-session` for what is neither `new` nor of this cluster. */
+  /** Throws `bad-session` for a token that is neither `new` nor issued by this cluster. */
   decode(token: string): Session {
     return this.tokens.decode(token);
   }
 
   /**
-   * A deletion older than this may have been collected: where a quorum of owners has spoken, nobody need know of it,
-   * and of what it has deleted, any more.
+   * A tombstone older than this may have been garbage-collected. If a quorum of primary replicas has responded, it need
+   * not know that tombstone or the values that it deleted.
    */
   outlivedHlc(): number {
     const { gcDelayMs, driftMaxMs } = this.node.config;
@@ -42,8 +42,9 @@ export class Sessions {
   }
 
   /**
-   * What a read of several copies has to come to. A key that the session has seen must be seen again; of one that it
-   * has forgotten, or that all may have, a quorum of owners has to speak.
+   * The requirements for a quorum read in a session. The result must cover the versions of the key that the session has
+   * seen. If the session has dropped the key, or all replicas may have collected it, a quorum of primary replicas has
+   * to respond.
    */
   needs(
     place: KeyPlace,
