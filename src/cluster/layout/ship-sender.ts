@@ -5,22 +5,20 @@
  * Shipping promises nothing. The Merkle exchange that follows finds whatever it has not brought, so a receiver that
  * refuses it, as a node of an older version does with `not-implemented`, gets everything by that exchange.
  */
-import { EMPTY_BYTES, equalBytes, prefixSuccessor, startsWith } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../ring/partition.ts";
 import type { ExchangeCalls } from "../anti-entropy/exchange-calls.ts";
-import { RECORD_BYTES_MAX, RecordPage, type TreeId } from "../anti-entropy/exchange-codec.ts";
+import type { TreeId } from "../anti-entropy/exchange-codec.ts";
 import type { ExchangeSide } from "../anti-entropy/exchange-side.ts";
-import { PartitionScan } from "../keyspace/partition-scan.ts";
-import { Slices } from "../pacing/slices.ts";
 import { PeerError } from "../peers/peer-messages.ts";
 import { isExpected } from "../peers/topics.ts";
 import { SHIP, SHIP_PROGRESS, type ShipPage, type ShipProgress } from "./ship-messages.ts";
+import { ShipPages } from "./ship-pages.ts";
 
 /** A tree that would fill less than this part of a table is not shipped: 512 KiB by default. */
 const TABLE_SHARE_MIN = 1 / 64;
-/** A page fills at most this part of a table. */
-const PAGE_SHARE = 1 / 8;
+/** A page that has waited longer for the receiver is read again. */
+const PAGE_AGE_MS_MAX = 1000;
 /** The pause before a busy receiver is asked again. */
 const BUSY_PAUSE_MS = 100;
 /** A receiver that is busy for longer gets the tree by the Merkle exchange. */
@@ -32,8 +30,6 @@ export class ShipSender {
   private readonly tree: TreeId;
   private readonly version: number;
   private readonly mayGoOn: () => boolean;
-  /** What the keys of the last bucket of this tree begin with. */
-  private bucketStart: Uint8Array | undefined;
 
   /** @param version of the layout that makes the peer of `calls` a replica */
   constructor(
@@ -57,8 +53,11 @@ export class ShipSender {
   async run(): Promise<boolean> {
     const { store, logger } = this.side.node;
     try {
-      const { upper } = await this.read(EMPTY_BYTES, store.ingestion.tableBytes * TABLE_SHARE_MIN);
-      if (upper.length > 0) await this.ship();
+      using pages = new ShipPages(this.side.node, this.tree);
+      const first = await pages.read(EMPTY_BYTES);
+      const bytes = first.records.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
+      const isSmall = first.upper.length === 0 && bytes < store.ingestion.tableBytes * TABLE_SHARE_MIN;
+      if (!isSmall) await this.ship(pages, first);
       return true;
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
@@ -69,26 +68,26 @@ export class ShipSender {
     }
   }
 
-  private async ship(): Promise<void> {
-    const { clock, store } = this.side.node;
-    const pageBytes = Math.min(RECORD_BYTES_MAX, store.ingestion.tableBytes * PAGE_SHARE);
+  private async ship(pages: ShipPages, first: ShipPage): Promise<void> {
+    const { clock } = this.side.node;
     let wantedMs = clock.monoMs();
     let progress = await this.ask(undefined);
-    let ahead: ShipPage | undefined;
+    let ahead: ShipPage | undefined = first;
     while (progress.state !== "done" && this.mayGoOn()) {
       if (progress.state === "busy") {
-        if (clock.monoMs() - wantedMs > BUSY_MS_MAX) return;
+        const waitedMs = clock.monoMs() - wantedMs;
+        if (waitedMs > BUSY_MS_MAX) return;
+        pages.release();
+        if (waitedMs > PAGE_AGE_MS_MAX) ahead = undefined;
         await this.calls.pause(BUSY_PAUSE_MS);
         progress = await this.ask(undefined);
         continue;
       }
       const { cursor } = progress;
       const page: ShipPage =
-        ahead !== undefined && equalBytes(ahead.lower, cursor)
-          ? ahead
-          : await this.read(cursor, pageBytes);
+        ahead !== undefined && equalBytes(ahead.lower, cursor) ? ahead : await pages.read(cursor);
       const answer = this.ask(page);
-      const next = page.upper.length === 0 ? undefined : this.read(page.upper, pageBytes);
+      const next = page.upper.length === 0 ? undefined : pages.read(page.upper);
       await Promise.allSettled([answer, next]);
       [progress, ahead] = await Promise.all([answer, next]);
       wantedMs = clock.monoMs();
@@ -102,54 +101,6 @@ export class ShipSender {
     const gcFloor = facts.gcFloorOf(tree.partition);
     const body = SHIP.encode({ tree, version, ownedSince, gcFloor, page });
     return SHIP_PROGRESS.decode(await this.calls.ask("ship", body));
-  }
-
-  /** Durable records from `lower` on: the first, and further ones until they have `bytesMax`. */
-  private async read(lower: Uint8Array, bytesMax: number): Promise<ShipPage> {
-    const { clock, pace, store } = this.side.node;
-    const page = new RecordPage();
-    using scan = new PartitionScan(
-      store,
-      [this.tree.partition],
-      { lower, upper: undefined },
-      false,
-    );
-    let slices = new Slices(clock, pace);
-    let sequenceMax = 0;
-    for (let bytes = 0; ;) {
-      let hasEntry = scan.hasEntry();
-      if (typeof hasEntry !== "boolean") {
-        // Waiting for the disk is no work of the event loop.
-        [hasEntry] = await Promise.all([hasEntry, slices.rest()]);
-        slices = new Slices(clock, pace);
-      }
-      if (!hasEntry || bytes >= bytesMax) break;
-      const { key, value } = scan;
-      const behind = this.endOfOtherBucket(key);
-      if (behind !== undefined) scan.skipTo(behind);
-      else if (!page.hasRoomFor(key, value)) break;
-      else {
-        page.add(key.slice(), value.slice());
-        bytes += key.length + value.length;
-        sequenceMax = Math.max(sequenceMax, scan.sequence);
-        scan.next();
-      }
-      const rest = slices.add(value.length);
-      if (rest !== undefined) await rest;
-    }
-    const upper = scan.position ?? EMPTY_BYTES;
-    await scan.whenDurable(sequenceMax);
-    return { lower, upper, records: page.records };
-  }
-
-  /** `undefined` for a key of this tree; else where its bucket, which has another replication factor, ends. */
-  private endOfOtherBucket(key: Uint8Array): Uint8Array | undefined {
-    if (this.bucketStart !== undefined && startsWith(key, this.bucketStart)) return undefined;
-    const name = bucketNameOf(key);
-    const start = internalKeyOf(this.tree.partition, bucketPrefix(name), EMPTY_BYTES);
-    if (this.side.node.copies.copiesOf(name) !== this.tree.n) return prefixSuccessor(start);
-    this.bucketStart = start;
-    return undefined;
   }
 }
 
