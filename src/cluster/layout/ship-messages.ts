@@ -2,7 +2,9 @@
  * The bodies of the topic `ship`, by which a replica sends a tree's records in key order to a new replica
  * (`ship-sender.ts`, `ship-receiver.ts`). A request without a page asks where to begin.
  */
+import { ByteWriter } from "../../base/byte-writer.ts";
 import {
+  type Field,
   type Message,
   type ValueOf,
   bytes,
@@ -38,7 +40,7 @@ export interface ShipRequest extends ValueOf<typeof HEAD> {
   readonly page: ShipPage | undefined;
 }
 
-export const SHIP: Message<ShipRequest> = message({
+const REQUEST: Field<ShipRequest> = {
   bytesMin: HEAD.bytesMin + 1,
   write: (writer, request) => {
     HEAD.write(writer, request);
@@ -48,7 +50,25 @@ export const SHIP: Message<ShipRequest> = message({
     const head = HEAD.read(reader);
     return { ...head, page: optional(pageOf(head.tree.partition)).read(reader) };
   },
-});
+};
+
+/** More than the head, and than the lengths of one record. */
+const HEAD_BYTES_MAX = 64;
+const LENGTHS_BYTES_MAX = 8;
+
+export const SHIP: Message<ShipRequest> = {
+  ...message(REQUEST),
+  // A buffer that grew to the size of a page would copy it several times.
+  encode: (request) => {
+    const { lower = [], upper = [], records: entries = [] } = request.page ?? {};
+    let bytesMax = HEAD_BYTES_MAX + lower.length + upper.length;
+    for (const { key, record } of entries)
+      bytesMax += LENGTHS_BYTES_MAX + key.length + record.length;
+    const writer = new ByteWriter(bytesMax);
+    REQUEST.write(writer, request);
+    return writer.view();
+  },
+};
 
 const PROGRESS = struct({
   /**

@@ -42,7 +42,7 @@ export class ShipPages {
     const records: ScannedEntry[] = [];
     let slices = new Slices(clock, pace);
     let sequenceMax = 0;
-    for (let bytes = 0; ; ) {
+    for (let bytes = 0; ;) {
       let hasEntry = scan.hasEntry();
       if (typeof hasEntry !== "boolean") {
         // Waiting for the disk is no work of the event loop.

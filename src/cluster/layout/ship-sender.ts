@@ -51,13 +51,21 @@ export class ShipSender {
    * network or the disk does.
    */
   async run(): Promise<boolean> {
-    const { store, logger } = this.side.node;
+    const { store, logger, pace } = this.side.node;
+    let isShipping = false;
     try {
       using pages = new ShipPages(this.side.node, this.tree);
       const first = await pages.read(EMPTY_BYTES);
-      const bytes = first.records.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
-      const isSmall = first.upper.length === 0 && bytes < store.ingestion.tableBytes * TABLE_SHARE_MIN;
-      if (!isSmall) await this.ship(pages, first);
+      const bytes = first.records.reduce(
+        (sum, { key, record }) => sum + key.length + record.length,
+        0,
+      );
+      const isSmall =
+        first.upper.length === 0 && bytes < store.ingestion.tableBytes * TABLE_SHARE_MIN;
+      if (isSmall) return true;
+      isShipping = true;
+      pace.shipments++;
+      await this.ship(pages, first);
       return true;
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
@@ -65,6 +73,8 @@ export class ShipSender {
       const { peer } = this.calls;
       logger.debug("shipping_ended", { peer, ...this.tree, reason: messageOf(thrown) });
       return !wouldStopExchange(thrown);
+    } finally {
+      if (isShipping) pace.shipments--;
     }
   }
 

@@ -5,6 +5,7 @@
  *   share of time    1 with no clients about, falling in a straight line to `SHARE_MIN` as the node gets busy: never to
  *                    nothing, or a busy cluster would stay unequal for ever
  *                    1 as well while clients wait for a quorum that only catching up can bring back
+ *                    1 as well while a node without clients ships a partition, which makes its loop late by itself
  *   busy             the largest of: operations under way, operations a second, lateness of the loop, each as a part of
  *                    what counts as full
  *   bytes a second   at most `bytesPerSecond` times the share, on the network and the disks: what
@@ -24,6 +25,7 @@ export const REPAIR_BYTES_PER_SECOND = 64 * 1024 * 1024;
 const IN_FLIGHT_BUSY = 8;
 const OPERATIONS_PER_SECOND_BUSY = 300;
 const LATE_BUSY_MS = 12;
+const OPERATIONS_PER_SECOND_IDLE = 1;
 /** What a timer is late on an idle machine. */
 const LATE_IDLE_MS = 3;
 /** Rates are taken over at least this time. */
@@ -60,6 +62,8 @@ export class BackgroundPace {
   private operationsAtSample: number;
   private perSecond = 0;
   private lateMs = 0;
+  /** Under way from this node (`layout/ship-sender.ts`). */
+  shipments = 0;
   /** ms of work and of rest so far, and bytes. */
   readonly counters = { workMs: 0, restMs: 0, bytes: 0 };
 
@@ -76,6 +80,8 @@ export class BackgroundPace {
     const { inFlight, operations } = this.load;
     this.sample(operations);
     if (this.load.awaitsQuorum?.() === true) return 1;
+    const hasNoClients = inFlight === 0 && this.perSecond < OPERATIONS_PER_SECOND_IDLE;
+    if (this.shipments > 0 && hasNoClients) return 1;
     const late = Math.max(0, this.lateMs - LATE_IDLE_MS) / (LATE_BUSY_MS - LATE_IDLE_MS);
     const rate = this.perSecond / OPERATIONS_PER_SECOND_BUSY;
     const busy = Math.min(1, Math.max(inFlight / IN_FLIGHT_BUSY, rate, late));

@@ -9,12 +9,15 @@ import { compareRanges } from "../../base/bytes.ts";
 import type { JobEnvironment } from "../../ports/workers.ts";
 import { PUT_ENTRY } from "../iterators/entry-iterator.ts";
 import type { DueOf } from "../table/block-summary.ts";
-import type { Compression } from "../table/compression.ts";
+import { type Compression, compressContent } from "../table/compression.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
 
 /** Each entry counts as at least so many bytes, which bounds the memory of `bounds`. */
 const ENTRY_BYTES_MIN = 64;
+
+/** Pieces of a table that decide whether its blocks are compressed. */
+const SAMPLES = 64;
 
 export interface IngestJob {
   readonly memory: SharedArrayBuffer;
@@ -106,7 +109,7 @@ export async function writeSortedEntries(
   const writer = new TableWriter(disk, job.tableId, {
     blockBytes,
     blobValueBytes,
-    compression,
+    compression: isCompressible(job, compression) ? compression : undefined,
     version: job.tableVersion,
     dueOf,
     origin: "flush",
@@ -124,4 +127,16 @@ export async function writeSortedEntries(
     writer.abandon();
     throw error;
   }
+}
+
+/** Does any sample shrink? Trying each block is wasted on values that are compressed already. */
+function isCompressible(
+  { memory, bounds, blockBytes }: IngestJob,
+  compression: Compression,
+): boolean {
+  const bytes = new Uint8Array(memory, 0, bounds.at(-1));
+  const step = Math.max(blockBytes, Math.ceil(bytes.length / SAMPLES));
+  for (let at = 0; at < bytes.length; at += step)
+    if (compressContent(compression, bytes.slice(at, at + blockBytes)) !== undefined) return true;
+  return false;
 }

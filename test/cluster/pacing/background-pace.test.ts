@@ -101,6 +101,12 @@ describe("BackgroundPace", () => {
     };
     await restOften(40);
     expect(node.pace.share).toBeCloseTo(SHARE_MIN);
+    // A shipment makes the loop late by itself, which matters only to clients.
+    node.pace.shipments = 1;
+    expect(node.pace.share).toBe(1);
+    node.inFlight = 1;
+    expect(node.pace.share).toBeCloseTo(SHARE_MIN);
+    node.inFlight = node.pace.shipments = 0;
     await restOften(0);
     expect(node.pace.share).toBe(1);
   });
