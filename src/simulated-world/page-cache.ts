@@ -1,6 +1,6 @@
 /**
  * Which pages of a simulated disk are in memory. A process starts with none, as after a reboot. A page arrives at once
- * when it is written or read, and some time after a prefetch. Files lose their pages at random.
+ * when it is written or read, and some time after a prefetch. It is evicted after a random time.
  *
  * A read of a missing page would have stopped a real event loop, so it is counted. A map is a plain copy whose accesses
  * cannot be seen: a test that counts uses `readMode: "read"`.
@@ -12,11 +12,23 @@ import type { Inode } from "./disk-image.ts";
 /** Small, as the tables of a simulation are. */
 const PAGE_BYTES = 256;
 
+/** Drawn uniformly. */
+interface Duration {
+  readonly min: number;
+  readonly max: number;
+}
+
 export interface ColdDisk {
-  /** How long a prefetch takes, drawn uniformly. */
-  readonly fetchMs: { readonly min: number; readonly max: number };
-  /** The chance that a file loses all its pages when it is asked about. */
-  readonly evictionChance: number;
+  /** How long a prefetch takes. */
+  readonly fetchMs: Duration;
+  /** How long a page stays; left out for ever. */
+  readonly keptMs?: Duration;
+}
+
+/** When a page is in memory, on the monotonic clock. */
+interface Stay {
+  readonly fromMs: number;
+  readonly untilMs: number;
 }
 
 export class SimPageCache {
@@ -30,8 +42,7 @@ export class SimPageCache {
   readonly #cold: ColdDisk;
   readonly #clock: Clock;
   readonly #prng: Prng;
-  /** When each page arrives or has arrived, on the monotonic clock. */
-  #arrivals = new WeakMap<Inode, Map<number, number>>();
+  #pages = new WeakMap<Inode, Map<number, Stay>>();
 
   constructor(cold: ColdDisk, clock: Clock, prng: Prng) {
     this.#cold = cold;
@@ -40,22 +51,22 @@ export class SimPageCache {
   }
 
   evictAll(): void {
-    this.#arrivals = new WeakMap();
+    this.#pages = new WeakMap();
   }
 
   ask(inode: Inode, offset: number, length: number): boolean {
-    if (this.#prng.float() < this.#cold.evictionChance) this.#evict(inode);
     const isCached = this.#has(inode, offset, length);
     if (!isCached) this.missCount++;
     return isCached;
   }
 
   prefetch(inode: Inode, offset: number, length: number): void {
-    const { min, max } = this.#cold.fetchMs;
-    const arrivalMs = this.#clock.monoMs() + min + this.#prng.float() * (max - min);
-    const arrivals = this.#arrivalsOf(inode);
-    for (const page of pagesOf(inode, offset, length).filter((each) => !arrivals.has(each))) {
-      arrivals.set(page, arrivalMs);
+    const nowMs = this.#clock.monoMs();
+    const stay = this.#stayFrom(nowMs + this.#draw(this.#cold.fetchMs));
+    const stays = this.#staysOf(inode);
+    for (const page of pagesOf(inode, offset, length)) {
+      if ((stays.get(page)?.untilMs ?? nowMs) > nowMs) continue;
+      stays.set(page, stay);
       this.prefetchedBytes += PAGE_BYTES;
     }
   }
@@ -68,27 +79,29 @@ export class SimPageCache {
   }
 
   fill(inode: Inode, offset: number, length: number): void {
-    const arrivals = this.#arrivalsOf(inode);
-    for (const page of pagesOf(inode, offset, length)) arrivals.set(page, -Infinity);
-  }
-
-  /** Pages that are being read stay, as they do in the kernel. */
-  #evict(inode: Inode): void {
-    const nowMs = this.#clock.monoMs();
-    const arrivals = this.#arrivalsOf(inode);
-    for (const [page, arrivalMs] of arrivals) if (arrivalMs <= nowMs) arrivals.delete(page);
+    const stay = this.#stayFrom(this.#clock.monoMs());
+    for (const page of pagesOf(inode, offset, length)) this.#staysOf(inode).set(page, stay);
   }
 
   #has(inode: Inode, offset: number, length: number): boolean {
     const nowMs = this.#clock.monoMs();
-    const arrivals = this.#arrivalsOf(inode);
-    return pagesOf(inode, offset, length).every(
-      (page) => (arrivals.get(page) ?? Infinity) <= nowMs,
-    );
+    return pagesOf(inode, offset, length).every((page) => {
+      const stay = this.#staysOf(inode).get(page);
+      return stay !== undefined && stay.fromMs <= nowMs && nowMs < stay.untilMs;
+    });
   }
 
-  #arrivalsOf(inode: Inode): Map<number, number> {
-    return this.#arrivals.getOrInsertComputed(inode, () => new Map());
+  #stayFrom(fromMs: number): Stay {
+    const { keptMs } = this.#cold;
+    return { fromMs, untilMs: keptMs === undefined ? Infinity : fromMs + this.#draw(keptMs) };
+  }
+
+  #draw({ min, max }: Duration): number {
+    return min + this.#prng.float() * (max - min);
+  }
+
+  #staysOf(inode: Inode): Map<number, Stay> {
+    return this.#pages.getOrInsertComputed(inode, () => new Map());
   }
 }
 

@@ -8,6 +8,7 @@ import type { NodePorts } from "../node-ports.ts";
 import type { SimClockOptions } from "../simulated-world/clock.ts";
 import type { SimNode, SimWorld } from "../simulated-world/world.ts";
 import type { Tap } from "./wiretap.ts";
+import type { ColdDisk } from "../simulated-world/page-cache.ts";
 
 export type Flags = Partial<Record<KnobKey, string>>;
 
@@ -35,6 +36,8 @@ export interface SimClusterOptions {
   ) => Pick<NodePorts, "access" | "tracer" | "outbound" | "memory" | "auditSink">;
   /** Hears every record in a message between nodes as it arrives. */
   readonly tap?: Tap;
+  /** Set where the tables do not fit into the memory of the machines. */
+  readonly cold?: ColdDisk;
   /** Lines of the logs that come with an error. */
   readonly words?: number;
 }

@@ -140,6 +140,7 @@ export class SimCluster {
   start(index: number): void {
     const machine = this.machines[index]!;
     machine.disk.faults.syncDelayMs = SYNC_DELAY_MS;
+    machine.disk.faults.cold = this.options.cold;
     const life: Life = { node: undefined, ended: Promise.withResolvers() };
     this.lives[index] = life;
     startNode(this.configs[index]!, () => this.portsOf(index)).then(

@@ -1,8 +1,18 @@
 /** What a disk of a simulated machine is when nothing is wrong with it. */
+import { Prng } from "../base/prng.ts";
 import type { DiskFaults } from "../simulated-world/disk-faults.ts";
+import type { ColdDisk } from "../simulated-world/page-cache.ts";
 
 export const SYNC_DELAY_MS = { min: 0.1, max: 2 };
 export const ROOMY_BYTES = 2 ** 40;
+
+const COLD_DISK: ColdDisk = { fetchMs: { min: 0.1, max: 4 }, keptMs: { min: 5, max: 200 } };
+const COLD_CHANCE = 1 / 3;
+
+/** In some runs the tables do not fit into memory; the seed decides. */
+export function drawColdDisks(seed: string): { readonly cold?: ColdDisk } {
+  return new Prng(`cold/${seed}`).chance(COLD_CHANCE) ? { cold: COLD_DISK } : {};
+}
 
 /** Full, or without descriptors: nobody has to start on it. */
 export function isStarved({ quotaBytes, openFilesMax }: DiskFaults): boolean {

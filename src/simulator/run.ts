@@ -25,6 +25,7 @@ import { checkRecovered } from "./recovery.ts";
 import { makeBuckets, readAll, storyOf } from "./run-parts.ts";
 import type { Figures, Verdict } from "./verdict.ts";
 import type { Holdings } from "../checkers/acknowledged.ts";
+import { drawColdDisks } from "./disks.ts";
 
 export interface RunOptions {
   /** Lines of the logs that come with a violation. Default 30. */
@@ -62,6 +63,7 @@ class Run {
       nodes: plan.nodes,
       racks: plan.racks,
       flags: plan.knobs,
+      ...drawColdDisks(plan.chance),
       ...(words !== undefined && { words }),
       ...(key !== undefined && { key }),
       tap: (record, kind) => this.book.noteRecord(record, `message ${kind}`),

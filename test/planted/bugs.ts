@@ -9,6 +9,7 @@
 
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
+import { COLD } from "./cold-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
@@ -51,6 +52,7 @@ export type OwnRun =
   | "many buckets"
   | "kind changes"
   | "large link"
+  | "cold disk"
   | "copies"
   | "restores"
   | "ingestion"
@@ -628,6 +630,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STRONG,
   ...SUMMARIES,
   ...LOAD,
+  ...COLD,
   ...LARGE,
   ...LINKS,
   ...BUCKETS,

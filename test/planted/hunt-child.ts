@@ -15,6 +15,7 @@ import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
 import { runCaches } from "../support/cache-run.ts";
 import { runCacheScenarios } from "../support/cache-scenarios.ts";
+import { runColdPaths, runColdRaces } from "../support/cold-run.ts";
 import { runCopies } from "../support/copies-run.ts";
 import { crashRun } from "../support/crash-run.ts";
 import { runDeletions } from "../support/deletion-run.ts";
@@ -112,6 +113,7 @@ const OWN_RUNS = {
   "many buckets": runManyBuckets,
   "kind changes": (seed) => runKindChanges(seed),
   "large link": runLargeLink,
+  "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
   copies: runCopies,
   restores: runRestores,
   ingestion: runIngestion,

@@ -74,13 +74,22 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
 function emptyStore(): Store {
   const iterator = { isValid: false, seek: () => undefined };
   const close = (): void => undefined;
-  const snapshot = { lostRanges: [], iterator: () => iterator, close, [Symbol.dispose]: close };
+  const snapshot = {
+    lostRanges: [],
+    iterator: () => iterator,
+    scan: () => iterator,
+    close,
+    [Symbol.dispose]: close,
+  };
   const store = {
     refusal: "",
     get: () => undefined,
     snapshot: () => snapshot,
     apply: () => Promise.resolve(),
     admit: () => undefined,
+    whenCached: () => undefined,
+    whenAllCached: () => undefined,
+    whenPageCached: () => undefined,
     whenDurable: () => undefined,
     ingestion: { whenVisible: () => undefined },
   };

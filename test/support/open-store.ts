@@ -112,3 +112,14 @@ export async function repair(
     directory.release();
   }
 }
+
+/** For a double of a store that leaves the waiting for a cold disk to the real one. */
+export function coldWaitsOf(
+  store: Store,
+): Pick<Store, "whenCached" | "whenAllCached" | "whenPageCached"> {
+  return {
+    whenCached: (key) => store.whenCached(key),
+    whenAllCached: (keys) => store.whenAllCached(keys),
+    whenPageCached: (page) => store.whenPageCached(page),
+  };
+}

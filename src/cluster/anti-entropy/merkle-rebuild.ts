@@ -139,7 +139,8 @@ export class MerkleRebuilder {
   private async scan(build: PartitionBuild): Promise<void> {
     const { clock, pace } = this.node;
     while (this.current === build && !build.isComplete) {
-      await build.whenSliceCached();
+      const fetching = build.whenSliceCached();
+      if (fetching !== undefined) await fetching;
       if (this.current !== build) return;
       const startMs = clock.monoMs();
       const bytes = build.readSlice();

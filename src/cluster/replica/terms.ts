@@ -60,6 +60,11 @@ export class Terms {
     return promised;
   }
 
+  /** Waits for what `of` will look up; see `Store.whenCached`. */
+  whenCached(groups: readonly number[]): Promise<void> | undefined {
+    return this.store.whenAllCached(groups.flatMap((group) => this.keysOf(group) ?? []));
+  }
+
   /** What `of` will look up in the store. */
   keysOf(group: number): Uint8Array[] | undefined {
     return this.known.has(group) ? undefined : [keyOf(group)];

@@ -19,8 +19,9 @@ export async function handOverTerms(
   partition: number,
   target: NodeId,
 ): Promise<void> {
-  const given = strongCopies(node)
-    .map((n) => groupOf(partition, n))
+  const groups = strongCopies(node).map((n) => groupOf(partition, n));
+  await node.terms.whenCached(groups);
+  const given = groups
     .map((group) => ({ group, promised: node.terms.of(group) }))
     .filter(({ promised }) => promised.term > 0);
   if (given.length > 0) await new StrongOwners(node).termsOf(target, { kind: "terms", given });

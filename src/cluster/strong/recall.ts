@@ -77,6 +77,7 @@ export class Recall {
         for (const { group, promised } of promises)
           if (promised.term > (highest.get(group)?.term ?? 0)) highest.set(group, promised);
       }
+    await this.node.terms.whenCached([...highest.keys()]);
     await this.node.terms.speakAgain(highest);
     this.timer = undefined;
     this.node.logger.info("promises_recalled", { groups: highest.size });
@@ -98,6 +99,7 @@ export class Recall {
 
   /** Adopts any higher promises in the request (`handover.ts`), and returns this node's promises. */
   async answer({ given }: Extract<StrongQuestion, { kind: "terms" }>): Promise<KeptTerms> {
+    await this.node.terms.whenCached(given.map(({ group }) => group));
     await this.node.terms.takeOver(given);
     const promises = given.map(({ group }) => ({ group, promised: this.node.terms.of(group) }));
     return { isSilent: this.node.terms.isSilent, promises };

@@ -1,10 +1,13 @@
 /** Asks the page cache on behalf of one reader, before it touches bytes of a file, and collects what is missing. */
 import type { DiskFile } from "../../ports/disk.ts";
+import type { FileRange } from "../table/sparse-index.ts";
 
 /** A long range is asked about, and fetched, in pieces of this size. */
 export const FETCH_BYTES_MAX = 1024 * 1024;
 /** A scan reads as far ahead as it has come since its last seek, up to this. */
 const READ_AHEAD_BYTES_MAX = 256 * 1024;
+/** Of an index, fetched around a cold piece while the budget lasts. */
+const INDEX_WINDOW_BYTES = 128 * 1024;
 
 /** Bytes `[offset, end)` of a file, which a reader needs and the page cache lacks. */
 export interface ColdRange {
@@ -16,6 +19,10 @@ export interface ColdRange {
 export class CacheProbe {
   /** While it is off, all bytes count as cached, and the reader blocks on those that are not. */
   isOn = false;
+  /** A scan goes from entry to entry, as opposed to seeking: what it asks about adds to its read-ahead. */
+  isStepping = false;
+  /** What may still be spent on `prefetchIndexAround`. */
+  indexBudgetBytes = 0;
   readonly #misses: ColdRange[] = [];
   #aheadBytes = 0;
   #isForward = true;
@@ -27,12 +34,27 @@ export class CacheProbe {
 
   /** Starts the read where the answer is no. */
   readonly isCached = (file: DiskFile, offset: number, length: number): boolean => {
-    if (!this.isOn || file.isCached(offset, length)) return true;
+    if (!this.isOn) return true;
+    if (this.isStepping)
+      this.#aheadBytes = Math.min(this.#aheadBytes + length, READ_AHEAD_BYTES_MAX);
+    if (file.isCached(offset, length)) return true;
     const start = this.#isForward ? offset : Math.max(0, offset - this.#aheadBytes);
     file.prefetch(start, Math.min(length, FETCH_BYTES_MAX) + this.#aheadBytes);
     this.#misses.push({ file, offset, end: offset + length });
     return false;
   };
+
+  /**
+   * After a start every lookup needs a second read, for its piece of the index. Fetching the pieces around it ends that
+   * after far fewer reads. The budget keeps it from going on where the indexes do not fit into memory.
+   */
+  prefetchIndexAround(file: DiskFile, index: FileRange, offset: number): void {
+    const start = offset - ((offset - index.offset) % INDEX_WINDOW_BYTES);
+    const length = Math.min(INDEX_WINDOW_BYTES, index.offset + index.length - start);
+    if (length > this.indexBudgetBytes) return;
+    this.indexBudgetBytes -= length;
+    file.prefetch(start, length);
+  }
 
   takeMisses(): ColdRange[] {
     return this.#misses.splice(0);
@@ -46,10 +68,5 @@ export class CacheProbe {
   resetReadAhead(isForward: boolean): void {
     this.#aheadBytes = 0;
     this.#isForward = isForward;
-  }
-
-  /** A scan has moved over so many bytes. */
-  extendReadAhead(bytes: number): void {
-    this.#aheadBytes = Math.min(this.#aheadBytes + bytes, READ_AHEAD_BYTES_MAX);
   }
 }

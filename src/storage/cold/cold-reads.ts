@@ -26,6 +26,8 @@ export const WARM_QUESTIONS = 4096;
 export const SAMPLE_EVERY = 61;
 /** The tables fit into memory while they take no more than this share of it. */
 const FITTING_SHARE = 0.5;
+/** Indexes are fetched ahead of need until that has read this share of the memory. */
+const INDEX_SHARE = 0.4;
 
 export class ColdReads {
   readonly counters = {
@@ -48,6 +50,7 @@ export class ColdReads {
     this.#views = views;
     this.#queue = new FetchQueue(ports.clock, failStop);
     this.#probe.isOn = true;
+    this.#probe.indexBudgetBytes = (ports.disk.cacheBytes ?? 0) * INDEX_SHARE;
   }
 
   /** Decides for one reader whether it asks the page cache. */

@@ -13,10 +13,10 @@ export const WAITS_MAX = 16_384;
 const POLL_MS = 1;
 /** A fast disk answers long before a timer can fire. */
 const QUICK_POLLS = 3;
-/** A disk serves roughly in order, so a poll ends after this many readers whose bytes are still missing. */
+/** A poll ends after this many readers whose bytes are still missing; the next one begins behind them. */
 const POLL_MISSES_MAX = 32;
 /** A prefetch is repeated after this time: the kernel may drop it, or evict the pages before the next poll. */
-const PREFETCH_AGAIN_MS = 100;
+const PREFETCH_AGAIN_MS = 25;
 
 interface Wait {
   readonly ranges: ColdRange[];
@@ -29,7 +29,7 @@ export class FetchQueue {
   isStopped = false;
   readonly #clock: Clock;
   readonly #failStop: FailStop;
-  /** Oldest first. */
+  /** In the order in which they are polled. */
   readonly #waits: Wait[] = [];
   #isPolling = false;
 
@@ -71,15 +71,16 @@ export class FetchQueue {
   #poll(): boolean {
     const waits = this.#waits;
     const nowMs = this.#clock.monoMs();
-    let kept = 0;
+    const missing: Wait[] = [];
     let polled = 0;
-    for (; polled < waits.length && kept < POLL_MISSES_MAX; polled++) {
+    for (; polled < waits.length && missing.length < POLL_MISSES_MAX; polled++) {
       const wait = waits[polled]!;
       if (nowMs >= wait.deadlineMs || hasArrived(wait, nowMs)) wait.end();
-      else waits[kept++] = wait;
+      else missing.push(wait);
     }
-    waits.splice(kept, polled - kept);
-    return polled > kept;
+    waits.splice(0, polled);
+    waits.push(...missing);
+    return polled > missing.length;
   }
 }
 

@@ -94,17 +94,16 @@ export class ScanIterator extends VisibleIterator {
   protected override jump(key: Uint8Array): void {
     this.#probe.resetReadAhead(this.isForward);
     if (this.#probe.isOn) this.#remember(key, 0, key.length);
-    this.#probe.forgetMisses();
-    super.jump(key);
+    this.#seekSource(key);
   }
 
   protected override step(): void {
     if (this.#probe.isOn) {
-      const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = this.source;
+      const { keyBytes, keyStart, keyEnd } = this.source;
       this.#remember(keyBytes, keyStart, keyEnd);
       // The smallest key behind this one.
       if (this.isForward) this.#target[this.#targetLength++] = 0;
-      this.#probe.extendReadAhead(keyEnd - keyStart + valueEnd - valueStart);
+      this.#probe.isStepping = true;
     }
     super.step();
   }
@@ -139,9 +138,14 @@ export class ScanIterator extends VisibleIterator {
   }
 
   #repeat(): void {
-    this.#probe.forgetMisses();
-    super.jump(this.#target.subarray(0, this.#targetLength));
+    this.#seekSource(this.#target.subarray(0, this.#targetLength));
     this.skipHidden();
+  }
+
+  #seekSource(key: Uint8Array): void {
+    this.#probe.forgetMisses();
+    this.#probe.isStepping = false;
+    super.jump(key);
   }
 
   #remember(bytes: Uint8Array, start: number, end: number): void {

@@ -142,7 +142,13 @@ export class Table {
    * block, the blob. True where a lookup ends here, at the key or at cold bytes. Throws `CorruptionError`.
    */
   probe(key: Uint8Array, probe: CacheProbe): boolean {
-    if (!this.isRunCached(this.index.directory.runs.find(key), probe.isCached)) return true;
+    const run = this.index.directory.runs.find(key);
+    if (!this.isRunCached(run, probe.isCached)) {
+      const { file, footer } = this.tableFile;
+      const index = { offset: footer.indexOffset, length: footer.indexBytes };
+      probe.prefetchIndexAround(file, index, this.index.indexPieceOf(run).offset);
+      return true;
+    }
     const blockIndex = this.index.find(key);
     if (blockIndex < 0) return false;
     if (!this.isDataCached(blockIndex, probe.isCached)) return true;

@@ -24,6 +24,12 @@ class SlowSync implements Store {
   admit(purpose?: "put" | "delete") {
     return this.store.admit(purpose);
   }
+  whenCached(key: Uint8Array) {
+    return this.store.whenCached(key);
+  }
+  whenAllCached(keys: readonly Uint8Array[]) {
+    return this.store.whenAllCached(keys);
+  }
   get(key: Uint8Array) {
     return this.store.get(key);
   }

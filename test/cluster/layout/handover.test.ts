@@ -49,11 +49,13 @@ test("damage that it meets is reported, so that it does not wait until somebody 
     snapshot: () => ({
       lostRanges: [],
       iterator: () => iterator,
+      scan: () => iterator,
       close: () => undefined,
       [Symbol.dispose]: () => undefined,
     }),
     apply: () => Promise.resolve(),
     admit: () => undefined,
+    whenPageCached: () => undefined,
     ingestion: { whenVisible: () => undefined },
     reportDamage: (thrown: unknown) => reported.push(thrown),
   };

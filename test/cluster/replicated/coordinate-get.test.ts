@@ -14,6 +14,7 @@ import { CorruptionError } from "../../../src/base/errors.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes, type ManyNodesOptions } from "../../support/many-nodes.ts";
 import { codeOf, errorOf, valuesOf } from "../../support/one-node.ts";
+import { coldWaitsOf } from "../../support/open-store.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());
@@ -329,6 +330,7 @@ function damagedAt(index: () => number): ManyNodesOptions {
       },
       admit: (purpose) => store.admit(purpose),
       apply: (batch) => store.apply(batch),
+      ...coldWaitsOf(store),
       whenDurable: (sequence) => store.whenDurable(sequence),
       snapshot: () => store.snapshot(),
       reportDamage: (error) => store.reportDamage(error),
