@@ -16,8 +16,9 @@ const SHORT_GC_DELAY = [
   ...["--gc-delay", "5s", "--request-timeout-max", "2s"],
   ...["--hint-ttl", "1s", "--drift-max", "1s"],
 ];
-/** Disk use that has not changed for this time is final. */
+/** Disk use is final when it has changed by less than `SETTLED_BYTES` in this time: the file ALIVE always grows. */
 const SETTLED_MS = 5000;
+const SETTLED_BYTES = 64 * 1024;
 /** The wait for a store in which every key has expired grows with its keys, by this rate. */
 const COLLECTED_PER_SECOND_MIN = 5000;
 const COLLECTED = "hutch_collect_collected_total";
@@ -89,7 +90,7 @@ export async function measureExpiry(store: BuiltStore, setting: Setting): Promis
   let last = { bytes: 0, atMs: 0 };
   const hasSettled = (): boolean => {
     const bytes = directoryBytes(node.directory);
-    if (bytes !== last.bytes) last = { bytes, atMs: performance.now() };
+    if (Math.abs(bytes - last.bytes) > SETTLED_BYTES) last = { bytes, atMs: performance.now() };
     return performance.now() - last.atMs >= SETTLED_MS;
   };
   isFinished &&= await node.process.waitFor(hasSettled, SETTLED_MS + patienceMs);
