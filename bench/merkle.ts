@@ -73,17 +73,19 @@ function benchTree(): void {
 }
 
 function benchWrites(index: MerkleIndex): void {
-  const batch = new WriteBatch();
   const keys = Array.from({ length: 1024 }, (_, i) => keyOf(i));
   for (const [name, bytes] of [
     ["150 bytes", RECORD_BYTES],
     ["4 KiB, by digest", LARGE_RECORD_BYTES],
   ] as const) {
     const [before, after] = [recordOf(1, bytes), recordOf(2, bytes)];
-    const ns = nsOf((i) =>
-      index.changing(batch, PARTITION + 1, COPIES, keys[i & 1023]!, before, after),
-    );
-    row(`a write, ${name}`, `${ns.toFixed(0)} ns`, "two entry hashes, leaf, two toggles");
+    const ns = nsOf((i) => {
+      const batch = new WriteBatch();
+      index.changing(batch, PARTITION, COPIES, keys[i & 1023]!, before, after);
+      index.applying(batch);
+      index.takenBack(); // the batch is not applied
+    });
+    row(`a write, ${name}`, `${ns.toFixed(0)} ns`, "two entry hashes, leaf, toggle, journal entry");
   }
 }
 

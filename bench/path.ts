@@ -53,7 +53,10 @@ const ONE_NODE: Methods = {
     [Replica, "merge"],
   ],
   record: [[RecordWriter, "write"]],
-  trees: [[MerkleIndex, "changing"]],
+  trees: [
+    [MerkleIndex, "changing"],
+    [MerkleIndex, "applying"],
+  ],
   log: [
     [Store, "apply"],
     [WriteAheadLog, "commitNext"],

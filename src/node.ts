@@ -12,6 +12,7 @@
 import { hex } from "./base/bytes.ts";
 import { CorruptionError, HutchError } from "./base/errors.ts";
 import { Metrics } from "./base/metrics.ts";
+import { forgetForests } from "./cluster/anti-entropy/merkle-store.ts";
 import { limitOf, mustRebuild, wasAwayLong } from "./cluster/membership/absence.ts";
 import { Admin } from "./cluster/admin/admin.ts";
 import { ClusterBootstrap } from "./cluster-bootstrap.ts";
@@ -230,6 +231,7 @@ async function assemble(
   store.onFailure(failure.resolve);
   const metrics = new Metrics();
   const cluster = layouts && bootstrap?.enter(store, layouts, metrics);
+  if (cluster === undefined) await forgetForests(store);
   const { local, coordinator, links, mechanisms, tombstones } = cluster ?? coreAlone(parts);
   const admin = new Admin(local, metrics, tombstones, cluster);
   cluster?.defineMetrics(metrics);

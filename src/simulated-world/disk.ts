@@ -69,6 +69,8 @@ export class SimDisk implements Disk {
   /** Every call of this life, in order. */
   readonly calls: DiskCall[] = [];
   callCount = 0;
+  /** By `read`, in this life. */
+  bytesRead = 0;
   private clock: Clock | undefined;
   private host: SimDiskHost | undefined;
   private readonly locks = new Set<string>();
@@ -409,6 +411,7 @@ class SimDiskFile implements DiskFile {
     }
     this.disk.pageCache?.read(this.inode, this.path, offset, target.length);
     target.set(bytes);
+    this.disk.bytesRead += bytes.length;
     return bytes.length;
   }
 

@@ -6,6 +6,9 @@
  *                instead of for hours once
  *   overdue      a table that is older than a round is read as soon as the rate allows, and older than the interval
  *                also on a busy node
+ *   when used    after an unclean stop, which a bad sector under a map may have caused, tables are read by `pread`. One
+ *                from which readers have read as many bytes as it has is verified and mapped. So a crash costs at most
+ *                as many bytes again as readers read, and nothing for tables that they leave alone
  *   on request   all tables, one after the other
  *
  * When a table was read is in the manifest; one that never was counts from its creation. Damage goes to the quarantine.
@@ -26,6 +29,8 @@ const ROUND_SHARE = 0.75;
 const LOOK_SHARE = 1 / 1000;
 const LOOK_MS_MIN = 10;
 const LOOK_MS_MAX = 60_000;
+/** Between two looks at the tables that are not mapped since an unclean stop. */
+export const UNMAPPED_LOOK_MS = 1000;
 
 export interface ScrubResult {
   readonly tables: number;
@@ -61,6 +66,9 @@ export class Scrubber {
   private readonly tables: TableSet;
   private readonly quarantine: Quarantine;
   private timer: Timer | undefined;
+  private unmappedTimer: Timer | undefined;
+  /** Ids of the tables that were opened without a map after an unclean stop, and not verified since. */
+  private unmapped = new Set<number>();
   private isStopped = false;
   private requested: Run | undefined;
   private roundStartedMs: number;
@@ -85,6 +93,32 @@ export class Scrubber {
   stop(): void {
     this.isStopped = true;
     this.timer?.cancel();
+    this.unmappedTimer?.cancel();
+  }
+
+  /** After an unclean stop: the tables that are open now are verified and mapped when they are in use. */
+  mapWhenUsed(): void {
+    if (this.tables.options.readMode !== "map") return;
+    this.unmapped = new Set(this.openTables().map(({ metadata }) => metadata.id));
+    this.lookAtUnmappedSoon();
+  }
+
+  private lookAtUnmappedSoon(): void {
+    if (this.isStopped || this.unmapped.size === 0) return;
+    const { ports, failStop } = this.tables;
+    const look = (): void => void failStop.supervise(this.mapUsed());
+    this.unmappedTimer = ports.clock.after(UNMAPPED_LOOK_MS, look);
+  }
+
+  private async mapUsed(): Promise<void> {
+    const left = this.openTables().filter(({ metadata }) => this.unmapped.has(metadata.id));
+    this.unmapped = new Set(left.map(({ metadata }) => metadata.id));
+    for (const table of left) {
+      const isUsed = table.unmappedBytesRead >= dataBytesOf(table.metadata);
+      if (isUsed && !this.isStopped)
+        await this.verify(table, this.tables.options.compactionBytesPerSecond);
+    }
+    this.lookAtUnmappedSoon();
   }
 
   get progress(): ScrubProgress {
@@ -222,6 +256,7 @@ export class Scrubber {
     await ports.workers.run<VerifyJob, void>("verify", { table: table.metadata, bytesPerSecond });
     // After an unclean stop tables are read, not mapped, until each has been verified.
     if (options.readMode === "map") table.switchToMap();
+    this.unmapped.delete(id);
     await manifest.append({ verified: [{ id, atMs: this.nowMs }] });
     return "sound";
   }

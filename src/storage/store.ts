@@ -125,7 +125,7 @@ export class Store {
     const store = new Store(tables, owner, recovered.lastSequence);
     ports.disk.trust.onLost((error) => tables.failStop.fail(error));
     await store.writePath.registered;
-    // After an unclean stop tables are read, not mapped, until each has been verified.
+    // The stop may have been a SIGBUS from a bad sector under a map, so a table is mapped only after it was verified.
     const damaged = tables.openAll(owner.wasClean ? options.readMode : "read");
     // What does not open is quarantined before anything is served.
     await Promise.all(damaged.map((file) => store.quarantine.replace(file)));
@@ -135,8 +135,7 @@ export class Store {
     store.checkAge();
     store.scrubber.start();
     store.compactor.kick();
-    if (!owner.wasClean)
-      void tables.failStop.supervise(store.scrubber.all(options.compactionBytesPerSecond));
+    if (!owner.wasClean) store.scrubber.mapWhenUsed();
     return store;
   }
 
@@ -258,6 +257,14 @@ export class Store {
   /** Of the newest entry that was applied. A disk that is full may take back what is not durable yet. */
   get lastSequence(): number {
     return this.writePath.lastSequence;
+  }
+
+  /**
+   * Called when a full disk has taken back the entries above `lastSequence`, before their sequences are used again. The
+   * listener applies nothing.
+   */
+  onRollback(listener: () => void): void {
+    this.writePath.rollbackListeners.push(listener);
   }
 
   /** Pinned and consistent; the caller closes it. */

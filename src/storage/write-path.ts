@@ -29,6 +29,8 @@ const REGISTER_RETRY_MS = 1000;
 export class WritePath {
   lastSequence: number;
   readonly log: WriteAheadLog;
+  /** See `Store.onRollback`. */
+  readonly rollbackListeners: (() => void)[] = [];
   private readonly tables: TableSet;
   private readonly options: StoreOptions;
   private readonly views: ViewOwner;
@@ -217,8 +219,10 @@ export class WritePath {
 
   private rollback(sequenceMax: number, cause: DiskError): void {
     this.views.current.active.rollback(sequenceMax);
+    const hasEntries = sequenceMax < this.lastSequence;
     this.lastSequence = sequenceMax;
     this.diskFull(cause);
+    if (hasEntries) for (const listener of this.rollbackListeners) listener();
   }
 
   private diskFull(cause: DiskError): void {

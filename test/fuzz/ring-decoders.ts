@@ -17,6 +17,7 @@ import {
   FENCE_QUESTION,
   STORED_VOTE,
 } from "../../src/cluster/buckets/fence-messages.ts";
+import { ByteWriter } from "../../src/base/byte-writer.ts";
 import type { Message } from "../../src/base/message-table.ts";
 import {
   JOIN_ANSWER,
@@ -32,6 +33,11 @@ import {
 } from "../../src/cluster/hints/hint-format.ts";
 import { JOIN } from "../../src/cluster/layout/layout-join.ts";
 import * as votes from "../../src/cluster/layout/layout-vote.ts";
+import {
+  type LeafChange,
+  decodeChanges,
+  writeChange,
+} from "../../src/cluster/anti-entropy/merkle-journal.ts";
 import { decodeForest, encodeForest } from "../../src/cluster/anti-entropy/merkle-store.ts";
 import { MerkleForest } from "../../src/merkle/merkle-forest.ts";
 import { decodeLayout, encodeLayout } from "../../src/ring/layout.ts";
@@ -219,6 +225,21 @@ const change = { bucket: fc.constant("demo"), proposer: voter, attempt: fc.nat()
 const kindBallot = { ...change, entry, voters: few(voter) };
 const allowed = fc.constantFrom("nothing", "tombstones", "anything");
 
+const leafChange = fc.record({
+  sequence: fc.maxSafeNat(),
+  partition: fc.nat(0xffff),
+  copies: fc.nat(),
+  leaf: fc.nat(4095),
+  low: fc.nat(),
+  high: fc.nat(),
+});
+
+function encodeChanges(changes: readonly LeafChange[]): Uint8Array {
+  const writer = new ByteWriter();
+  for (const change of changes) writeChange(writer, change);
+  return writer.finish();
+}
+
 const kept: readonly Decoder[] = [
   decoder({
     name: "bucket entry",
@@ -324,6 +345,13 @@ const kept: readonly Decoder[] = [
     },
     allocationBytes: TREES_MAX * LEAF_COUNT * LEAF_BYTES,
     refusals: [],
+  }),
+  decoder({
+    name: "journal of Merkle trees",
+    covers: ["cluster/anti-entropy/merkle-journal.ts decodeChanges"],
+    valid: fc.array(leafChange).map(encodeChanges),
+    decode: decodeChanges,
+    refusals: ["decode"],
   }),
 ];
 

@@ -18,6 +18,7 @@ import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
+import { TREES } from "./tree-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
 export interface Edit {
@@ -29,6 +30,7 @@ export interface Edit {
 /** Runs besides those of `hutch sim`, in `test/support`: each brings about a moment that those seldom meet. */
 export type OwnRun =
   | "one store"
+  | "trees"
   | "moving ring"
   | "hasty operators"
   | "uneven copies"
@@ -629,6 +631,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...CACHES,
   ...STRONG,
   ...SUMMARIES,
+  ...TREES,
   ...LOAD,
   ...COLD,
   ...LARGE,

@@ -27,6 +27,7 @@ import { runLarge } from "../support/large-run.ts";
 import { linkedLate, runLinked } from "../support/linked-run.ts";
 import { runManyBuckets } from "../support/many-buckets-run.ts";
 import { MergingRun } from "../support/merging-run.ts";
+import { MerkleCrashRun } from "../support/merkle-crash-run.ts";
 import { MirrorRun } from "../support/mirror-run.ts";
 import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
@@ -90,6 +91,7 @@ function brokenRing(seed: number): string {
 /** Each says what is wrong, "" for nothing. */
 const OWN_RUNS = {
   "one store": brokenStore,
+  trees: (seed) => new MerkleCrashRun(seed).run(),
   "moving ring": brokenRing,
   "hasty operators": runHasty,
   "uneven copies": runUneven,

@@ -4,6 +4,7 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { parseFileName } from "../../src/storage/file-names.ts";
+import { UNMAPPED_LOOK_MS } from "../../src/storage/scrubber.ts";
 import { type Damage, type ScrubProgress, WriteBatch } from "../../src/storage/store.ts";
 import type { StoreOptions } from "../../src/storage/store.ts";
 import { ManualClock } from "../support/manual-clock.ts";
@@ -164,4 +165,38 @@ test("a clock that was far ahead when a table was read does not keep it from bei
   await pass(clock, INTERVAL_MS);
   expect(again.store.scrubProgress.lastFullAt).toBeGreaterThan(0);
   await again.close();
+});
+
+test("after a kill only a table that is in use is verified, and then mapped", async () => {
+  const { disk } = await filled();
+  const clock = new ManualClock();
+  const next = disk.kill();
+  const { store } = await open(next, clock, { ...OPTIONS, blockCacheBytes: 0 });
+  const look = async (): Promise<number> => {
+    clock.advance(UNMAPPED_LOOK_MS);
+    await settle();
+    return store.stats().mappedTables;
+  };
+  const { bytesRead } = next;
+  expect([await look(), next.bytesRead]).toEqual([0, bytesRead]);
+  store.get(utf8("key-3-10"));
+  expect(await look()).toBe(0);
+  for (let i = 0; i < 20; i++) store.get(utf8(`key-3-${10 + i}`));
+  expect([await look(), await look()]).toEqual([1, 1]);
+});
+
+test("after a kill a table in use that has a bad sector is quarantined, and never mapped", async () => {
+  const { disk } = await filled({ ...OPTIONS, blockBytes: 64 });
+  const clock = new ManualClock();
+  const next = disk.kill();
+  const { store } = await open(next, clock, { ...OPTIONS, blockCacheBytes: 0 });
+  const first = next
+    .list("")
+    .filter((name) => parseFileName(name)?.kind === "table")
+    .sort()[0]!;
+  damageOf(next).failReads(first, 0, 1);
+  for (let i = 0; i < 20; i++) store.get(utf8("key-0-29"));
+  clock.advance(UNMAPPED_LOOK_MS);
+  await settle();
+  expect([next.isDead, store.stats().quarantinedTables]).toEqual([false, 1]);
 });

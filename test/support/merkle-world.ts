@@ -27,6 +27,7 @@ export interface MerkleWorldOptions {
   readonly wrap?: (store: Store) => Store;
   readonly secret?: Uint8Array;
   readonly copies?: TestCopies;
+  readonly isCopied?: boolean;
 }
 
 /** Three copies, unless a test says otherwise. */
@@ -76,6 +77,7 @@ export class MerkleWorld {
     });
     // What buckets say and how long work rests is in the test's hand.
     const pace = { rest: options.rest ?? (() => Promise.resolve()) };
+    Object.assign(node.directory, { isCopied: options.isCopied ?? false });
     this.index = new MerkleIndex(Object.assign(node, { copies: this.copies, pace }));
   }
 
@@ -117,12 +119,13 @@ export class MerkleWorld {
     if (record === undefined) batch.delete(key);
     else batch.put(key, record);
     this.index.changing(batch, partition, n, key, before, record);
+    this.index.applying(batch);
     try {
       const durable = this.store.apply(batch);
-      durable.catch(() => this.index.takenBack(partition));
+      durable.catch(() => this.index.takenBack());
       return durable;
     } catch (thrown) {
-      this.index.takenBack(partition);
+      this.index.takenBack();
       throw thrown;
     }
   }
@@ -131,11 +134,11 @@ export class MerkleWorld {
     for (let i = 0; i < count; i++) await this.write(keyIn(i % Q, `${i}`, bucket), utf8(`v${i}`));
   }
 
-  /** Nothing is being built any more. */
+  /** Nothing is being built any more, or the disk has died. */
   async idle(): Promise<void> {
     for (let turn = 0; turn < 1000; turn++) {
       await settled();
-      if (this.index.rebuilder.pendingCount === 0) return;
+      if (this.index.rebuilder.pendingCount === 0 || this.disk.isDead) return;
     }
     throw new Error("trees are still being built");
   }

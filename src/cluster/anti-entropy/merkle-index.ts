@@ -2,20 +2,19 @@
  * The Merkle trees of one node: one for each partition that it holds and each number of copies that buckets have there,
  * always as its store is.
  *
- *   changing      every change of a record is toggled into its tree, in the turn in which it is applied
- *   save          trees go to the store from time to time and at a clean stop; the first change after that marks them
- *                 as behind
- *   start         loads what is saved and not behind; builds all others from their partitions while the node serves
- *   rebuild       builds trees again: on request, after damage, when a bucket has another number of copies, and every
- *                 14 to 18 days
+ *   change    every change of a record is toggled into its tree and added to the journal, in the batch of the record;
+ *             a batch that a full disk rolls back is toggled out again
+ *   save      trees go to the store from time to time and at a clean stop, which empties the journal
+ *   start     loads the saved trees and replays the journal; builds the others from their partitions while the node
+ *             serves
+ *   rebuild   builds trees again: on request, after damage, when a bucket has another number of copies, and slowly
+ *             every 14 to 18 days
  *
  * Nobody waits for any of it: a tree that is not ready yet is left out of comparisons. What a tree says is
  * never the truth, only where to look for differences, so a tree that is wrong for a while costs work and no data.
  *
- * A change costs two entry hashes, a leaf and a toggle: half a microsecond for records of 150 bytes, two for 4 KiB
- * (`bench/merkle.ts`). Nothing is kept of it, and records up to 512 bytes make no garbage but views.
+ * A change costs two entry hashes, a leaf, a toggle and one small entry in its batch (`bench/merkle.ts`).
  */
-import { messageOf } from "../../base/errors.ts";
 import { EntryHasher } from "../../merkle/entry-hash.ts";
 import type { MerkleForest } from "../../merkle/merkle-forest.ts";
 import { MerkleTree, leafCountFor } from "../../merkle/merkle-tree.ts";
@@ -24,34 +23,48 @@ import { unattended } from "../../ports/logger.ts";
 import { type LostRange, WriteBatch } from "../../storage/store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { TreeId } from "./exchange-codec.ts";
+import { type LeafChange, MerkleJournal } from "./merkle-journal.ts";
 import { MerklePartition } from "./merkle-partition.ts";
 import { MerkleRebuilder } from "./merkle-rebuild.ts";
-import { MERKLE, forgetIn, loadForests, saveIn, touchesPartition } from "./merkle-store.ts";
+import { type HeldForests, MerkleSaver } from "./merkle-saver.ts";
+import { MERKLE, forgetIn, loadForests, touchesPartition } from "./merkle-store.ts";
 import type { RecordObserver } from "../replica/record-writer.ts";
 
-/** Between two saves; after a crash the trees that changed since the last one are built again. */
+/** Between two saves, unless the journal is full before. */
 export const SAVE_INTERVAL_MS = 10 * 60_000;
 const DAY_MS = 86_400_000;
 /** A tree is built again at this age and up to the spread later, so that not all are due at once. */
 export const LIFETIME_MS = 14 * DAY_MS;
 export const LIFETIME_SPREAD_MS = 4 * DAY_MS;
 
-export class MerkleIndex implements RecordObserver {
+/** A change whose batch is still being put together; it gets its sequence when the batch is applied. */
+interface OpenChange extends LeafChange {
+  sequence: number;
+  readonly internalKey: Uint8Array;
+}
+
+/** Never added to. */
+const NO_CHANGES: OpenChange[] = [];
+
+export class MerkleIndex implements RecordObserver, HeldForests {
   readonly leafCount: number;
   /** For the metrics. */
   readonly counters = { changes: 0, loaded: 0, saved: 0 };
   private readonly node: LocalNode;
   private readonly hasher: EntryHasher;
-  private readonly held = new Map<number, MerklePartition>();
+  readonly held = new Map<number, MerklePartition>();
+  readonly journal: MerkleJournal;
+  private readonly saver: MerkleSaver;
   readonly rebuilder: MerkleRebuilder;
   private readonly emptyTree: MerkleTree;
   private copiesVersion: number;
-  /** The batch that was marked last, and for which partition: a batch with many records gets one mark. */
-  private markedBatch: WriteBatch | undefined;
-  private markedPartition = -1;
-  private saving: Promise<void> = Promise.resolve();
+  /** The batch that is being put together, and its changes. */
+  private openBatch: WriteBatch | undefined;
+  private openChanges: OpenChange[] = [];
+  /** The changes of batches that were interrupted by another one, or given up. */
+  private interrupted: WeakMap<WriteBatch, OpenChange[]> | undefined;
   private saveTimer: Timer | undefined;
-  /** After damage to what is saved every partition is taken to have something saved that is wrong. */
+  /** A partition that is not held may have a saved tree that is wrong: after damage, and after `forget`. */
   private isAnythingSaved = false;
 
   /** Reads what the last life of the node left. */
@@ -65,24 +78,32 @@ export class MerkleIndex implements RecordObserver {
     this.rebuilder = new MerkleRebuilder(node, this.hasher, (partition, forest) =>
       this.built(partition, forest),
     );
+    this.journal = new MerkleJournal(node.store);
+    this.saver = new MerkleSaver(node, this);
     this.load();
+    node.store.onRollback(() => {
+      this.saver.rolledBack();
+      this.takenBack();
+    });
   }
 
   private load(): void {
-    const { forests, behind, unusable, isDamaged } = loadForests(
-      this.node.store,
-      this.leafCount,
-      this.basis,
-    );
+    const { store, directory } = this.node;
+    const loaded = loadForests(store, this.journal, this.leafCount, this.basis);
+    const { forests, behind, unusable, isDamaged } = loaded;
     this.isAnythingSaved = isDamaged;
-    for (const [partition, saved] of forests) this.add(partition).load(saved);
+    for (const [partition, saved] of forests) {
+      const held = this.add(partition);
+      // A copy may have been through `hutch repair`, which drops records that the saved trees still count.
+      if (directory.isCopied) held.mark = "needed";
+      else held.load(saved);
+    }
     for (const partition of behind) this.add(partition);
     for (const partition of unusable) this.add(partition).mark = "needed";
-    this.counters.loaded = forests.size;
+    this.counters.loaded = directory.isCopied ? 0 : forests.size;
   }
 
-  /** What hashes and their places depend on. */
-  private get basis(): number {
+  get basis(): number {
     return (this.hasher.fingerprint ^ this.copiesVersion) >>> 0;
   }
 
@@ -115,10 +136,7 @@ export class MerkleIndex implements RecordObserver {
     await this.save();
   }
 
-  /**
-   * See `RecordObserver`: to be called in the turn in which `batch` is applied. A caller that does not apply
-   * it says `takenBack`.
-   */
+  /** See `RecordObserver`. The trees change when `applying` is called for the batch. */
   changing(
     batch: WriteBatch,
     partition: number,
@@ -127,9 +145,6 @@ export class MerkleIndex implements RecordObserver {
     before: Uint8Array | undefined,
     after: Uint8Array | undefined,
   ): void {
-    const held = this.held.get(partition) ?? this.adopt(partition);
-    held.isBehind = true;
-    if (held.mark !== "kept") this.markOnce(batch, held);
     const { hasher } = this;
     let low = 0;
     let high = 0;
@@ -144,25 +159,58 @@ export class MerkleIndex implements RecordObserver {
       high ^= hasher.high;
     }
     const leaf = hasher.leafOf(internalKey);
-    held.forest.toggle(n, leaf, low, high);
-    this.rebuilder.buildOf(partition)?.changing(internalKey, n, leaf, low, high);
-    this.counters.changes++;
+    this.changesOf(batch).push({ sequence: 0, partition, copies: n, leaf, low, high, internalKey });
   }
 
-  private markOnce(batch: WriteBatch, held: MerklePartition): void {
-    if (this.markedBatch === batch && this.markedPartition === held.partition) return;
-    held.markIn(batch, this.node.store);
-    this.markedBatch = batch;
-    this.markedPartition = held.partition;
+  private changesOf(batch: WriteBatch): OpenChange[] {
+    if (batch === this.openBatch) return this.openChanges;
+    if (this.openChanges.length > 0)
+      (this.interrupted ??= new WeakMap()).set(this.openBatch!, this.openChanges);
+    this.openBatch = batch;
+    this.openChanges = this.interrupted?.get(batch) ?? [];
+    return this.openChanges;
+  }
+
+  /** See `RecordObserver`. */
+  applying(batch: WriteBatch): void {
+    const changes = this.changesOf(batch);
+    this.openBatch = undefined;
+    this.openChanges = NO_CHANGES;
+    if (changes.length === 0) return;
+    // First, because adopting a partition may apply a batch of its own.
+    this.prepare(batch, changes);
+    const sequence = this.node.store.lastSequence + 1;
+    for (const change of changes) {
+      const { partition, copies, leaf, low, high } = change;
+      const held = this.held.get(partition)!;
+      change.sequence = sequence;
+      held.forest.toggle(copies, leaf, low, high);
+      held.unsavedFrom = Math.min(held.unsavedFrom, sequence);
+      this.rebuilder.buildOf(partition)?.changing(change.internalKey, copies, leaf, low, high);
+    }
+    this.counters.changes += changes.length;
+    this.journal.append(batch, changes);
+    this.saver.saveIfJournalIsFull();
+  }
+
+  /** Holds every partition that changes, and marks those that are not trusted, once for each run of changes. */
+  private prepare(batch: WriteBatch, changes: readonly LeafChange[]): void {
+    let previous = -1;
+    for (const { partition } of changes) {
+      if (partition === previous) continue;
+      previous = partition;
+      const held = this.held.get(partition) ?? this.adopt(partition);
+      if (!held.isTrusted) held.markIn(batch, this.node.store);
+    }
   }
 
   /**
-   * An SSTable of shipped records will be installed after `batch`. The log will not tell of them, so the saved trees
-   * count as behind from this batch on, and none is saved before `endInstall`.
+   * An SSTable of shipped records will be installed after `batch`. The journal will not have them, so the saved
+   * trees count as behind from this batch on, and none is saved before `endInstall`.
    */
   beginInstall(batch: WriteBatch, partition: number): void {
     const held = this.held.get(partition) ?? this.adopt(partition);
-    held.isBehind = true;
+    held.unsavedFrom = 0;
     held.markIn(batch, this.node.store);
     held.install = held.isTrusted ? "pending" : "disturbed";
   }
@@ -180,7 +228,7 @@ export class MerkleIndex implements RecordObserver {
     const held = this.held.get(partition);
     if (held === undefined) return;
     held.install = "none";
-    void this.saveOne(held);
+    void this.saver.saveOne(held);
   }
 
   /** The first record of a partition that nobody has announced. */
@@ -190,15 +238,18 @@ export class MerkleIndex implements RecordObserver {
     return held;
   }
 
-  /**
-   * The tree has seen a change that did not come to pass. What had been saved before that change is as right as it was,
-   * so a full disk is not written to once more; only a save since then must not be believed.
-   */
-  takenBack(partition: number): void {
-    const held = this.held.get(partition);
-    if (held === undefined) return;
-    if (held.mark === "needed") this.mark([held]);
-    void this.distrust(held, "batch taken back");
+  /** Toggles out the changes of all batches that the store has refused or rolled back. */
+  takenBack(): void {
+    const scanned = new Set<MerklePartition>();
+    for (const { sequence, partition, copies, leaf, low, high } of this.journal.rollBack()) {
+      const held = this.held.get(partition);
+      if (held === undefined) continue;
+      held.forest.toggle(copies, leaf, low, high);
+      // A scan has seen the record, perhaps with another number of copies or after damage.
+      if (held.builtSequence >= sequence || this.rebuilder.buildOf(partition) !== undefined)
+        scanned.add(held);
+    }
+    for (const held of scanned) void this.distrust(held, "batch taken back");
   }
 
   /** This node holds the partition from now on. */
@@ -211,7 +262,8 @@ export class MerkleIndex implements RecordObserver {
    * meanwhile.
    */
   forget(partition: number): void {
-    if (!this.held.delete(partition)) return;
+    this.held.delete(partition);
+    this.isAnythingSaved = true; // the disk may refuse the batch
     this.rebuilder.cancel(partition);
     const batch = new WriteBatch();
     forgetIn(batch, partition);
@@ -280,39 +332,13 @@ export class MerkleIndex implements RecordObserver {
   private async built(partition: number, forest: MerkleForest): Promise<void> {
     const held = this.held.get(partition);
     if (held === undefined) return;
-    held.replace(forest, this.node.clock.wallMs());
-    await this.saveOne(held);
+    held.replace(forest, this.node.clock.wallMs(), this.node.store.lastSequence);
+    await this.saver.saveOne(held);
   }
 
-  /** Settles when all that can be saved is. A failure is logged: it costs a rebuild at the next start. */
+  /** Settles when all that can be saved is. A failure is logged. */
   save(): Promise<void> {
-    this.saving = this.saving.then(() => this.saveAll());
-    return this.saving;
-  }
-
-  private async saveAll(): Promise<void> {
-    for (const held of [...this.held.values()])
-      if (held.isToBeSaved && !(await this.saveOne(held))) return;
-  }
-
-  private async saveOne(held: MerklePartition): Promise<boolean> {
-    const { store } = this.node;
-    try {
-      for (let wait = store.admit(); wait !== undefined; wait = store.admit()) await wait;
-      if (!held.isToBeSaved || this.held.get(held.partition) !== held) return true;
-      const batch = new WriteBatch();
-      saveIn(batch, held.partition, this.basis, held);
-      const durable = store.apply(batch);
-      held.saved();
-      await durable;
-      this.counters.saved++;
-      return true;
-    } catch (thrown) {
-      held.isBehind = true;
-      const { partition } = held;
-      this.node.logger.warn("tree_not_saved", { partition, reason: messageOf(thrown) });
-      return false;
-    }
+    return this.saver.save();
   }
 
   /** Half to one and a half times the interval, so that nodes do not save together. */
@@ -326,12 +352,11 @@ export class MerkleIndex implements RecordObserver {
     });
   }
 
+  /** The old trees stay trusted and saved meanwhile: nothing is known to be wrong with them. */
   private rebuildOld(): void {
     const nowMs = this.node.clock.wallMs();
-    this.request(
-      [...this.held.values()].filter((held) => held.isTrusted && held.isDue(nowMs)),
-      "age",
-    );
+    for (const held of this.held.values())
+      if (held.isTrusted && held.isDue(nowMs)) this.rebuilder.refresh(held.partition);
   }
 
   /** Every tree that has entries, of ready partitions and others. */

@@ -3,15 +3,14 @@
  *
  *   isReady    they were loaded or built once
  *   isTrusted  they are as the store is; false from the moment at which somebody asks for them to be built again
- *   isBehind   what is saved is not what is here
- *   mark       must the next change say in its batch that what is saved is behind?
+ *   mark       while they are not trusted: must the next change say in its batch that the saved trees are useless?
  *     needed     yes: something may be saved, and nothing says that it is behind
  *     sent       yes, once more: a batch said so, but the disk may still take that batch back
  *     kept       no: it is said for good, or nothing is saved
  */
 import { MerkleForest } from "../../merkle/merkle-forest.ts";
 import type { WriteBatch, Store } from "../../storage/store.ts";
-import { type SavedForest, isMarkDurable, markIn } from "./merkle-store.ts";
+import { type LoadedForest, type SavedForest, isMarkDurable, markIn } from "./merkle-store.ts";
 
 type Mark = "needed" | "sent" | "kept";
 
@@ -20,7 +19,12 @@ export class MerklePartition implements SavedForest {
   forest: MerkleForest;
   isReady = false;
   isTrusted = false;
-  isBehind = true;
+  /** The saved trees lack changes from this sequence on: `Infinity` for none, 0 where that is unknown. */
+  unsavedFrom = 0;
+  /** Of the batch that saved them last. */
+  savedSequence = 0;
+  /** The last sequence of the store when the scan that built them ended. */
+  builtSequence = 0;
   /** Unix ms, 0 for never. */
   builtAtMs = 0;
   mark: Mark;
@@ -36,19 +40,20 @@ export class MerklePartition implements SavedForest {
     this.mark = mark;
   }
 
-  /** What was saved is as the store is. */
-  load({ forest, builtAtMs }: SavedForest): void {
-    this.replace(forest, builtAtMs);
-    this.isBehind = false;
+  /** The saved trees and the journal are as the store is. */
+  load({ forest, builtAtMs, isChanged }: LoadedForest): void {
+    this.replace(forest, builtAtMs, 0);
+    if (!isChanged) this.unsavedFrom = Infinity;
     this.mark = "needed";
   }
 
-  replace(forest: MerkleForest, builtAtMs: number): void {
+  replace(forest: MerkleForest, builtAtMs: number, builtSequence: number): void {
     this.forest = forest;
     this.builtAtMs = builtAtMs;
+    this.builtSequence = builtSequence;
     this.isReady = true;
     this.isTrusted = true;
-    this.isBehind = true;
+    this.unsavedFrom = 0;
   }
 
   /** Says in `batch`, where that is needed, that what is saved is behind. */
@@ -63,12 +68,15 @@ export class MerklePartition implements SavedForest {
   }
 
   get isToBeSaved(): boolean {
-    return this.isReady && this.isTrusted && this.isBehind && this.install === "none";
+    return (
+      this.isReady && this.isTrusted && this.unsavedFrom !== Infinity && this.install === "none"
+    );
   }
 
-  /** A batch that saves it has been applied. */
-  saved(): void {
-    this.isBehind = false;
+  /** The batch with that sequence saves them. */
+  saving(sequence: number): void {
+    this.unsavedFrom = Infinity;
+    this.savedSequence = sequence;
     this.mark = "needed";
   }
 

@@ -10,6 +10,9 @@
  *
  * A request for a partition that is being scanned starts it again afterwards: what the scan has met may be what the
  * request is about. A scan that meets damage is tried again later. There is at most one request for each partition.
+ *
+ * A refresh builds trees that are only old. It runs while no request waits, gives way to the next request, and reads at
+ * most `REFRESH_BYTES_PER_SECOND`.
  */
 import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -20,11 +23,16 @@ import type { Timer } from "../../ports/clock.ts";
 import { bucketNameOf } from "../../ring/partition.ts";
 import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
 import type { LocalNode } from "../node/local-node.ts";
+import { Pace } from "../pacing/pace.ts";
 
 /** Of one slice: a millisecond or two of work. */
 const SLICE_KEYS = 1024;
 const SLICE_BYTES = 256 * 1024;
 export const RETRY_MS = 30_000;
+/** A terabyte takes three days, and 4.8 TB take the 14 days after which the first trees are old again. */
+export const REFRESH_BYTES_PER_SECOND = 4 * 1024 * 1024;
+/** A request waits no longer for a refresh that pauses. */
+const REFRESH_PAUSE_MS = 100;
 
 interface Request {
   readonly reason: string;
@@ -38,10 +46,14 @@ export class MerkleRebuilder {
   private readonly built: (partition: number, forest: MerkleForest) => Promise<void>;
   /** In the order in which they came. */
   private readonly waiting = new Map<number, Request>();
+  /** Partitions that wait for a refresh, in the order in which they came. */
+  private readonly old = new Set<number>();
+  private readonly refreshPace = new Pace();
   /** Partitions to be tried again, with the reason. */
   private readonly failed = new Map<number, string>();
   private retryTimer: Timer | undefined;
   private current: PartitionBuild | undefined;
+  private refreshing: PartitionBuild | undefined;
   private state: "new" | "idle" | "running" | "stopped" = "new";
 
   /** @param built takes the forest, which is as the store is, before its first `await` */
@@ -68,6 +80,8 @@ export class MerkleRebuilder {
     this.retryTimer?.cancel();
     for (const { done } of this.waiting.values()) done.reject(shuttingDown());
     this.waiting.clear();
+    this.old.clear();
+    this.refreshing = undefined;
   }
 
   /**
@@ -85,7 +99,14 @@ export class MerkleRebuilder {
     return unlistened(done.promise);
   }
 
-  /** Partitions that are being built or wait for it. */
+  /** Builds the partition again when there is time. A refresh that fails is logged, and not tried again by itself. */
+  refresh(partition: number): void {
+    if (this.state === "stopped") return;
+    this.old.add(partition);
+    void this.run();
+  }
+
+  /** Partitions that are being built on request or wait for it. */
   get pendingCount(): number {
     return this.waiting.size + this.failed.size + (this.current === undefined ? 0 : 1);
   }
@@ -94,23 +115,56 @@ export class MerkleRebuilder {
     this.waiting.get(partition)?.done.resolve();
     this.waiting.delete(partition);
     this.failed.delete(partition);
+    this.old.delete(partition);
     if (this.current?.partition === partition) this.current = undefined;
   }
 
   /** The build of the partition, where one is under way. */
   buildOf(partition: number): PartitionBuild | undefined {
-    return this.current?.partition === partition ? this.current : undefined;
+    const build = this.current ?? this.refreshing;
+    return build?.partition === partition ? build : undefined;
   }
 
   private async run(): Promise<void> {
     if (this.state !== "idle") return;
     this.state = "running";
-    for (const [partition, request] of this.waiting) {
-      this.waiting.delete(partition);
-      await this.attempt(partition, request);
+    while (this.waiting.size + this.old.size > 0) {
+      const [requested] = this.waiting;
+      if (requested === undefined) await this.refreshNext();
+      else {
+        this.waiting.delete(requested[0]);
+        await this.attempt(...requested);
+      }
       if (this.isStopped()) return;
     }
     this.state = "idle";
+  }
+
+  private async refreshNext(): Promise<void> {
+    const [partition] = this.old;
+    const build = new PartitionBuild(this.node, this.hasher, partition!); // `run` has seen one
+    this.refreshing = build;
+    try {
+      const isWanted = (): boolean => this.old.has(build.partition) && this.waiting.size === 0;
+      while (isWanted() && !build.isComplete) {
+        const bytes = await this.readSlice(build);
+        await this.pauseAfter(bytes, isWanted);
+      }
+      if (isWanted()) await this.deliver(build);
+    } catch (thrown) {
+      this.old.delete(build.partition);
+      this.report(build.partition, thrown);
+    } finally {
+      this.refreshing = undefined;
+      this.counters.keysScanned += build.keyCount;
+    }
+  }
+
+  private async pauseAfter(bytes: number, isWanted: () => boolean): Promise<void> {
+    const { clock } = this.node;
+    let owedMs = this.refreshPace.spend(bytes, REFRESH_BYTES_PER_SECOND, clock.monoMs());
+    for (; owedMs > 0 && isWanted(); owedMs -= REFRESH_PAUSE_MS)
+      await clock.sleep(Math.min(owedMs, REFRESH_PAUSE_MS));
   }
 
   /** Only a question that is asked again after every `await`. */
@@ -137,37 +191,48 @@ export class MerkleRebuilder {
 
   /** Ends at once when the build is no longer the current one. */
   private async scan(build: PartitionBuild): Promise<void> {
-    const { clock, pace } = this.node;
-    while (this.current === build && !build.isComplete) {
-      const fetching = build.whenSliceCached();
-      if (fetching !== undefined) await fetching;
-      if (this.current !== build) return;
-      const startMs = clock.monoMs();
-      const bytes = build.readSlice();
-      await pace.rest(clock.monoMs() - startMs, bytes);
-    }
+    while (this.current === build && !build.isComplete) await this.readSlice(build);
   }
 
-  private async finish(
-    { partition, forest }: PartitionBuild,
-    done: PromiseWithResolvers<void>,
-  ): Promise<void> {
+  /** @returns bytes read */
+  private async readSlice(build: PartitionBuild): Promise<number> {
+    const { clock, pace } = this.node;
+    const cached = build.whenSliceCached();
+    if (cached !== undefined) await cached;
+    if (this.buildOf(build.partition) !== build) return 0;
+    const startMs = clock.monoMs();
+    const bytes = build.readSlice();
+    await pace.rest(clock.monoMs() - startMs, bytes);
+    return bytes;
+  }
+
+  private async finish(build: PartitionBuild, done: PromiseWithResolvers<void>): Promise<void> {
     this.current = undefined;
-    const again = this.waiting.get(partition);
+    const again = this.waiting.get(build.partition);
     if (again !== undefined) {
       again.done.promise.then(done.resolve, done.reject);
       return;
     }
-    this.counters.built++;
-    await this.built(partition, forest);
+    await this.deliver(build);
     done.resolve();
   }
 
-  private fail(partition: number, reason: string, thrown: unknown): void {
-    const { store, clock, logger } = this.node;
+  private deliver({ partition, forest }: PartitionBuild): Promise<void> {
+    this.refreshing = undefined;
+    this.old.delete(partition);
+    this.counters.built++;
+    return this.built(partition, forest);
+  }
+
+  private report(partition: number, thrown: unknown): void {
     this.counters.failed++;
-    logger.warn("tree_not_built", { partition, reason: messageOf(thrown) });
-    store.reportDamage(thrown);
+    this.node.logger.warn("tree_not_built", { partition, reason: messageOf(thrown) });
+    this.node.store.reportDamage(thrown);
+  }
+
+  private fail(partition: number, reason: string, thrown: unknown): void {
+    const { clock } = this.node;
+    this.report(partition, thrown);
     if (this.isStopped() || this.waiting.has(partition)) return;
     this.failed.set(partition, reason);
     if (this.failed.size === 1) this.retryTimer = clock.after(RETRY_MS, () => this.retry());

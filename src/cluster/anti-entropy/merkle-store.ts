@@ -3,7 +3,7 @@
  *
  *   saved    system key `merkle/tree/<partition, 4 hex digits>`
  *     +-----+---------+----------------------+---------+
- *     | 1 1 | basis 4 | built at, Unix ms 8  | trees v |   then for each tree, one for each number of copies:
+ *     | 2 1 | basis 4 | built at, Unix ms 8  | trees v |   then for each tree, one for each number of copies:
  *     +-----+---------+----------------------+---------+
  *     +----------+----------+   then for each leaf that is not 0, in order:   +-------+-------+--------+
  *     | copies v | leaves v |                                                 | gap v | low 4 | high 4 |
@@ -15,9 +15,11 @@
  * their places depend on: secret, leaf count, copies of buckets. Another basis, another version, or bytes that do not
  * decode: as if nothing were saved.
  *
- * The mark `behind` takes the place of a position in the log. The first change after a save puts it into its own batch,
- * a save removes it in its own batch, and the store recovers a prefix of all batches. So after any crash a saved tree
- * without a mark has seen exactly the changes that are in the store, and one with a mark has missed some.
+ * A saved tree contains exactly the changes up to the sequence of its entry; the later ones are in the journal
+ * (`merkle-journal.ts`). The mark `behind` says that the two do not add up to the partition, which has to be read
+ * again: after damage, for example. A save removes the mark in its own batch.
+ *
+ * Version 1 had the same bytes and no journal. A program of either version marks and rebuilds the trees of the other.
  */
 import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -25,10 +27,11 @@ import { compareBytes, prefixSuccessor } from "../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { MerkleForest } from "../../merkle/merkle-forest.ts";
 import type { MerkleTree } from "../../merkle/merkle-tree.ts";
-import type { LostRange, Snapshot, WriteBatch, Store } from "../../storage/store.ts";
+import { type LostRange, type Snapshot, type Store, WriteBatch } from "../../storage/store.ts";
 import { OwnTable, partitionName, partitionNamed } from "../keyspace/own-table.ts";
+import type { LeafChange, MerkleJournal } from "./merkle-journal.ts";
 
-const VERSION = 1;
+const VERSION = 2;
 /** All that is written in this file. */
 export const MERKLE = new OwnTable("merkle/");
 const TREES = new OwnTable("merkle/tree/");
@@ -38,21 +41,29 @@ const MARKS = new OwnTable("merkle/behind/");
  * number of copies that a bucket has.
  */
 const TREES_MAX = 256;
-const MARK = new Uint8Array([VERSION]);
+const MARK = Uint8Array.of(1);
 
 export interface SavedForest {
   readonly forest: MerkleForest;
   readonly builtAtMs: number;
 }
 
+/** A saved forest with the journal replayed onto it. */
+export interface LoadedForest extends SavedForest {
+  /** Of the entry that it was saved in. */
+  readonly sequence: number;
+  /** The journal had changes for it. */
+  isChanged: boolean;
+}
+
 export interface LoadedForests {
   /** By partition: what is as the store is. */
-  readonly forests: ReadonlyMap<number, SavedForest>;
+  readonly forests: ReadonlyMap<number, LoadedForest>;
   /** Partitions whose mark says that what is saved is behind. */
   readonly behind: ReadonlySet<number>;
   /** Partitions with something saved that must not be used, and has no mark that says so. */
   readonly unusable: ReadonlySet<number>;
-  /** Marks may have been lost, so nothing saved was believed. */
+  /** Marks or changes may have been lost, so nothing saved was believed. */
   readonly isDamaged: boolean;
 }
 
@@ -83,6 +94,13 @@ export function forgetIn(batch: WriteBatch, partition: number): void {
   batch.delete(markKey(partition));
 }
 
+/** Deletes trees and journal, before a node that keeps no trees changes a record. Rejects with `disk-full`. */
+export async function forgetForests(store: Store): Promise<void> {
+  const batch = new WriteBatch();
+  MERKLE.read(store, (rest) => void batch.delete(MERKLE.key(rest)));
+  if (batch.count > 0) await store.apply(batch);
+}
+
 /** Is the mark there for good? Not while its batch can still be taken back. */
 export function isMarkDurable(store: Store, partition: number): boolean {
   const stored = attempt(CorruptionError, () => store.get(markKey(partition)));
@@ -96,21 +114,29 @@ export function touchesPartition({ start, end }: LostRange, partition: number): 
   return (upper === undefined || compareBytes(start, upper) < 0) && compareBytes(end, lower) > 0;
 }
 
-/** Everything that is saved; at most one read of a few tens of megabytes. */
-export function loadForests(store: Store, leafCount: number, basis: number): LoadedForests {
+/** The saved trees and the journal; at most a few tens of megabytes are read. */
+export function loadForests(
+  store: Store,
+  journal: MerkleJournal,
+  leafCount: number,
+  basis: number,
+): LoadedForests {
   using snapshot = store.snapshot();
   try {
-    if (!snapshot.lostRanges.some((range) => MERKLE.meets(range)))
-      return readForests(snapshot, leafCount, basis);
+    if (!snapshot.lostRanges.some((range) => MERKLE.meets(range))) {
+      const loaded = readForests(snapshot, leafCount, basis);
+      journal.replay(snapshot.iterator(), (change) => replayOnto(loaded.forests, change));
+      return loaded;
+    }
   } catch (thrown) {
-    if (!(thrown instanceof CorruptionError)) throw thrown;
+    if (!(thrown instanceof CorruptionError || thrown instanceof DecodeError)) throw thrown;
     store.reportDamage(thrown);
   }
   return { forests: new Map(), behind: new Set(), unusable: new Set(), isDamaged: true };
 }
 
 function readForests(snapshot: Snapshot, leafCount: number, basis: number): LoadedForests {
-  const forests = new Map<number, SavedForest>();
+  const forests = new Map<number, LoadedForest>();
   const behind = new Set<number>();
   const unusable = new Set<number>();
   const iterator = snapshot.iterator();
@@ -121,9 +147,18 @@ function readForests(snapshot: Snapshot, leafCount: number, basis: number): Load
     const isLost = snapshot.lostRanges.some((range) => touchesPartition(range, partition));
     const saved = isLost ? undefined : decodeForest(value, leafCount, basis);
     if (saved === undefined) unusable.add(partition);
-    else forests.set(partition, saved);
+    else forests.set(partition, { ...saved, sequence: iterator.sequence, isChanged: false });
   });
   return { forests, behind, unusable, isDamaged: false };
+}
+
+function replayOnto(forests: LoadedForests["forests"], change: LeafChange): void {
+  const { sequence, partition, copies, leaf, low, high } = change;
+  const loaded = forests.get(partition);
+  if (loaded === undefined || sequence <= loaded.sequence) return;
+  if (leaf >= loaded.forest.leafCount) throw new DecodeError(`Cannot replay change: leaf ${leaf}`);
+  loaded.forest.toggle(copies, leaf, low, high);
+  loaded.isChanged = true;
 }
 
 export function encodeForest(basis: number, { forest, builtAtMs }: SavedForest): Uint8Array {

@@ -34,6 +34,8 @@ export interface RecordObserver {
     before: Uint8Array | undefined,
     after: Uint8Array | undefined,
   ): void;
+  /** `batch` is complete, and is the next that the store applies. May add to it. */
+  applying?(batch: WriteBatch): void;
   /** The disk has refused a batch with such a change. Left out where what was noted of it does no harm. */
   takenBack?(partition: number): void;
   /** An SSTable of records for new keys has become visible. `diedAtMs` is the least `deathOf` of them. */
@@ -136,6 +138,7 @@ export class RecordWriter {
     ceiling.raiseIn(batch, this.clock.last);
     let durable: Promise<void>;
     try {
+      for (let i = 0; i < this.observers.length; i++) this.observers[i]!.applying?.(batch);
       durable = this.store.apply(batch);
     } catch (thrown) {
       ceiling.takenBack(ceilingBefore);

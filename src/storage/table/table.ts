@@ -59,6 +59,8 @@ export class Table {
   loadedBytes: Uint8Array = EMPTY_BYTES;
   loadedStart = 0;
   loadedEnd = 0;
+  /** Bytes of blocks that were read by `pread`. */
+  unmappedBytesRead = 0;
   private readonly disk: Disk;
   private readonly tableFile: TableFile;
   private readonly salt: number;
@@ -308,7 +310,10 @@ export class Table {
 
   /** The section at `[offset, end)` of the file, verified. */
   private readSection(offset: number, end: number): Uint8Array {
-    if (!this.isMapped) return this.tableFile.readSection(offset, end - offset);
+    if (!this.isMapped) {
+      this.unmappedBytesRead += end - offset;
+      return this.tableFile.readSection(offset, end - offset);
+    }
     this.expectIntact(offset, end);
     return this.map.subarray(offset, end);
   }

@@ -429,6 +429,10 @@ describe("anti-entropy: damage", () => {
         whenPageCached: (page) => store.whenPageCached(page),
         whenDurable: (sequence) => store.whenDurable(sequence),
         reportDamage: (thrown) => store.reportDamage(thrown),
+        onRollback: (listener) => store.onRollback(listener),
+        get lastSequence() {
+          return store.lastSequence;
+        },
         get failure() {
           return store.failure;
         },

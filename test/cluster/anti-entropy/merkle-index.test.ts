@@ -12,10 +12,16 @@ import {
   LIFETIME_SPREAD_MS,
   SAVE_INTERVAL_MS,
 } from "../../../src/cluster/anti-entropy/merkle-index.ts";
-import { RETRY_MS } from "../../../src/cluster/anti-entropy/merkle-rebuild.ts";
+import { PAGES, SLOT_COUNT, SLOTS } from "../../../src/cluster/anti-entropy/merkle-journal.ts";
+import {
+  REFRESH_BYTES_PER_SECOND,
+  RETRY_MS,
+} from "../../../src/cluster/anti-entropy/merkle-rebuild.ts";
+import { JOURNAL_BYTES_MAX } from "../../../src/cluster/anti-entropy/merkle-saver.ts";
 import {
   decodeForest,
   encodeForest,
+  forgetForests,
   markKey,
   MERKLE,
   treeKey,
@@ -116,9 +122,10 @@ describe("MerkleIndex.changing()", () => {
     expect(world.trees()).toBe("");
   });
 
-  test("a batch that the disk took back is taken out by building its tree again", async () => {
+  test("a batch that the disk took back is toggled out, and no partition is read for it", async () => {
     const world = await MerkleWorld.start();
     await world.fill(40);
+    const { built } = world.index.rebuilder.counters;
     world.disk.faults.quotaBytes = 1;
     expect(await codeOf(world.write(keyIn(2, "refused"), utf8("v")))).toBe("disk-full");
     world.disk.faults.quotaBytes = Infinity;
@@ -126,6 +133,19 @@ describe("MerkleIndex.changing()", () => {
     expectExact(world);
     await world.write(keyIn(2, "taken"), utf8("v"));
     expectExact(world);
+    expect(world.index.rebuilder.counters.built).toBe(built);
+  });
+
+  test("a batch that is given up changes nothing, and one that is interrupted loses nothing", async () => {
+    const world = await MerkleWorld.start();
+    world.index.changing(new WriteBatch(), 3, 3, keyIn(3, "never"), undefined, utf8("v"));
+    const batch = new WriteBatch().put(keyIn(3, "a"), utf8("v"));
+    world.index.changing(batch, 3, 3, keyIn(3, "a"), undefined, utf8("v"));
+    await world.write(keyIn(3, "b"), utf8("v"));
+    world.index.applying(batch);
+    await world.store.apply(batch);
+    expectExact(world);
+    expectExact(await world.restart("power-loss"));
   });
 });
 
@@ -143,66 +163,89 @@ describe("MerkleIndex.save()", () => {
     expect(next.index.counters.loaded).toBe(Q);
   });
 
-  test("after a crash exactly the trees that changed since they were saved are built again", async () => {
+  test("after a crash every tree is loaded with the changes since it was saved, and none is built", async () => {
     const first = await MerkleWorld.start();
     await first.fill(100);
     await first.index.save();
+    await first.fill(3 * SLOT_COUNT + 7, "two");
+    await first.store.flush();
     await first.write(keyIn(3, "late"), utf8("v"));
     const next = await first.restart("power-loss");
-    expect(next.ready()).toEqual(ALL.filter((partition) => partition !== 3));
-    next.index.start(ALL);
-    await next.idle();
-    expect(next.index.rebuilder.counters.built).toBe(1);
     expect(next.ready()).toEqual(ALL);
     expectExact(next);
+    next.index.start(ALL);
+    await next.idle();
+    expect(next.index.rebuilder.counters.built).toBe(0);
   });
 
-  test("the mark of a tree that changes is in the batch of the first change, and in no later one", async () => {
+  test("a batch gets one entry for all its changes, and a page when the slots are used up", async () => {
     const world = await MerkleWorld.start();
-    await world.write(keyIn(3, "a"), utf8("v"));
-    await world.index.save();
-    expect(world.store.get(markKey(3))).toBeUndefined();
-    const marks: number[] = [];
-    for (const name of ["a", "b", "c", "d"]) {
-      const batch = new WriteBatch().put(keyIn(3, name), utf8("w"));
-      const before = world.store.get(keyIn(3, name))?.value;
-      world.index.changing(batch, 3, 3, keyIn(3, name), before, utf8("w"));
-      marks.push(batch.count - 1);
+    const added: number[] = [];
+    for (let i = 0; i <= SLOT_COUNT; i++) {
+      const batch = new WriteBatch();
+      for (const name of ["a", "b", "c"])
+        world.index.changing(batch, 3, 3, keyIn(3, name), undefined, utf8("v"));
+      world.index.applying(batch);
+      added.push(batch.count);
       await world.store.apply(batch);
     }
-    expect(marks).toEqual([1, 0, 0, 0]);
+    expect(added).toEqual([...new Array<number>(SLOT_COUNT).fill(1), 2]);
   });
 
-  test("a batch with many records of a partition has one mark", async () => {
-    const world = await MerkleWorld.start();
-    await world.index.save();
-    const batch = new WriteBatch();
-    for (const name of ["a", "b", "c"])
-      world.index.changing(batch, 3, 3, keyIn(3, name), undefined, utf8("v"));
-    expect(batch.count).toBe(1);
+  test("a save deletes the pages of the journal, also those of an earlier start", async () => {
+    const pagesOf = ({ store }: MerkleWorld): number => {
+      let count = 0;
+      PAGES.read(store, () => void count++);
+      return count;
+    };
+    const first = await MerkleWorld.start();
+    await first.fill(2 * SLOT_COUNT + 1);
+    const next = await first.restart("power-loss");
+    expect(pagesOf(next)).toBe(2);
+    await next.index.save();
+    expect([pagesOf(next), next.index.journal.bytes]).toEqual([0, 0]);
+    expectExact(await next.restart("power-loss"));
   });
 
-  test("a tree that was saved between a change and its refusal is not believed", async () => {
+  test("a full journal starts a save", async () => {
     const world = await MerkleWorld.start();
-    world.index.changing(new WriteBatch(), 3, 3, keyIn(3, "a"), undefined, utf8("v"));
-    await world.index.save();
-    world.index.takenBack(3);
-    await world.store.apply(new WriteBatch().put(keyIn(4, "sync"), utf8("v")));
-    expect((await world.restart("power-loss")).index.isReady(3)).toBe(false);
+    await world.fill(SLOT_COUNT + 1);
+    const { saved } = world.index.counters;
+    world.index.journal.bytes += JOURNAL_BYTES_MAX;
+    await world.write(keyIn(3, "k"), utf8("v"));
+    for (let turn = 0; turn < Q; turn++) await settled();
+    expect([world.index.counters.saved - saved, world.index.journal.bytes]).toEqual([Q, 0]);
+  });
+
+  test("where the journal does not decode nothing saved is believed", async () => {
+    const first = await MerkleWorld.start();
+    await first.fill(40);
+    await first.store.apply(new WriteBatch().put(SLOTS.key(Uint8Array.of(7)), utf8("x")));
+    expect((await first.restart("power-loss")).ready()).toEqual([]);
+  });
+
+  test("the trees of a copied directory are built again, because it may have been repaired", async () => {
+    const first = await MerkleWorld.start();
+    await first.fill(40);
+    const next = await first.restart("clean", { isCopied: true });
+    expect(next.ready()).toEqual([]);
+    next.index.start(ALL);
+    await next.idle();
+    expectExact(next);
   });
 
   test("a mark that the disk may still take back is said again", async () => {
     const world = await MerkleWorld.start();
     await world.write(keyIn(3, "a"), utf8("v"));
-    await world.index.save();
+    await world.index.close(); // saves, and builds nothing any more
     world.disk.faults.quotaBytes = 1;
+    void world.index.rebuild(3, "test");
     const refused = codeOf(world.write(keyIn(3, "b"), utf8("v")));
     expect(await refused).toBe("disk-full");
     world.disk.faults.quotaBytes = Infinity;
     await world.write(keyIn(3, "c"), utf8("v"));
     const next = await world.restart("power-loss", { store: {} });
-    for (const partition of next.ready())
-      expect(next.trees([partition])).toBe(next.expected([partition]));
+    expect(next.ready()).toEqual(ALL.filter((partition) => partition !== 3));
   });
 
   test("only what changed is saved, from time to time", async () => {
@@ -307,6 +350,8 @@ describe("MerkleIndex.save()", () => {
         const saved = decodeForest(bytes, 64, 77)!;
         expect(saved.builtAtMs).toBe(1234);
         expect(encodeForest(77, saved)).toEqual(bytes);
+        // Version 1 means a tree that is current without the journal.
+        expect(decodeForest(bytes.with(0, 1), 64, 77)).toBeUndefined();
         expect(decodeForest(bytes, 64, 78)).toBeUndefined();
         expect(decodeForest(bytes.subarray(0, cut % bytes.length), 64, 77)).toBeUndefined();
       }),
@@ -364,9 +409,7 @@ describe("MerkleIndex.rebuild()", () => {
     const gate = new Gate();
     const world = await MerkleWorld.start();
     await world.fill(32);
-    const spoil = (it: MerkleWorld): void =>
-      it.index.changing(new WriteBatch(), 5, 3, keyIn(5, "ghost"), undefined, utf8("v"));
-    spoil(world);
+    await world.store.apply(new WriteBatch().put(keyIn(5, "unseen"), utf8("v")));
     await world.index.save(); // a wrong tree, saved as a right one
     const next = await world.restart("power-loss", { rest: gate.rest });
     expect(next.ready()).toEqual(ALL);
@@ -444,6 +487,31 @@ describe("MerkleIndex.rebuild()", () => {
     expect(some).toBeGreaterThan(1);
     expect(some).toBeLessThan(Q - 1);
     expect(await passed(LIFETIME_SPREAD_MS)).toBe(Q);
+  });
+
+  test("old trees are read slowly, stay trusted and saved meanwhile, and give way to a request", async () => {
+    const world = await MerkleWorld.start({
+      store: { memtableBytes: 1 << 23, walSegmentBytes: 1 << 23 },
+    });
+    const { rebuilder } = world.index;
+    const record = new Uint8Array(REFRESH_BYTES_PER_SECOND / 16);
+    for (let i = 0; i < 16; i++) await world.write(keyIn(0, `${i}`), record);
+    const { built } = rebuilder.counters;
+    const pass = async (tenths: number): Promise<number> => {
+      for (let i = 0; i < tenths; i++) {
+        world.clock.advance(100);
+        await settled();
+      }
+      return rebuilder.counters.built - built;
+    };
+    rebuilder.refresh(0);
+    expect(await pass(5)).toBe(0);
+    expect([world.index.isTrusted(0), world.store.get(markKey(0))]).toEqual([true, undefined]);
+    void world.index.rebuild(1, "test");
+    expect(await pass(2)).toBe(1);
+    await world.write(keyIn(0, "0"), utf8("behind the cursor"));
+    expect(await pass(20)).toBe(2);
+    expectExact(world);
   });
 
   test("a bucket with another number of copies moves into another tree", async () => {
@@ -532,6 +600,14 @@ describe("MerkleIndex.forget()", () => {
     for (const partition of ALL)
       expect(next.store.get(treeKey(partition)) !== undefined).toBe(partition < 8);
     expect(next.store.get(markKey(9))).toBeUndefined();
+  });
+
+  test("a node that keeps no trees deletes those that it finds", async () => {
+    const world = await MerkleWorld.start();
+    await world.fill(32);
+    await forgetForests(world.store);
+    await world.store.apply(new WriteBatch().put(keyIn(3, "unseen"), utf8("v")));
+    expect((await world.restart("power-loss")).ready()).toEqual([]);
   });
 
   test("a record of a partition that nobody announced begins its tree", async () => {
