@@ -279,21 +279,21 @@ export class Membership {
   #hear(message: Message, from: string, effects: Effects): void {
     const { sender, kind } = message;
     const isRelayed = kind === "ping-request" || kind === "indirect-ack";
-    if (sender === this.self.id) return this.#hearNamesake(message, from, effects);
+    if (sender === this.self.id) return this.#hearDuplicateId(message, from, effects);
     const isForUs = isRelayed || message.target === this.self.id;
     if (!isForUs || this.#states.unknownNodes.hasLeft(sender)) {
       this.#states.counters.ignored++;
       return;
     }
     const entry = this.#table.get(sender);
-    if (entry === undefined) this.#hearStranger(message, from, effects);
+    if (entry === undefined) this.#hearNonMember(message, from, effects);
     else if (generationOf(message.incarnation) < entry.generation)
       this.#hearPredecessor(message, entry, from, effects);
     else this.#hearMember(message, entry, from, effects);
   }
 
   /** Another process uses this node's id. The transport decides which of the two continues. */
-  #hearNamesake({ incarnation }: Message, from: string, effects: Effects): void {
+  #hearDuplicateId({ incarnation }: Message, from: string, effects: Effects): void {
     this.#states.counters.ignored++;
     const { id } = this.self;
     const isLater = generationOf(incarnation) > generationOf(this.self.incarnation);
@@ -302,7 +302,7 @@ export class Membership {
   }
 
   /** The sender uses this cluster's id but is in no layout. It is remembered, and gets a response as a sign of life. */
-  #hearStranger(
+  #hearNonMember(
     { kind, sender, sequence, updates }: Message,
     from: string,
     effects: Effects,

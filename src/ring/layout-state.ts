@@ -224,7 +224,7 @@ export class LayoutState {
     const isUrgent = lost.length > 0 || this.conflicts.size > 0;
     const versionsMax = isUrgent ? HISTORY_VERSIONS_MAX : ACTIVE_LAYOUTS_MAX;
     const history = this.facts.history.with(layout, versionsMax);
-    this.expectNobodyBack(layout);
+    this.expectNoLateRevert(layout);
     const gone = new Map(lost.map((id) => [id, layout.version]));
     const removed = union(Math.max, this.removed, gone);
     return this.with({ history, removed, staged: new Map() });
@@ -234,7 +234,7 @@ export class LayoutState {
    * A node's leave can be reverted only while reads still use its last version. After that, other nodes may already
    * have removed it, and told it so, before they hear of the revert.
    */
-  private expectNobodyBack(layout: Layout): void {
+  private expectNoLateRevert(layout: Layout): void {
     const lastVersions = new Map<string, number>();
     for (const { version, members } of this.layouts)
       for (const { id } of members) lastVersions.set(id, version);

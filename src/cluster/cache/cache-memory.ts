@@ -29,7 +29,7 @@ const INDEX_SHARE = 256;
 /** One entry takes at most this fraction of the blocks. */
 const ENTRY_SHARE = 8;
 /** Each write removes up to this many expired entries from the head of the eviction order. */
-const ENDED_MAX = 2;
+const EXPIRED_MAX = 2;
 
 export class CacheMemory {
   /** The caller counts hits and misses. */
@@ -85,7 +85,7 @@ export class CacheMemory {
   ): boolean {
     assert(this.fits(key.length, record.length), "an entry is a small part of a cache");
     const nowSeconds = secondsOf(nowMs);
-    this.dropEnded(nowSeconds);
+    this.dropExpired(nowSeconds);
     const blocks = blocksOf(key.length, record.length);
     if (!this.makeRoom(blocks, key, hash, nowSeconds)) return false;
     const before = this.find(key, hash);
@@ -115,15 +115,15 @@ export class CacheMemory {
   }
 
   /** Frees expired entries at the head of the eviction order before their memory is needed. */
-  private dropEnded(nowSeconds: number): void {
-    for (let i = 0; i < ENDED_MAX; i++) {
+  private dropExpired(nowSeconds: number): void {
+    for (let i = 0; i < EXPIRED_MAX; i++) {
       const entry = this.order.next(nowSeconds);
-      if (entry === 0 || !this.hasEnded(entry, nowSeconds)) return;
+      if (entry === 0 || !this.hasExpired(entry, nowSeconds)) return;
       this.remove(entry);
     }
   }
 
-  private hasEnded(entry: number, nowSeconds: number): boolean {
+  private hasExpired(entry: number, nowSeconds: number): boolean {
     const end = this.wordOf(entry, END);
     return end !== 0 && end <= nowSeconds;
   }
@@ -137,7 +137,7 @@ export class CacheMemory {
       const next = order.next(nowSeconds);
       if (next === 0) return false;
       if (next === own) own = ownBlocks = 0;
-      else if (!this.hasEnded(next, nowSeconds)) this.counters.evictions++;
+      else if (!this.hasExpired(next, nowSeconds)) this.counters.evictions++;
       this.remove(next);
     }
     return true;

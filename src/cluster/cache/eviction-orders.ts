@@ -7,8 +7,8 @@ import { BLOCK_WORDS, type BlockMemory } from "./block-memory.ts";
 import { COUNT, END, NEWER, OLDER } from "./cache-entry.ts";
 
 export interface EvictionOrder {
-  /** @param fame the access count of the entry that this one replaces; 0 for none */
-  add(entry: number, fame: number): void;
+  /** @param accessCount the access count of the entry that this one replaces; 0 for none */
+  add(entry: number, accessCount: number): void;
   /** The access count of the entry, or 0 if the policy does not count. */
   fameOf(entry: number): number;
   /** Records a read of the entry. */
@@ -137,10 +137,10 @@ class CountOrder implements EvictionOrder {
     this.queues = Array.from({ length: RANKS }, () => new Queue(words));
   }
 
-  add(entry: number, fame: number): void {
+  add(entry: number, accessCount: number): void {
     this.entryCount++;
-    if (fame === 0 && ++this.added > this.entryCount) this.halve();
-    this.enter(entry, Math.min(COUNT_MAX, fame + 1));
+    if (accessCount === 0 && ++this.added > this.entryCount) this.halve();
+    this.enter(entry, Math.min(COUNT_MAX, accessCount + 1));
   }
 
   asked(entry: number): void {

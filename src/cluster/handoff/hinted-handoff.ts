@@ -161,7 +161,8 @@ export class HintedHandoff implements Mechanism {
   private look(): void {
     this.viewChanged();
     for (const target of this.hints.targets())
-      if (this.hints.isSweepDue(target)) this.keepHouse(target, () => this.hints.sweep(target));
+      if (this.hints.isSweepDue(target))
+        this.runHousekeeping(target, () => this.hints.sweep(target));
     const { view } = this.node;
     for (const target of this.backlog.targets())
       if (!view.planned.has(target)) this.backlog.forget(target);
@@ -171,7 +172,7 @@ export class HintedHandoff implements Mechanism {
 
   private repairBacklog(target: NodeId): void {
     const { needsRepair } = this.hints;
-    this.keepHouse(target, async () => {
+    this.runHousekeeping(target, async () => {
       await this.backlog.push(target);
       if (this.backlog.has(target) || !needsRepair.isOnlyBacklog(target)) return;
       // The count of losses restarts, so a repair that the target reports later covers none of them.
@@ -188,7 +189,7 @@ export class HintedHandoff implements Mechanism {
     }
     this.disappear(target);
     if (this.unacknowledged.countOf(target) > 0)
-      this.keepHouse(target, () => this.hintUnacknowledged(target));
+      this.runHousekeeping(target, () => this.hintUnacknowledged(target));
   }
 
   private isUp(target: NodeId): boolean {
@@ -247,7 +248,7 @@ export class HintedHandoff implements Mechanism {
   }
 
   /** Runs one task at a time for each target. A failed task is retried at the next check. */
-  private keepHouse(target: NodeId, work: () => Promise<void>): void {
+  private runHousekeeping(target: NodeId, work: () => Promise<void>): void {
     if (this.looks.isStopped || this.housekeeping.has(target)) return;
     this.housekeeping.add(target);
     work()

@@ -33,7 +33,7 @@ export class NeedsRepair {
   /** Marks that are stored, or are being stored. */
   private readonly written = new Set<NodeId>();
   /** Hints were lost for unknown targets, so all nodes are marked except those that have been repaired since. */
-  private isAnybodyMarked = false;
+  private areAllMarked = false;
   private readonly repaired = new Set<NodeId>();
   /** Called when a mark could not be written; a later `saved` writes it. */
   onUnsaved: () => void = () => undefined;
@@ -53,16 +53,16 @@ export class NeedsRepair {
   }
 
   markAnybody(): void {
-    this.isAnybodyMarked = true;
+    this.areAllMarked = true;
     this.repaired.clear();
   }
 
   has(target: NodeId): boolean {
-    return this.losses.has(target) || (this.isAnybodyMarked && !this.repaired.has(target));
+    return this.losses.has(target) || (this.areAllMarked && !this.repaired.has(target));
   }
 
   isOnlyBacklog(target: NodeId): boolean {
-    return this.onlyBacklog.has(target) && !this.isAnybodyMarked;
+    return this.onlyBacklog.has(target) && !this.areAllMarked;
   }
 
   /** The number of losses, for `clear`. */
@@ -123,7 +123,7 @@ export class NeedsRepair {
    */
   async clear(target: NodeId, losses: number): Promise<void> {
     if (this.lossesOf(target) !== losses) return;
-    if (this.isAnybodyMarked) this.repaired.add(target);
+    if (this.areAllMarked) this.repaired.add(target);
     if (!this.losses.delete(target)) return;
     this.onlyBacklog.delete(target);
     this.written.delete(target);

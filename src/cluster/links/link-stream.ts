@@ -41,7 +41,7 @@ export class LinkStream {
   readonly #far: FarCluster;
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
-  #underWay = 0;
+  #inFlight = 0;
   #missed: Uint8Array[] = [];
   /** The Unix ms of the last missed write whose key is not remembered. */
   #forgotMs = 0;
@@ -96,10 +96,10 @@ export class LinkStream {
   }
 
   #next(): void {
-    while (this.#underWay < SLOTS && this.#waiting.length > 0) {
-      this.#underWay++;
+    while (this.#inFlight < SLOTS && this.#waiting.length > 0) {
+      this.#inFlight++;
       void this.#sendBatch(this.#takeBatch()).finally(() => {
-        this.#underWay--;
+        this.#inFlight--;
         this.#next();
       });
     }

@@ -41,7 +41,7 @@ export class BucketExchange implements Mechanism {
   };
   private readonly node: LocalNode;
   /** The nodes with which an exchange is in progress. */
-  private readonly underWay = new Set<NodeId>();
+  private readonly inProgress = new Set<NodeId>();
 
   constructor(node: LocalNode) {
     this.node = node;
@@ -111,8 +111,8 @@ export class BucketExchange implements Mechanism {
 
   /** Starts an exchange, because gossip shows that `other` has a different table. */
   differs(other: NodeId): void {
-    if (this.underWay.has(other)) return;
-    this.underWay.add(other);
+    if (this.inProgress.has(other)) return;
+    this.inProgress.add(other);
     this.exchange(other)
       .catch((thrown: unknown) =>
         // Gossip reports the difference again for as long as it lasts.
@@ -122,7 +122,7 @@ export class BucketExchange implements Mechanism {
           reason: messageOf(thrown),
         }),
       )
-      .finally(() => this.underWay.delete(other));
+      .finally(() => this.inProgress.delete(other));
   }
 
   /** Exchanges the table with all nodes that are up. Settles when they have responded, or after a timeout. */

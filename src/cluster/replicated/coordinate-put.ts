@@ -207,7 +207,7 @@ export class WriteCoordination {
     if (set.holders.length > 1) {
       const mustRead = isOwner && this.mustReadFirst(write);
       if (request.idempotencyKey !== "") await recallElsewhere(this.node, write, set);
-      if (mustRead || (isOwner && this.isRepeatedChange(write))) await this.readFirst(write);
+      if (mustRead || (isOwner && this.isRetriedChange(write))) await this.readFirst(write);
     }
     if (!isOwner) await this.leaseActor(write);
     while (this.node.mustYield(request)) await this.node.turnWork.next(write);
@@ -294,7 +294,7 @@ export class WriteCoordination {
   }
 
   /** The idempotency entry may have arrived without the PATCH itself, and the response has to include its effect. */
-  private isRepeatedChange({ request, place }: PendingWrite): boolean {
+  private isRetriedChange({ request, place }: PendingWrite): boolean {
     if (request.kind !== "patch" || request.idempotencyKey === "") return false;
     return isRemembered(this.node, idempotencyKeyOf(place.internalKey, request.idempotencyKey));
   }

@@ -21,7 +21,7 @@ export class ReadRepair {
   private readonly node: LocalNode;
   private readonly budget = new Budget(REPAIRS_PER_SECOND);
   private earnedMs: number;
-  private underWay = 0;
+  private inFlight = 0;
 
   constructor(node: LocalNode) {
     this.node = node;
@@ -38,13 +38,13 @@ export class ReadRepair {
     const nowMs = this.node.clock.monoMs();
     this.budget.earn(((nowMs - this.earnedMs) * REPAIRS_PER_SECOND) / 1000);
     this.earnedMs = nowMs;
-    if (this.underWay >= REPAIRS_AT_ONCE_MAX || !this.budget.take()) {
+    if (this.inFlight >= REPAIRS_AT_ONCE_MAX || !this.budget.take()) {
       this.counters.skipped++;
       return;
     }
     this.counters.background++;
-    this.underWay++;
-    void this.bring(place, replica, value).then(() => this.underWay--);
+    this.inFlight++;
+    void this.bring(place, replica, value).then(() => this.inFlight--);
   }
 
   private async bring(

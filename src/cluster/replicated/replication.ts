@@ -56,7 +56,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   /** The purpose that the replicas are told. */
   purpose: MergeMessage["purpose"] = "write";
   /** The replica for which this node's own copy counts. */
-  private standsFor: NodeId;
+  private actsFor: NodeId;
   /** The replicas for which this node stores hints itself. */
   readonly ownHints: NodeId[] = [];
   private readonly shared: Coordination;
@@ -100,7 +100,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.deadlineMonoMs = deadlineMonoMs;
     this.keepsHints = !isChunkKey(place.internalKey);
     this.quorums = new WriteQuorums(request.consistency, set.ownerSets);
-    this.standsFor = set.view.self;
+    this.actsFor = set.view.self;
     this.ownName = set.view.nameOf(set.view.self);
     this.done = this.settled.promise;
     this.plan(isStoredHere);
@@ -122,7 +122,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
       else if (!this.keepsHints) continue;
       else if (!isStanding) {
         isStanding = true;
-        this.standsFor = owner;
+        this.actsFor = owner;
         this.quorums.send(this.ownName, "fallback", owner);
         this.ownHints.push(owner);
       } else if (!isSloppy || !this.addFallback(owner)) this.ownHints.push(owner);
@@ -191,14 +191,14 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   storedHere(): void {
     if (this.isOwner) this.quorums.keepHints(this.hintsInBatch);
     this.lastHeard = this.self;
-    this.quorums.acknowledge(this.ownName, this.standsFor, this.node.config.isDurable);
+    this.quorums.acknowledge(this.ownName, this.actsFor, this.node.config.isDurable);
     this.look();
   }
 
   /** The local disk has rejected the write, so this node does not acknowledge it. */
   failedHere(thrown: unknown): void {
     this.takenBack();
-    this.quorums.fail(this.ownName, this.standsFor, "failed");
+    this.quorums.fail(this.ownName, this.actsFor, "failed");
     this.look(thrown);
   }
 
@@ -254,7 +254,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     }
     this.quorums.fail(share.name, share.owner, "failed");
     const code = reply.kind === "failed" ? reply.code : "internal";
-    if (share.role === "fallback" || CANNOT_TAKE.has(code)) this.standIn(share.owner);
+    if (share.role === "fallback" || CANNOT_TAKE.has(code)) this.fallBackFor(share.owner);
     else if (code !== "precondition-failed") this.noteLater(share.owner);
     this.look();
   }
@@ -269,7 +269,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
 
   private missed(share: Share, result: "timeout" | "failed"): void {
     this.quorums.fail(share.name, share.owner, result);
-    if (share.role === "fallback" || this.isDownNow(share.owner)) this.standIn(share.owner);
+    if (share.role === "fallback" || this.isDownNow(share.owner)) this.fallBackFor(share.owner);
     else this.noteLater(share.owner);
     this.look();
   }
@@ -298,7 +298,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   }
 
   /** Uses a fallback node or a hint for a replica that turned out to be down after the plan was made. */
-  private standIn(owner: NodeId): void {
+  private fallBackFor(owner: NodeId): void {
     if (!this.keepsHints) return;
     if (this.request.consistency.isSloppy && this.addFallback(owner)) {
       this.send(this.shares.at(-1)!);

@@ -72,14 +72,14 @@ export class LeaderRoute {
     return this.timeoutMs > 0 ? this.candidates.shift() : undefined;
   }
 
-  private get isRepeatable(): boolean {
+  private get isRetryable(): boolean {
     return this.request === undefined || this.request.idempotencyKey !== "";
   }
 
   /** The timeout of one attempt. */
   private get timeoutMs(): number {
     const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
-    const mayGoOn = this.isRepeatable && this.candidates.length > 0;
+    const mayGoOn = this.isRetryable && this.candidates.length > 0;
     return mayGoOn ? Math.min(leftMs, this.attemptMs) : leftMs;
   }
 
@@ -92,7 +92,7 @@ export class LeaderRoute {
     // A node that was asked earlier may still apply the write, so this refusal is not certain.
     else if (this.isInDoubt && this.request !== undefined) throw this.failure;
     else throw thrown;
-    if (this.isInDoubt && !this.isRepeatable) throw this.failure;
+    if (this.isInDoubt && !this.isRetryable) throw this.failure;
   }
 
   /** The error that the client gets. */

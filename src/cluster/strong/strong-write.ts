@@ -45,7 +45,7 @@ import type { RetryArchive } from "./retry-archive.ts";
 /** The maximum number of rounds for a write whose reason for rejection has disappeared a moment later. */
 const ROUNDS_MAX = 5;
 /** The memory for cached writes with an `Idempotency-Key`, which holds about ten thousand. */
-const FIRSTS_BYTES_MAX = 2 * 1024 * 1024;
+const FIRST_ATTEMPTS_BYTES_MAX = 2 * 1024 * 1024;
 /** The size of one cached write, without its response. */
 const FIRST_BYTES = 200;
 
@@ -84,7 +84,7 @@ export class StrongWrites {
   private readonly archive: RetryArchive;
   private readonly exact: ExactWrites;
   /** Committed writes, including the long responses that do not fit into a record. */
-  private readonly firsts = new SecondChanceCache<string, Retry>(FIRSTS_BYTES_MAX);
+  private readonly firstAttempts = new SecondChanceCache<string, Retry>(FIRST_ATTEMPTS_BYTES_MAX);
 
   constructor(
     node: LocalNode,
@@ -201,7 +201,7 @@ export class StrongWrites {
       return;
     const first = markOf(outcome.stored.single).retries.at(-1)!;
     const key = hex(idempotencyKeyOf(place.internalKey, request.idempotencyKey));
-    this.firsts.set(key, first, FIRST_BYTES + first.answer.length);
+    this.firstAttempts.set(key, first, FIRST_BYTES + first.answer.length);
   }
 
   /** Runs in the background. After a failure the record keeps its retries, and a later write tries again. */
@@ -227,7 +227,7 @@ export class StrongWrites {
       retries.find((retry) => retry.key === key) ??
       recalled ??
       (retries.length < RETRIES_MIN ? undefined : this.archive.here(place, key));
-    const known = this.firsts.get(hex(idempotencyKeyOf(place.internalKey, idempotencyKey)));
+    const known = this.firstAttempts.get(hex(idempotencyKeyOf(place.internalKey, idempotencyKey)));
     // The cache may still have a response that no longer fits into the record.
     const first = kept === undefined || kept.edition === known?.edition ? known : kept;
     if (first === undefined || first.body === digestOfBody(request)) return first;

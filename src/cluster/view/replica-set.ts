@@ -92,18 +92,18 @@ export class ReplicaSet {
   takeFallback(): NodeId | undefined {
     while (this.nextOnWalk < this.walk.length) {
       const node = this.walk[this.nextOnWalk++]!;
-      if (this.mayStandIn(node)) return node;
+      if (this.mayBeFallback(node)) return node;
     }
     return undefined;
   }
 
   /** The healthy nodes after the replicas, in the order of the preference list. */
   fallbacks(): NodeId[] {
-    return this.walk.slice(this.owners.length).filter((node) => this.mayStandIn(node));
+    return this.walk.slice(this.owners.length).filter((node) => this.mayBeFallback(node));
   }
 
   /** A replica in another active layout cannot also be a fallback node, because one disk would count twice. */
-  private mayStandIn(node: NodeId): boolean {
+  private mayBeFallback(node: NodeId): boolean {
     return this.isReachable(node) && !this.holders.includes(node);
   }
 
@@ -114,7 +114,7 @@ export class ReplicaSet {
     for (const owner of this.owners)
       if (!this.isDown(owner)) acting.push({ node: owner, owner, role: "primary" });
       else if (isSloppy) {
-        while (next < this.walk.length && !this.mayStandIn(this.walk[next]!)) next++;
+        while (next < this.walk.length && !this.mayBeFallback(this.walk[next]!)) next++;
         const node = this.walk[next++];
         if (node !== undefined) acting.push({ node, owner, role: "fallback" });
       }
