@@ -21,6 +21,7 @@ const KIND_RUNS: readonly OwnRun[] = [
   "catch-up",
   "timeouts",
   "slow node",
+  "deep store",
 ];
 const SEEDS_END = 2 ** 31;
 

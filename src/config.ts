@@ -250,7 +250,8 @@ export const KNOBS = {
     "Version of the SSTable format that the node writes. Set 1 during an upgrade to keep the way back to the " +
     "previous release open; repair and tombstone collection then read whole partitions."),
   tableBytes: knob("storage", size("4KiB", "4GiB"), bytes("32MiB"),
-    "The size at which compaction starts the next SSTable. A larger one means fewer files and coarser compactions."),
+    "The size at which compaction starts the next SSTable. In a level of more than 512 SSTables they grow beyond " +
+    "it, up to 256 MiB. A larger one means fewer files and coarser compactions."),
   level0Trigger: knob("storage", count(1, 100), 4,
     "The number of level-0 SSTables that starts a compaction. A higher one lowers write amplification, but slows " +
     "down reads. It must be below level0-slowdown."),
@@ -259,14 +260,14 @@ export const KNOBS = {
   level0Stop: knob("storage", count(3, 400), 20,
     "The number of level-0 SSTables at which writes get HTTP 503 overloaded until compaction catches up."),
   levelBaseBytes: knob("storage", size("64KiB", "1TiB"), bytes("256MiB"),
-    "The size of level 1. Each further level is ten times larger. A larger base means fewer levels and larger " +
-    "compactions."),
+    "The largest size of the level that level 0 is merged into. Each level is about a fifth of the next one. A " +
+    "larger base means fewer levels and larger compactions."),
   compactionBytesPerSecond: knob("storage", size("0", "100GiB"), bytes("64MiB"),
-    "The I/O rate limit of compaction and scrub while level 0 is below level0-slowdown. A lower one disturbs reads " +
-    "less, but compaction catches up more slowly. 0 removes the limit."),
+    "The I/O rate limit of compaction and scrub while level 0 is below half of level0-slowdown. A lower one " +
+    "disturbs reads less, but compaction catches up more slowly. 0 removes the limit."),
   scrubBytesPerSecond: knob("storage", size("64KiB", "10GiB"), bytes("8MiB"),
-    "The rate at which the scrub reads SSTables to verify them. A higher one finds damage sooner and keeps the disk " +
-    "busier."),
+    "The rate at which the scrub reads SSTables to verify them, and at which SSTables of an earlier version are " +
+    "upgraded. A higher one finds damage sooner and keeps the disk busier."),
   scrubIntervalMs: knob("storage", duration("1s", "365d"), ms("14d"),
     "The period in which the scrub aims to verify every SSTable."),
   blockCacheBytes: knob("storage", size("0", "1TiB"), bytes("32MiB"),

@@ -30,7 +30,7 @@ export interface StoreOptions {
    * skip blocks. Tables of either version are read.
    */
   readonly tableVersion: number;
-  /** Size at which a compaction starts its next table. Default 32 MiB. */
+  /** Size at which a compaction starts its next table; in large levels tables grow beyond it. Default 32 MiB. */
   readonly tableBytes: number;
   /** Number of level-0 tables that starts a compaction. Default 4. */
   readonly level0Trigger: number;
@@ -38,7 +38,7 @@ export interface StoreOptions {
   readonly level0Slowdown: number;
   /** Number of level-0 tables at which writes are refused. Default 20. */
   readonly level0Stop: number;
-  /** Target size of level 1; each further level is ten times larger. Default 256 MiB. */
+  /** Largest target size of the level that level 0 is merged into (`level-sizes.ts`). Default 256 MiB. */
   readonly levelBaseBytes: number;
   /** Most that compaction and scrub move a second while level 0 is below its slowdown; 0 = no limit. Default 64 MiB. */
   readonly compactionBytesPerSecond: number;

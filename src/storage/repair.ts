@@ -24,6 +24,7 @@ import type { VerifyJob } from "./compaction/verify-table.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { CURRENT_FILE, type FileIds, fileName, filesOf, quarantinedName } from "./file-names.ts";
 import type { CompactJob } from "./jobs.ts";
+import { LAST_LEVEL } from "./levels/levels.ts";
 import { Manifest, loadManifest } from "./levels/manifest.ts";
 import {
   CONTENT_FORMAT,
@@ -239,7 +240,7 @@ function installManifest(
 ): void {
   const { disk, random } = ports;
   const levels = {
-    tables: EMPTY_STATE.levels.tables.map((_, level) => (level === 1 ? tables : [])),
+    tables: EMPTY_STATE.levels.tables.map((_, level) => (level === LAST_LEVEL ? tables : [])),
     lostRanges: [],
   };
   if (disk.sizeOf(CURRENT_FILE) >= 0) disk.unlink(CURRENT_FILE);

@@ -253,7 +253,8 @@ export class Scrubber {
     const { manifest, ports, options } = this.tables;
     const { id } = table.metadata;
     if (!manifest.state.levels.tables.flat().some((listed) => listed.id === id)) return "gone";
-    await ports.workers.run<VerifyJob, void>("verify", { table: table.metadata, bytesPerSecond });
+    const job = { table: table.metadata, bytesPerSecond, hurry: this.tables.hurry };
+    await ports.workers.run<VerifyJob, void>("verify", job);
     // After an unclean stop tables are read, not mapped, until each has been verified.
     if (options.readMode === "map") table.switchToMap();
     this.unmapped.delete(id);

@@ -21,6 +21,7 @@ import { Admission } from "./admission.ts";
 import { ColdReads } from "./cold/cold-reads.ts";
 import { type PageExtent, prefetchPage } from "./cold/prefetch-page.ts";
 import { Compactor } from "./compaction/compactor.ts";
+import { IdleCompaction } from "./compaction/idle-compaction.ts";
 import { DiskSnapshots } from "./disk-snapshots.ts";
 import { type FailStop, isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";
@@ -81,6 +82,7 @@ export class Store {
   private readonly space: SpaceGuard;
   private readonly flusher: Flusher;
   private readonly compactor: Compactor;
+  private readonly idleCompaction: IdleCompaction;
   private readonly quarantine: Quarantine;
   private readonly scrubber: Scrubber;
   /** Copies of all of it in the data directory. */
@@ -104,6 +106,7 @@ export class Store {
     this.quarantine = new Quarantine(tables);
     this.scrubber = new Scrubber(tables, this.quarantine);
     this.compactor = new Compactor(tables, this.quarantine, this.admission);
+    this.idleCompaction = new IdleCompaction(tables, this.writePath, this.compactor);
     const { writePath, flusher, space } = this;
     this.diskSnapshots = new DiskSnapshots(tables, owner, writePath, flusher, space);
     this.ingestion = new Ingestion(tables, writePath, this.compactor, this.diskSnapshots);
@@ -135,6 +138,7 @@ export class Store {
     store.checkAge();
     store.scrubber.start();
     store.compactor.kick();
+    store.idleCompaction.start();
     if (!owner.wasClean) store.scrubber.mapWhenUsed();
     return store;
   }
@@ -345,6 +349,7 @@ export class Store {
     this.admission.wake();
     this.quarantine.stop();
     this.scrubber.stop();
+    this.idleCompaction.stop();
     this.diskSnapshots.stop();
     this.ingestion.stop();
     // A compaction may take minutes more; what it writes after the manifest is closed is an orphan, and removed at the

@@ -7,6 +7,7 @@ import { CorruptionError, HutchError } from "../base/errors.ts";
 import { OneByOne } from "../base/one-by-one.ts";
 import { DiskError } from "../ports/disk.ts";
 import { BlobUses } from "./blobs/blob-uses.ts";
+import { newHurry, setHurry } from "./compaction/rate-limiter.ts";
 import { FailStop, isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";
 import { type Levels, movedBy } from "./levels/levels.ts";
@@ -34,6 +35,8 @@ export class TableSet {
   readonly views: ViewOwner;
   /** Compaction, quarantine and scrub never change the levels under each other. */
   readonly changes = new OneByOne();
+  /** Set while level 0 is half way to its slowdown: compaction, and a scrub that it waits for, have no limit then. */
+  readonly hurry = newHurry();
   /** Listed, but damaged so that they do not open, and not replaced yet: all that they had counts as lost. */
   closed: readonly TableMetadata[] = [];
   private readonly cache: BlockCache;
@@ -125,6 +128,7 @@ export class TableSet {
       if (!table.isMapped) this.unmapped.add(table);
     }
     this.shownLevels = tables;
+    setHurry(this.hurry, tables[0]!.length >= this.options.level0Slowdown / 2);
     const unknown = this.closed.map((table) => rangeFrom(table.smallestKey, undefined, table));
     this.views.swap(
       {

@@ -12,6 +12,7 @@ import { CACHES } from "./cache-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
+import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
@@ -30,6 +31,7 @@ export interface Edit {
 /** Runs besides those of `hutch sim`, in `test/support`: each brings about a moment that those seldom meet. */
 export type OwnRun =
   | "one store"
+  | "deep store"
   | "trees"
   | "moving ring"
   | "hasty operators"
@@ -635,6 +637,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...LOAD,
   ...COLD,
   ...LARGE,
+  ...LEVELS,
   ...LINKS,
   ...BUCKETS,
   ...COPIES,

@@ -17,7 +17,7 @@ import { runCaches } from "../support/cache-run.ts";
 import { runCacheScenarios } from "../support/cache-scenarios.ts";
 import { runColdPaths, runColdRaces } from "../support/cold-run.ts";
 import { runCopies } from "../support/copies-run.ts";
-import { crashRun } from "../support/crash-run.ts";
+import { crashRun, type CrashRunOptions } from "../support/crash-run.ts";
 import { runDeletions } from "../support/deletion-run.ts";
 import { runHasty } from "../support/hasty-run.ts";
 import { runHotKey } from "../support/hot-run.ts";
@@ -64,9 +64,9 @@ process.on("unhandledRejection", (reason) => {
 });
 
 /** A store whose power goes at any of its calls. */
-async function brokenStore(seed: number): Promise<string> {
+async function brokenStore(seed: number, shape: Partial<CrashRunOptions> = {}): Promise<string> {
   try {
-    await crashRun({ seed, lives: 12, crash: "power-loss" });
+    await crashRun({ seed, lives: 12, crash: "power-loss", ...shape });
     return "";
   } catch (thrown) {
     return messageOf(thrown);
@@ -90,7 +90,8 @@ function brokenRing(seed: number): string {
 
 /** Each says what is wrong, "" for nothing. */
 const OWN_RUNS = {
-  "one store": brokenStore,
+  "one store": (seed) => brokenStore(seed),
+  "deep store": (seed) => brokenStore(seed, { isDeep: true, callsMax: 4000 }),
   trees: (seed) => new MerkleCrashRun(seed).run(),
   "moving ring": brokenRing,
   "hasty operators": runHasty,

@@ -39,6 +39,19 @@ test(
 );
 
 test(
+  "a crash while tables move, levels sink and idle compaction runs loses nothing and brings nothing back",
+  async () => {
+    let acknowledged = 0;
+    for (let seed = 0; seed < SEEDS / 10; seed++) {
+      const options = { seed, lives: 12, crash: "either", isDeep: true, callsMax: 4000 } as const;
+      acknowledged += (await crashRun(options)).acknowledged;
+    }
+    expect(acknowledged).toBeGreaterThan((SEEDS / 10) * 30);
+  },
+  LONG_MS,
+);
+
+test(
   "recovery may be killed at any of its calls, again and again",
   async () => {
     let crashedOpens = 0;

@@ -15,7 +15,7 @@ import { BLOBS_FROM_FORMAT } from "../../src/storage/levels/manifest-edit.ts";
 import type { Store, StoreOptions } from "../../src/storage/store.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { openStore, SMALL_OPTIONS } from "./open-store.ts";
-import { StillClock } from "./still-clock.ts";
+import { TickingClock } from "./ticking-clock.ts";
 
 export interface CrashRunResult {
   readonly lives: number;
@@ -41,19 +41,25 @@ export interface CrashRunOptions {
   readonly profile?: "strict" | "metadata-ordered";
   readonly fsync?: StoreOptions["fsync"];
   readonly callsMax?: number;
+  /**
+   * Tiny tables in many levels, time that passes, and lives that differ in level sizes, table format and share of
+   * deletions: so tables move, levels sink, and idle compaction runs.
+   */
+  readonly isDeep?: boolean;
 }
 
 class CrashRun {
   private readonly prng: Prng;
   private readonly options: CrashRunOptions;
   private readonly storeOptions: StoreOptions;
-  private readonly clock = new StillClock();
+  private readonly clock = new TickingClock();
   private disk: SimDisk;
   /** Every batch that any life applied and that may still count, in order. */
   private batches: Step[][] = [];
   private acknowledgedCount = 0;
   private result = { lives: 0, recoveries: 0, applied: 0, acknowledged: 0, crashedOpens: 0 };
   private trace = 0;
+  private deletionShare = 0.2;
 
   constructor(options: CrashRunOptions) {
     this.options = options;
@@ -93,7 +99,7 @@ class CrashRun {
     try {
       const opened = await openStore(
         { disk: this.disk, clock: this.clock, random: randomOf(this.prng) },
-        this.storeOptions,
+        this.optionsOfLife(),
       );
       store = opened.store;
       this.check(store);
@@ -107,14 +113,48 @@ class CrashRun {
     }
   }
 
+  private optionsOfLife(): StoreOptions {
+    if (this.options.isDeep !== true) return this.storeOptions;
+    const { prng } = this;
+    this.clock.forgetTimers();
+    this.deletionShare = prng.pick([0.05, 0.2, 0.7]);
+    return {
+      ...this.storeOptions,
+      memtableBytes: prng.pick([600, 2000]),
+      tableBytes: prng.pick([500, 1200]),
+      levelBaseBytes: prng.pick([200, 2000, 100_000]),
+      tableVersion: prng.pick([1, 2]),
+      blockBytes: 1024, // fewer disk calls for a table, so more compactions in a life
+      readMode: "map",
+    };
+  }
+
+  /** Lets idle compaction have a look and some turns. A later merge would hide a wrong order, so reads are checked. */
+  private async rest(store: Store): Promise<void> {
+    this.clock.tick(5000);
+    const model = new Map(this.batches.flat().map(({ key, value }) => [key, value]));
+    for (let looks = this.prng.between(1, 3); looks > 0; looks--) {
+      for (let turn = 0; turn < 100; turn++) await Promise.resolve();
+      if (this.disk.isDead) return;
+      if (store.failure !== undefined) throw store.failure;
+      for (const [key, value] of model)
+        if (hex(store.get(utf8(key))?.value ?? utf8("")) !== hex(utf8(value)))
+          throw new Error(`seed ${this.options.seed}: "${key}" is not what was applied last`);
+    }
+  }
+
   private async work(store: Store): Promise<void> {
     const pending: Promise<void>[] = [];
+    // Idle compaction meets the levels as the last life left them.
+    if (this.options.isDeep === true) for (let i = 0; i < 12; i++) await this.rest(store);
     for (let step = 0; step < 400; step++) {
       if (this.disk.isDead) break;
       const dice = this.prng.below(100);
       if (dice === 0) await store.flush();
       else if (dice === 1) await store.compact();
       else if (dice < 12) await Promise.allSettled(pending.splice(0));
+      else if (dice < 30 && this.options.isDeep === true)
+        await Promise.allSettled(pending.splice(0)).then(() => this.rest(store));
       else pending.push(this.applyOne(store).catch(ignoreCrash));
     }
     await Promise.allSettled(pending);
@@ -142,9 +182,11 @@ class CrashRun {
   }
 
   private randomSteps(): Step[] {
-    return Array.from({ length: this.prng.between(1, 3) }, () => ({
+    return Array.from({ length: this.prng.between(1, this.options.isDeep ? 12 : 3) }, () => ({
       key: `${this.prng.below(4)}key${this.prng.below(40)}`,
-      value: this.prng.chance(0.2) ? "" : hex(this.prng.bytes(this.prng.between(1, 60))),
+      value: this.prng.chance(this.deletionShare)
+        ? ""
+        : hex(this.prng.bytes(this.prng.between(1, 60))),
     }));
   }
 

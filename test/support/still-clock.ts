@@ -8,7 +8,7 @@ export class StillClock implements Clock {
   private nowMs = 0;
 
   wallMs(): number {
-    return START_MS + this.nowMs;
+    return START_MS + Math.floor(this.nowMs);
   }
 
   monoMs(): number {

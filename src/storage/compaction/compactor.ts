@@ -4,25 +4,27 @@
  *   pick -> worker writes and syncs the outputs -> manifest edit (outputs in, inputs out) -> view swap -> inputs
  *     unlinked after the last pin
  *
- * A damaged input is handed to the quarantine and the pick is made anew; a full disk is waited out.
+ * Work that a level needs comes first (`pick-compaction.ts`), then blobs that are mostly unused, then idle work that
+ * `idle-compaction.ts` has asked for. A damaged input is handed to the quarantine and the pick is made anew; a full
+ * disk is waited out.
  */
 import { CorruptionError, messageOf } from "../../base/errors.ts";
 import { Histogram } from "../../base/metrics.ts";
 import type { Admission } from "../admission.ts";
 import { isPassing } from "../failure.ts";
 import type { CompactJob } from "../jobs.ts";
-import { blobValueBytesAt } from "../options.ts";
+import { sumsOf } from "../levels/level-sums.ts";
+import type { Levels } from "../levels/levels.ts";
+import { blobValueBytesAt, type StoreOptions } from "../options.ts";
 import { largestCompactionBytes } from "../space-guard.ts";
 import type { Quarantine } from "../quarantine.ts";
+import type { TableMetadata } from "../table/table-metadata.ts";
 import type { TableSet } from "../table-set.ts";
+import type { Compaction } from "./compaction.ts";
+import { LevelSizes } from "./level-sizes.ts";
 import type { MergeResult } from "./merge-tables.ts";
-import {
-  type Compaction,
-  pickCompaction,
-  pickFullCompaction,
-  pickWasteful,
-  rangeOf,
-} from "./pick-compaction.ts";
+import { InheritedBytes, pickCompaction, pickWasteful } from "./pick-compaction.ts";
+import { pickFullStep } from "./pick-full.ts";
 
 const RETRY_MS = 5000;
 /** Damage that the quarantine cannot mend must not make a busy loop. */
@@ -30,17 +32,21 @@ const CORRUPTION_RETRY_MS = 100;
 /** Output tables that one compaction may write. */
 const OUTPUTS_MAX = 10_000;
 
+export type IdlePick = (levels: Levels, options: StoreOptions) => Compaction | undefined;
+
 export class Compactor {
   private readonly tables: TableSet;
   private readonly quarantine: Quarantine;
   private readonly admission: Admission;
-  /** By level, see `pickCompaction`. */
-  private readonly cursors: (Uint8Array | undefined)[] = [];
+  private readonly inherited = new InheritedBytes();
   private running: Promise<void> | undefined;
+  private isMerging = false;
   private isStopped = false;
   compactionCount = 0;
   bytesRead = 0;
   bytesWritten = 0;
+  /** By how much merges have made the tables and their blobs smaller. */
+  bytesFreed = 0;
   readonly times = new Histogram();
 
   constructor(tables: TableSet, quarantine: Quarantine, admission: Admission) {
@@ -50,7 +56,7 @@ export class Compactor {
   }
 
   get isRunning(): boolean {
-    return this.running !== undefined;
+    return this.running !== undefined || this.isMerging;
   }
 
   /** Something may have to be done now. */
@@ -59,12 +65,42 @@ export class Compactor {
     this.running ??= this.run();
   }
 
-  /** Merges everything into one level; also what drops all that retention lets go. */
+  /**
+   * Merges all that is in tables now into the last level; also what drops all that retention lets go. Other
+   * compactions take turns with its steps.
+   */
   async compactAll(): Promise<void> {
+    const { manifest, options, changes, failStop } = this.tables;
+    const start = manifest.state;
+    const step = (): Promise<boolean> => {
+      failStop.refuseStopped();
+      return this.compact(pickFullStep(manifest.state.levels, options, start));
+    };
+    while (await changes.run(step)) continue;
+    this.kick();
+  }
+
+  /**
+   * Runs what `pick` gives and returns it; `undefined` where it gives nothing, or a damaged input or a full disk has
+   * put it off. Work that is due goes first, however long it lasts.
+   */
+  async compactIdle(pick: IdlePick): Promise<Compaction | undefined> {
+    const { manifest, options, changes, failStop } = this.tables;
     await this.drained();
-    await this.tables.changes.run(() =>
-      this.compact(pickFullCompaction(this.tables.manifest.state.levels)),
-    );
+    if (failStop.failure !== undefined) return undefined;
+    if (pick(manifest.state.levels, options) === undefined) return undefined;
+    try {
+      return await changes.run(async () => {
+        const compaction = this.isStopped ? undefined : pick(manifest.state.levels, options);
+        await this.compact(compaction);
+        return compaction;
+      });
+    } catch (error) {
+      await this.recoverFrom(error);
+      return undefined;
+    } finally {
+      this.kick();
+    }
   }
 
   async drained(): Promise<void> {
@@ -89,59 +125,84 @@ export class Compactor {
   /** False when nothing needs to be done. */
   private async compactOnce(): Promise<boolean> {
     try {
-      return await this.tables.changes.run(() => {
-        const { manifest, options, blobs } = this.tables;
-        const { levels } = manifest.state;
-        return this.compact(
-          pickCompaction(levels, options, this.cursors) ??
-            pickWasteful(levels, blobs.wasted(largestCompactionBytes(options))),
-        );
-      });
+      return await this.tables.changes.run(() => this.compact(this.pickDue()));
     } catch (error) {
-      if (error instanceof CorruptionError) {
-        await this.quarantine.replace(error.file);
-        await this.tables.ports.clock.sleep(CORRUPTION_RETRY_MS);
-      } else if (isPassing(error)) {
-        this.tables.ports.logger.warn("compaction_postponed", { reason: messageOf(error) });
-        await this.tables.ports.clock.sleep(RETRY_MS);
-      } else throw error;
+      await this.recoverFrom(error);
       return true;
     }
   }
 
+  private pickDue(): Compaction | undefined {
+    const { manifest, options, blobs } = this.tables;
+    const { levels } = manifest.state;
+    return (
+      pickCompaction(levels, options, this.inherited) ??
+      pickWasteful(levels, blobs.wasted(largestCompactionBytes(options)))
+    );
+  }
+
+  /** Settles when the next pick may be made. Throws what does not pass. */
+  private async recoverFrom(error: unknown): Promise<void> {
+    const { clock, logger } = this.tables.ports;
+    if (error instanceof CorruptionError) {
+      await this.quarantine.replace(error.file);
+      await clock.sleep(CORRUPTION_RETRY_MS);
+    } else if (isPassing(error)) {
+      logger.warn("compaction_postponed", { reason: messageOf(error) });
+      await clock.sleep(RETRY_MS);
+    } else throw error;
+  }
+
   private async compact(compaction: Compaction | undefined): Promise<boolean> {
     if (compaction === undefined) return false;
+    if (compaction.isMove === true) await this.install(compaction, compaction.inputs);
+    else {
+      this.isMerging = true;
+      await this.merge(compaction).finally(() => (this.isMerging = false));
+    }
+    this.admission.wake();
+    return true;
+  }
+
+  private async merge(compaction: Compaction): Promise<void> {
     const { ports } = this.tables;
     const startMs = ports.clock.monoMs();
     const result = await ports.workers.run<CompactJob, MergeResult>(
       "compact",
       this.jobOf(compaction),
     );
-    await this.tables.install({
-      removed: compaction.inputs.map((table) => table.id),
-      added: result.outputs.map((table) => ({ level: compaction.targetLevel, table })),
-    });
-    this.cursors[compaction.sourceLevel] = rangeOf(compaction.inputs).largest;
+    await this.install(compaction, result.outputs);
     this.compactionCount++;
     this.times.record(ports.clock.monoMs() - startMs);
     this.bytesRead += result.bytesRead;
     this.bytesWritten += result.bytesWritten;
-    this.admission.wake();
-    return true;
+    this.bytesFreed += sumsOf(compaction.inputs).dataBytes - sumsOf(result.outputs).dataBytes;
+  }
+
+  /** One edit, so that a crash leaves either the inputs or the outputs. */
+  private install(
+    { inputs, targetLevel }: Compaction,
+    outputs: readonly TableMetadata[],
+  ): Promise<void> {
+    return this.tables.install({
+      removed: inputs.map((table) => table.id),
+      added: outputs.map((table) => ({ level: targetLevel, table })),
+    });
   }
 
   private jobOf(compaction: Compaction): CompactJob {
     const { options, manifest } = this.tables;
-    const isBehind = manifest.state.levels.tables[0]!.length >= options.level0Slowdown / 2;
+    const sizes = new LevelSizes(manifest.state.levels, options);
     return {
       inputs: compaction.inputs,
       firstOutputId: manifest.reserveFileIds(OUTPUTS_MAX),
       outputIdCount: OUTPUTS_MAX,
-      tableBytesMax: options.tableBytes,
+      tableBytesMax: sizes.tableBytes(compaction.targetLevel),
       blockBytes: options.blockBytes,
       tableVersion: options.tableVersion,
       isBottommost: compaction.isBottommost,
-      bytesPerSecond: isBehind ? 0 : options.compactionBytesPerSecond,
+      bytesPerSecond: options.compactionBytesPerSecond,
+      hurry: this.tables.hurry,
       blobValueBytes: blobValueBytesAt(options, manifest.state.format),
       wastedBlobs: compaction.wastedBlobs ?? new Set(),
       retention: options.retention(),

@@ -32,7 +32,7 @@ import { SUMMARY_VERSION } from "../table/footer.ts";
 import { Table } from "../table/table.ts";
 import { type TableMetadata, writtenBytesOf } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
-import { RateLimiter } from "./rate-limiter.ts";
+import { type Hurry, RateLimiter } from "./rate-limiter.ts";
 import { TableIterator } from "../table/table-iterator.ts";
 
 export interface MergeJob {
@@ -50,6 +50,7 @@ export interface MergeJob {
   readonly isBottommost: boolean;
   /** Of entries read; zero: no limit. */
   readonly bytesPerSecond: number;
+  readonly hurry?: Hurry;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
   /** Values in these are written anew, so that nothing refers to them any more. */
@@ -149,7 +150,11 @@ class MergeOutputs {
 
   /** Every entry that is still needed. */
   async takeAll(source: EntryIterator, retain: Retain): Promise<void> {
-    const limiter = new RateLimiter(this.environment.clock, this.job.bytesPerSecond);
+    const limiter = new RateLimiter(
+      this.environment.clock,
+      this.job.bytesPerSecond,
+      this.job.hurry,
+    );
     let stepBytes = 0;
     for (source.seekToFirst(); source.isValid; source.next()) {
       const reference = referenceOf(source);

@@ -1,47 +1,87 @@
 /**
- * Which tables to merge next: leveled compaction over a tiered level 0.
+ * Which tables to merge next: leveled compaction over a tiered level 0. The first rule that applies gives the step.
  *
- *   score(0) = tables / trigger          score(i) = bytes / target(i), target(1) = levelBaseBytes, x10 for each further
- *                                        level
+ *   1. A level above an empty one sinks as a whole, by an edit of the manifest.
+ *   2. The level with the highest *pressure* of at least 1:  1 + (bytes beyond target and inherited) / target;
+ *      in level 0, tables / trigger
+ *   3. The level with the highest *weight* of at least 1:    (bytes + deletions x mean entry below) / target
  *
- * The level with the highest score of at least 1 gives the source. Level 0 gives all its tables at once (they overlap,
- * and leaving an older one behind would let it shadow newer data below); another level gives one table, in turn by key.
- * The overlapping tables of the next level join. Read amplification is bounded by the level-0 stop plus one table a
- * level.
+ * Targets come from `level-sizes.ts`. A level above 0 gives the tables that overlap least for their weight. Rule 3
+ * has only the time that rule 2 leaves, so neither deletions nor inherited bytes can make level 0 wait.
+ *
+ * Read amplification is bounded by the level-0 stop plus one table a level.
  */
-import { assert } from "../../base/assert.ts";
-import { compareBytes } from "../../base/bytes.ts";
-import { type Levels, LEVEL_COUNT, levelBytes } from "../levels/levels.ts";
-import type { StoreOptions } from "../options.ts";
+import { sumsOf, totalOf } from "../levels/level-sums.ts";
+import { LAST_LEVEL, LEVEL_COUNT, type Levels } from "../levels/levels.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
+import { cheapestRun, type Compaction, mergeInto, nextUsedLevel } from "./compaction.ts";
+import { type CompactionOptions, LevelSizes } from "./level-sizes.ts";
 
-const LEVEL_GROWTH = 10;
+/**
+ * The least that each level has held since the store was opened. A store that was written with other level sizes may
+ * exceed these targets by hundreds of gigabytes, and only growth beyond that is urgent.
+ */
+export class InheritedBytes {
+  private readonly bytes: number[] = Array.from({ length: LEVEL_COUNT }, () => Infinity);
 
-export interface Compaction {
-  readonly sourceLevel: number;
-  readonly targetLevel: number;
-  /** Newest first, then those of the target level. */
-  readonly inputs: readonly TableMetadata[];
-  /** No level below the target has a key of the range: deletes and what retention drops can go for good. */
-  readonly isBottommost: boolean;
-  /** Left out: no value moves out of a blob. */
-  readonly wastedBlobs?: ReadonlySet<number>;
+  /** The inherited part of a level that has `fileBytes` now. */
+  of(level: number, fileBytes: number): number {
+    return (this.bytes[level] = Math.min(this.bytes[level]!, fileBytes));
+  }
 }
 
-export type CompactionOptions = Pick<StoreOptions, "level0Trigger" | "levelBaseBytes">;
-
-/** `cursors[i]` is the largest key that level i's last compaction took; the next one starts behind it. */
+/** `undefined` where all levels are in shape; that answer costs the number of levels, not of tables. */
 export function pickCompaction(
   levels: Levels,
   options: CompactionOptions,
-  cursors: readonly (Uint8Array | undefined)[],
+  inherited: InheritedBytes,
 ): Compaction | undefined {
-  const scores = levels.tables.slice(0, -1).map((_, level) => scoreOf(levels, level, options));
-  const bestScore = Math.max(...scores);
-  if (bestScore < 1) return undefined;
-  const best = scores.indexOf(bestScore);
-  const source = best === 0 ? levels.tables[0]! : [nextInTurn(levels.tables[best]!, cursors[best])];
-  return intoNextLevel(levels, best, source);
+  const sinking = pickSinking(levels);
+  if (sinking !== undefined) return sinking;
+  const sizes = new LevelSizes(levels, options);
+  const pressures = [levels.tables[0]!.length / options.level0Trigger];
+  const weights = [0];
+  for (let level = 1; level < LAST_LEVEL; level++) {
+    const { fileBytes, deletionCount } = sumsOf(levels.tables[level]!);
+    // A level above the base level is left over from a larger store: it is emptied when there is time.
+    const isLeftOver = level < sizes.baseLevel;
+    const targetBytes = isLeftOver ? options.levelBaseBytes : sizes.targetBytes(level);
+    const weight = (fileBytes + deletionCount * meanEntryBytesBelow(levels, level)) / targetBytes;
+    const newBytes = fileBytes - Math.max(targetBytes, inherited.of(level, fileBytes));
+    pressures.push(newBytes > 0 ? 1 + newBytes / targetBytes : 0);
+    weights.push(isLeftOver && fileBytes > 0 ? Math.max(1, weight) : weight);
+  }
+  const level = highest(pressures) ?? highest(weights);
+  if (level === undefined) return undefined;
+  if (level === 0) return mergeLevel0(levels, sizes);
+  const deletionBytes = meanEntryBytesBelow(levels, level);
+  const weightOf = (table: TableMetadata): number =>
+    table.fileBytes + table.deletionCount * deletionBytes;
+  return pushDown(levels, level, sizes, weightOf);
+}
+
+/** All of level 0 into the base level, or into a level above it that still has tables. */
+export function mergeLevel0(levels: Levels, { baseLevel }: LevelSizes): Compaction {
+  return mergeInto(levels, 0, levels.tables[0]!, Math.min(baseLevel, nextUsedLevel(levels, 0)));
+}
+
+/**
+ * The tables of `level` with the most `worth` for the work, into the next level. They are moved where they overlap
+ * nothing there, unless writing them anew would drop deletions or upgrade their format.
+ */
+export function pushDown(
+  levels: Levels,
+  level: number,
+  sizes: LevelSizes,
+  worth: (table: TableMetadata) => number,
+): Compaction {
+  const { tables } = levels;
+  const bytesMax = sizes.runBytes(level + 1);
+  const source = cheapestRun(tables[level]!, tables[level + 1]!, bytesMax, worth);
+  const merge = mergeInto(levels, level, source, level + 1);
+  const mayMove = ({ deletionCount, version }: TableMetadata): boolean =>
+    version >= sizes.options.tableVersion && (deletionCount === 0 || !merge.isBottommost);
+  return { ...merge, isMove: merge.inputs.length === source.length && source.every(mayMove) };
 }
 
 /**
@@ -67,64 +107,22 @@ export function pickWasteful(
   return undefined;
 }
 
-/** Everything into the deepest level that has tables (at least 1): what `compact` asks for. */
-export function pickFullCompaction(levels: Levels): Compaction | undefined {
-  const deepest = levels.tables.findLastIndex((tables) => tables.length > 0);
-  if (deepest < 0) return undefined;
-  const inputs = levels.tables.flat();
-  return { sourceLevel: 0, targetLevel: Math.max(1, deepest), inputs, isBottommost: true };
+/** The deepest level with an empty one below it, down to the next level in use. */
+function pickSinking({ tables }: Levels): Compaction | undefined {
+  const targetLevel = tables.findLastIndex((level) => level.length === 0);
+  const sourceLevel = tables.findLastIndex((level, at) => at < targetLevel && level.length > 0);
+  if (sourceLevel < 1) return undefined;
+  const inputs = tables[sourceLevel]!;
+  return { sourceLevel, targetLevel, inputs, isBottommost: false, isMove: true };
 }
 
-function scoreOf(levels: Levels, level: number, options: CompactionOptions): number {
-  const tables = levels.tables[level]!;
-  if (level === 0) return tables.length / options.level0Trigger;
-  return levelBytes(tables) / (options.levelBaseBytes * LEVEL_GROWTH ** (level - 1));
+function meanEntryBytesBelow({ tables }: Levels, level: number): number {
+  const below = tables.slice(level + 1);
+  return totalOf(below, "fileBytes") / Math.max(1, totalOf(below, "putCount"));
 }
 
-function nextInTurn(
-  tables: readonly TableMetadata[],
-  cursor: Uint8Array | undefined,
-): TableMetadata {
-  const isBehind = ({ smallestKey }: TableMetadata): boolean =>
-    cursor !== undefined && compareBytes(smallestKey, cursor) > 0;
-  const table = tables.find(isBehind) ?? tables[0];
-  assert(table !== undefined, "a level with a score has tables");
-  return table;
-}
-
-/** With the tables of the next level that `source` meets. */
-function intoNextLevel(
-  { tables }: Levels,
-  sourceLevel: number,
-  source: readonly TableMetadata[],
-): Compaction {
-  const targetLevel = sourceLevel + 1;
-  const inputs = [...source, ...meeting(tables[targetLevel]!, source)];
-  const isBottommost = meeting(tables.slice(targetLevel + 1).flat(), inputs).length === 0;
-  return { sourceLevel, targetLevel, inputs, isBottommost };
-}
-
-/** Those of `tables` that have keys in the range of `others`. */
-function meeting(
-  tables: readonly TableMetadata[],
-  others: readonly TableMetadata[],
-): readonly TableMetadata[] {
-  const { smallest, largest } = rangeOf(others);
-  return tables.filter(
-    ({ smallestKey, largestKey }) =>
-      compareBytes(smallestKey, largest) <= 0 && compareBytes(largestKey, smallest) >= 0,
-  );
-}
-
-export function rangeOf(tables: readonly TableMetadata[]): {
-  smallest: Uint8Array;
-  largest: Uint8Array;
-} {
-  let smallest = tables[0]!.smallestKey;
-  let largest = tables[0]!.largestKey;
-  for (const table of tables) {
-    if (compareBytes(table.smallestKey, smallest) < 0) smallest = table.smallestKey;
-    if (compareBytes(table.largestKey, largest) > 0) largest = table.largestKey;
-  }
-  return { smallest, largest };
+/** The level with the highest score, if that is at least 1. */
+function highest(scores: readonly number[]): number | undefined {
+  const best = Math.max(...scores);
+  return best >= 1 ? scores.indexOf(best) : undefined;
 }

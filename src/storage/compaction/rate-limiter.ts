@@ -6,14 +6,30 @@ import type { Clock } from "../../ports/clock.ts";
 
 const BURST_MS = 100;
 
+/**
+ * A flag in shared memory, by which the event loop lifts the limit of a job that is already running. With large tables
+ * a job takes most of a minute, and level 0 may fill meanwhile.
+ */
+export type Hurry = Int32Array;
+
+export function newHurry(): Hurry {
+  return new Int32Array(new SharedArrayBuffer(4));
+}
+
+export function setHurry(hurry: Hurry, isUrgent: boolean): void {
+  Atomics.store(hurry, 0, isUrgent ? 1 : 0);
+}
+
 export class RateLimiter {
   private readonly clock: Clock;
   private readonly bytesPerMs: number;
+  private readonly hurry: Hurry | undefined;
   private creditBytes: number;
   private refilledMs: number;
 
   /** @param bytesPerSecond zero: no limit */
-  constructor(clock: Clock, bytesPerSecond: number) {
+  constructor(clock: Clock, bytesPerSecond: number, hurry?: Hurry) {
+    this.hurry = hurry;
     this.clock = clock;
     this.bytesPerMs = bytesPerSecond / 1000;
     this.creditBytes = this.bytesPerMs * BURST_MS;
@@ -23,6 +39,7 @@ export class RateLimiter {
   /** `bytes` were read or written; to be awaited before there are more. */
   spend(bytes: number): Promise<void> | undefined {
     if (this.bytesPerMs === 0) return undefined;
+    if (this.hurry !== undefined && Atomics.load(this.hurry, 0) === 1) return undefined;
     this.refill();
     this.creditBytes -= bytes;
     if (this.creditBytes >= 0) return undefined;

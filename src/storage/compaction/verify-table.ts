@@ -25,12 +25,13 @@ import { TableFile } from "../table/table-file.ts";
 import { TableIterator } from "../table/table-iterator.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { Table } from "../table/table.ts";
-import { RateLimiter } from "./rate-limiter.ts";
+import { type Hurry, RateLimiter } from "./rate-limiter.ts";
 
 export interface VerifyJob {
   readonly table: TableMetadata;
   /** Zero: no limit. */
   readonly bytesPerSecond: number;
+  readonly hurry?: Hurry;
 }
 
 /**
@@ -39,10 +40,10 @@ export interface VerifyJob {
  */
 export async function verifyTable(
   { disk, clock }: JobEnvironment,
-  { table, bytesPerSecond }: VerifyJob,
+  { table, bytesPerSecond, hurry }: VerifyJob,
   compression: Compression,
 ): Promise<void> {
-  const limiter = new RateLimiter(clock, bytesPerSecond);
+  const limiter = new RateLimiter(clock, bytesPerSecond, hurry);
   const tableFile = TableFile.open(disk, table);
   try {
     await verifySections(tableFile, limiter);

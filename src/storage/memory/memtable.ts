@@ -19,7 +19,7 @@
  * never changed after `put` but for `newest` and `link`.
  */
 import { assert } from "../../base/assert.ts";
-import type { EntryKind, EntryLookup } from "../iterators/entry-iterator.ts";
+import { DELETE_ENTRY, type EntryKind, type EntryLookup } from "../iterators/entry-iterator.ts";
 import type { StoreOptions } from "../options.ts";
 
 export const ENTRY_HEADER_WORDS = 7;
@@ -52,6 +52,8 @@ export class Memtable {
   /** Distinct keys, rolled back ones included. */
   keyCount = 0;
   entryCount = 0;
+  /** Delete entries, overwritten and rolled back ones included. */
+  deletionCount = 0;
   /** Group -> first unsorted key, 0 for none. */
   readonly groupLinks = new Int32Array(GROUPS);
   /** Group -> number of keys ever added. */
@@ -207,6 +209,7 @@ export class Memtable {
     bytes.set(value, keyStart + key.length);
     this.usedWords = entryEnd(this.words, offset);
     this.entryCount++;
+    if (kind === DELETE_ENTRY) this.deletionCount++;
     return offset;
   }
 

@@ -156,20 +156,17 @@ test("other compactions write no blob anew, however little of it is needed", asy
   const opened = await open(disk, { ...OPTIONS, tableBytes: 1000 });
   for (let from = 0; from < COUNT; from += 6) await fill(opened, from, from + 6);
   for (let from = 0; from < COUNT; from += 6) await remove(opened, from, from + 5);
-  await opened.store.compact();
   const before = blobsOn(disk);
   expect(before).toHaveLength(5);
+  const left = shown(opened);
   const writtenBytes = opened.store.stats().compactionBytesWritten;
   await opened.store.compact();
   expect(blobsOn(disk)).toEqual(before);
   expect(opened.store.stats().compactionBytesWritten - writtenBytes).toBeLessThan(4000);
-  const left = shown(opened);
-  await opened.close();
-  const again = await open(disk, { ...OPTIONS, tableBytes: 1000 });
   for (let turn = 0; turn < 3000; turn++) await Promise.resolve();
   expect(blobsOn(disk).some((name) => before.includes(name))).toBe(false);
-  expect(shown(again)).toEqual(left);
-  await again.close();
+  expect(shown(opened)).toEqual(left);
+  await opened.close();
 });
 
 test("mostly unused blobs have their turn as far as there is room for copies, and one always", async () => {

@@ -1,0 +1,93 @@
+/**
+ * Gives disk space back without new writes, and tidies tables up. `pick-idle.ts` says what is worth doing; this file
+ * says when.
+ *
+ *   every `LOOK_MS`:  reclaim until nothing is worth it -> tidy once -> flush a memtable whose deletions are worth it
+ *
+ * What deletions hide is an estimate. A round that frees little for what it writes doubles the rest before the next
+ * one, up to `REST_MS_MAX`. Tidying rests so that it reads no more than the scrub does.
+ */
+import type { Timer } from "../../ports/clock.ts";
+import { levelBytes } from "../levels/levels.ts";
+import type { TableSet } from "../table-set.ts";
+import type { WritePath } from "../write-path.ts";
+import type { Compactor } from "./compactor.ts";
+import { isWorthFlushing, pickReclaiming, pickTidying } from "./pick-idle.ts";
+
+const LOOK_MS = 5000;
+const REST_MS_MAX = 3_600_000;
+/** Bytes freed for each byte written, below which a round has not paid. */
+const YIELD_MIN = 0.05;
+
+export class IdleCompaction {
+  private readonly tables: TableSet;
+  private readonly writePath: WritePath;
+  private readonly compactor: Compactor;
+  private timer: Timer | undefined;
+  private isStopped = false;
+  private restMs = 0;
+  /** Monotonic times before which the two kinds of work rest. */
+  private reclaimAtMs = 0;
+  private tidyAtMs = 0;
+
+  constructor(tables: TableSet, writePath: WritePath, compactor: Compactor) {
+    this.tables = tables;
+    this.writePath = writePath;
+    this.compactor = compactor;
+  }
+
+  start(): void {
+    this.timer = this.tables.ports.clock.after(LOOK_MS, () => void this.look());
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.timer?.cancel();
+  }
+
+  private get nowMs(): number {
+    return this.tables.ports.clock.monoMs();
+  }
+
+  private async look(): Promise<void> {
+    const { failStop } = this.tables;
+    if (failStop.failure !== undefined) return;
+    await failStop.supervise(this.work());
+    if (!this.isStopped) this.start();
+  }
+
+  private async work(): Promise<void> {
+    if (this.nowMs >= this.reclaimAtMs) await this.reclaim();
+    if (this.nowMs >= this.tidyAtMs) await this.tidy();
+    // The next look finds these deletions in level 0.
+    if (this.nowMs >= this.reclaimAtMs && !this.isStopped) this.flushDeletions();
+  }
+
+  private flushDeletions(): void {
+    const { manifest, options, views } = this.tables;
+    const { keyCount, deletionCount } = views.current.active;
+    const unflushed = { keyCount, deletionCount, logBytes: this.writePath.log.currentBytes };
+    if (isWorthFlushing(manifest.state.levels, options, unflushed)) this.writePath.tryFreeze();
+  }
+
+  private async reclaim(): Promise<void> {
+    const { compactor } = this;
+    const before = { written: compactor.bytesWritten, freed: compactor.bytesFreed };
+    let stepCount = 0;
+    while ((await compactor.compactIdle(pickReclaiming)) !== undefined) stepCount++;
+    if (stepCount === 0) return;
+    const writtenBytes = compactor.bytesWritten - before.written;
+    const freedBytes = compactor.bytesFreed - before.freed;
+    const hasPaid = freedBytes >= writtenBytes * YIELD_MIN;
+    this.restMs = hasPaid ? 0 : Math.min(REST_MS_MAX, 2 * Math.max(LOOK_MS, this.restMs));
+    this.reclaimAtMs = this.nowMs + this.restMs;
+  }
+
+  private async tidy(): Promise<void> {
+    const startMs = this.nowMs;
+    const step = await this.compactor.compactIdle(pickTidying);
+    if (step === undefined) return;
+    const { scrubBytesPerSecond } = this.tables.options;
+    this.tidyAtMs = startMs + (1000 * levelBytes(step.inputs)) / scrubBytesPerSecond;
+  }
+}

@@ -1,0 +1,49 @@
+/** Mistakes in the levels of a store and in their compaction. */
+import type { Edit, PlantedBug } from "./bugs.ts";
+
+function bug(name: string, what: string, edit: Edit): PlantedBug {
+  return { name, what, foundBy: "deep store", edits: [edit] };
+}
+
+export const LEVELS: readonly PlantedBug[] = [
+  bug("moved-table-forgotten", "A table that moves to another level counts as removed.", {
+    file: "storage/table-set.ts",
+    find: "new Set(edit.removed?.filter((id) => !moved.has(id)))",
+    replace: "new Set(edit.removed)",
+  }),
+  bug("table-closed-with-level", "A table is closed with the first level that had it.", {
+    file: "storage/store-view.ts",
+    find: "if (this.tableUses.remove(table)) this.drop(table);",
+    replace: "if (this.tableUses.remove(table) || true) this.drop(table);",
+  }),
+  bug("level-shared-by-length", "A view keeps a level whose number of tables is the same.", {
+    file: "storage/table-set.ts",
+    find: "level === shownLevels[at]",
+    replace: "level.length === shownLevels[at]?.length",
+  }),
+  bug("level-0-passes-level", "Level 0 goes to the base level past a level that has tables.", {
+    file: "storage/compaction/pick-compaction.ts",
+    find: "Math.min(baseLevel, nextUsedLevel(levels, 0))",
+    replace: "baseLevel",
+  }),
+  bug("level-0-sinks", "Level 0 sinks into an empty level as the disjoint levels do.", {
+    file: "storage/compaction/pick-compaction.ts",
+    find: "if (sourceLevel < 1) return undefined;",
+    replace: "if (sourceLevel < 0) return undefined;",
+  }),
+  bug("pushed-deletions-dropped", "Deletions that are pushed down are dropped a level early.", {
+    file: "storage/compaction/compaction.ts",
+    find: "isNothingBelow(levels, targetLevel, inputs);",
+    replace: "isNothingBelow(levels, targetLevel + 1, inputs);",
+  }),
+  bug("upgrade-drops-deletions", "A table that is rewritten in its level loses its deletions.", {
+    file: "storage/compaction/compaction.ts",
+    find: "isNothingBelow(levels, level, inputs);",
+    replace: "true;",
+  }),
+  bug("level-0-in-steps", "A full compaction takes the newest tables of level 0 first.", {
+    file: "storage/compaction/pick-full.ts",
+    find: "level === 0 ? tables : runFrom(",
+    replace: "runFrom(",
+  }),
+];
