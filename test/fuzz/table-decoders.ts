@@ -9,9 +9,13 @@ import { crc32 } from "../../src/kernels/kernels.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { HEAD_BYTES, decodeReference } from "../../src/storage/blobs/blob.ts";
 import { fileName } from "../../src/storage/file-names.ts";
-import { BlockIndex, BlockIndexWriter } from "../../src/storage/table/block-index.ts";
+import { BlockIndex, BlockIndexWriter, joinPieces } from "../../src/storage/table/block-index.ts";
 import { BlockSummaryReader, BlockSummaryWriter } from "../../src/storage/table/block-summary.ts";
-import { encodeRunDirectory, RunDirectory } from "../../src/storage/table/run-directory.ts";
+import {
+  encodeRunDirectory,
+  indexPiecesOf,
+  RunDirectory,
+} from "../../src/storage/table/run-directory.ts";
 import {
   LARGE_BLOCK_BYTES,
   stubOf,
@@ -151,6 +155,7 @@ const runDirectory = blockFacts.map((facts) => {
   const blocks = BlockIndex.decode(writer.content(), RUN_EXTENT.blockCount, RUN_EXTENT.dataBytes);
   return encodeRunDirectory(
     blocks,
+    indexPiecesOf(blocks, false),
     summariesOf(Array.from({ length: blocks.blockCount }, () => facts)),
   );
 });
@@ -282,6 +287,21 @@ export const TABLE_DECODERS: readonly Decoder[] = [
       if (end !== dataEnd) throw new Error(`the blocks end at ${end}, not ${dataEnd}`);
       return found.find(input);
     },
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "pieces of a table index",
+    covers: ["storage/table/block-index.ts joinPieces"],
+    valid: fc
+      .tuple(bytes, bytes, fc.integer({ min: 6, max: 100_000 }))
+      .map(([prefix, rest, length]) =>
+        encoded((writer) => {
+          writer.bytes(prefix);
+          writer.bytes(rest);
+          writer.varint(length);
+        }),
+      ),
+    decode: (input) => joinPieces(input, 2),
     refusals: ["decode"],
   }),
   decoder({

@@ -3,6 +3,10 @@
  *
  *   index content | (separator bytes | block bytes varint) per block        block bytes include the trailer
  *
+ * From table version 2 on, the index is stored in pieces that each name the common prefix of their separators once:
+ *
+ *   piece | prefix bytes | (rest of the separator bytes | block bytes varint) per block
+ *
  * separator(0) is the smallest key; separator(i) is the shortest prefix of the first key of block i that sorts after
  * the last key of block i - 1. So block i holds exactly the keys of the table in [separator(i), separator(i + 1)).
  *
@@ -12,15 +16,17 @@
  * after a few steps it compares one or two bytes per step, however long the common prefix of a table's keys is.
  */
 import { assert } from "../../base/assert.ts";
-import { DecodeError } from "../../base/byte-reader.ts";
+import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { TRAILER_BYTES } from "./section.ts";
 
 export class BlockIndex {
   blockCount = 0;
   private content: Uint8Array = EMPTY_BYTES;
-  /** Separator i is `content[keyStarts[i], keyEnds[i])`. */
+  private prefixStart = 0;
+  private prefixLength = 0;
+  /** Separator i is the prefix, followed by `content[keyStarts[i], keyEnds[i])`. */
   private readonly keyStarts: Uint32Array;
   private readonly keyEnds: Uint32Array;
   /** Block i with its trailer is at `[blockOffsets[i], blockOffsets[i + 1])` of the file. */
@@ -38,15 +44,21 @@ export class BlockIndex {
     // Each block takes two bytes at least, so a damaged count cannot make us allocate.
     if (blockCount < 1 || blockCount > content.length / 2) throw damaged(`${blockCount} blocks`);
     const index = new BlockIndex(blockCount);
-    index.load(content, blockCount, 0, dataEnd);
+    index.load(content, false, blockCount, 0, dataEnd);
     return index;
   }
 
   /** Becomes the index of `blockCount` blocks that fill `[dataStart, dataEnd)`, or throws `DecodeError`. */
-  load(content: Uint8Array, blockCount: number, dataStart: number, dataEnd: number): void {
+  load(
+    content: Uint8Array,
+    hasPrefix: boolean,
+    blockCount: number,
+    dataStart: number,
+    dataEnd: number,
+  ): void {
     const { keyStarts, keyEnds, blockOffsets } = this;
     const contentEnd = content.length;
-    let at = 0;
+    let at = this.loadPrefix(content, hasPrefix);
     let blockEnd = dataStart;
     blockOffsets[0] = dataStart;
     for (let index = 0; index < blockCount; index++) {
@@ -77,15 +89,42 @@ export class BlockIndex {
     this.blockCount = blockCount;
   }
 
+  /** Returns where the blocks begin. */
+  private loadPrefix(content: Uint8Array, hasPrefix: boolean): number {
+    let at = 0;
+    let length = 0;
+    for (let scale = 1, isMore = hasPrefix; isMore; scale *= 128) {
+      const byte = content[at++]!;
+      length += (byte & 127) * scale;
+      isMore = byte > 127;
+    }
+    this.prefixStart = at;
+    this.prefixLength = length;
+    return at + length;
+  }
+
   /** Lets go of the content. */
   clear(): void {
     this.content = EMPTY_BYTES;
     this.blockCount = 0;
   }
 
-  /** The part of the content that describes the blocks `[first, end)`. */
-  contentOf(first: number, end: number): Uint8Array {
-    return this.content.subarray(this.entryStart(first), this.entryStart(end));
+  /** Of a whole index: the piece that describes the blocks `[first, end)`, as a table stores it. */
+  pieceOf(first: number, end: number, hasPrefix: boolean): Uint8Array {
+    const { content, keyStarts, keyEnds } = this;
+    const plain = content.subarray(this.entryStart(first), this.entryStart(end));
+    if (!hasPrefix) return plain;
+    const [lowest, highest] = [this.separator(first), this.separator(end - 1)];
+    let shared = 0;
+    while (shared < lowest.length && lowest[shared] === highest[shared]) shared++;
+    const writer = new ByteWriter(plain.length + 8);
+    writer.bytes(lowest.subarray(0, shared));
+    for (let index = first; index < end; index++) {
+      writer.varint(keyEnds[index]! - keyStarts[index]! - shared);
+      for (let at = keyStarts[index]! + shared; at < keyEnds[index]!; at++) writer.u8(content[at]!);
+      writer.varint(this.blockEnd(index) - this.blockOffset(index));
+    }
+    return writer.view();
   }
 
   private entryStart(index: number): number {
@@ -105,21 +144,28 @@ export class BlockIndex {
   }
 
   separator(index: number): Uint8Array {
-    return this.content.slice(this.keyStarts[index], this.keyEnds[index]);
+    const { content, prefixStart, prefixLength } = this;
+    const prefix = content.subarray(prefixStart, prefixStart + prefixLength);
+    return concatBytes(prefix, content.subarray(this.keyStarts[index], this.keyEnds[index]));
   }
 
   /** The block that holds `key` if any does: the last one whose separator is <= `key`, or -1. */
   find(key: Uint8Array): number {
-    const { content, keyStarts, keyEnds } = this;
+    const { content, keyStarts, keyEnds, prefixStart, prefixLength } = this;
     const keyLength = key.length;
+    for (let at = 0; at < prefixLength; at++) {
+      const order = at < keyLength ? key[at]! - content[prefixStart + at]! : -1;
+      if (order !== 0) return order < 0 ? -1 : this.blockCount - 1;
+    }
     let low = -1;
     let high = this.blockCount;
-    let lowShared = 0;
-    let highShared = 0;
+    let lowShared = prefixLength;
+    let highShared = prefixLength;
     // separator(low) <= key < separator(high), and the key shares that many bytes with each.
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
-      const start = keyStarts[middle]!;
+      // As if the prefix stood before the rest; no byte of it is read there.
+      const start = keyStarts[middle]! - prefixLength;
       const length = keyEnds[middle]! - start;
       const limit = length < keyLength ? length : keyLength;
       let shared = lowShared < highShared ? lowShared : highShared;
@@ -139,15 +185,24 @@ export class BlockIndex {
   /** The last block that can hold keys < `key`: the last one whose separator is < `key`, or -1. */
   findBefore(key: Uint8Array): number {
     const index = this.find(key);
-    return index >= 0 && this.isSeparator(index, key) ? index - 1 : index;
+    return index >= 0 && equalBytes(this.separator(index), key) ? index - 1 : index;
   }
+}
 
-  private isSeparator(index: number, key: Uint8Array): boolean {
-    const start = this.keyStarts[index]!;
-    if (this.keyEnds[index]! - start !== key.length) return false;
-    for (let at = 0; at < key.length; at++) if (this.content[start + at] !== key[at]) return false;
-    return true;
+/** A whole index from pieces with prefixes, each of `pieceBlocks` blocks. Throws `DecodeError`. */
+export function joinPieces(content: Uint8Array, pieceBlocks: number): Uint8Array {
+  const reader = new ByteReader(content);
+  const writer = new ByteWriter(2 * content.length);
+  let prefix: Uint8Array = EMPTY_BYTES;
+  for (let index = 0; reader.remaining > 0; index++) {
+    if (index % pieceBlocks === 0) prefix = reader.view();
+    const rest = reader.view();
+    writer.varint(prefix.length + rest.length);
+    writer.raw(prefix);
+    writer.raw(rest);
+    writer.varint(reader.varint());
   }
+  return writer.view();
 }
 
 function damaged(what: string): DecodeError {

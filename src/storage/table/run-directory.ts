@@ -100,12 +100,24 @@ export class RunDirectory {
   }
 }
 
+/** The pieces of a whole index, as a table stores them: with prefixes from version 2 on. */
+export function indexPiecesOf(index: BlockIndex, hasPrefix: boolean): Uint8Array[] {
+  return Array.from({ length: Math.ceil(index.blockCount / RUN_BLOCKS) }, (_, run) => {
+    const first = run * RUN_BLOCKS;
+    return index.pieceOf(first, Math.min(first + RUN_BLOCKS, index.blockCount), hasPrefix);
+  });
+}
+
 /**
- * The directory of a table with this index.
+ * The directory of a table with this index, which it stores as `pieces`.
  *
  * @param summaries the content of its summary section; empty for a table that has none
  */
-export function encodeRunDirectory(index: BlockIndex, summaries: Uint8Array): Uint8Array {
+export function encodeRunDirectory(
+  index: BlockIndex,
+  pieces: readonly Uint8Array[],
+  summaries: Uint8Array,
+): Uint8Array {
   const runs = new BlockIndexWriter();
   const rows = new ByteWriter(1024);
   const reader = new BlockSummaryReader(summaries);
@@ -113,7 +125,7 @@ export function encodeRunDirectory(index: BlockIndex, summaries: Uint8Array): Ui
     const end = Math.min(first + RUN_BLOCKS, index.blockCount);
     runs.beginAt(index.separator(first));
     runs.end(index.blockOffset(end) - index.blockOffset(first));
-    writePiece(rows, index.contentOf(first, end));
+    writePiece(rows, pieces[first / RUN_BLOCKS]!);
     const start = reader.offset;
     const facts = summaries.length === 0 ? UNKNOWN : readRun(reader, end - first);
     writePiece(rows, summaries.subarray(start, reader.offset));

@@ -127,7 +127,13 @@ export class SparseIndex {
     );
     this.loadedRun = -1;
     try {
-      this.piece.load(content, this.blocksIn(run), runs.blockOffset(run), runs.blockEnd(run));
+      this.piece.load(
+        content,
+        this.file.hasPrefixes,
+        this.blocksIn(run),
+        runs.blockOffset(run),
+        runs.blockEnd(run),
+      );
     } catch (thrown) {
       throw this.damage(offset, thrown);
     }

@@ -8,7 +8,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Disk, DiskError, type DiskFile } from "../../ports/disk.ts";
 import { fileName } from "../file-names.ts";
-import { BlockIndex } from "./block-index.ts";
+import { BlockIndex, joinPieces } from "./block-index.ts";
 import {
   bloomOffset,
   decodeFooter,
@@ -17,9 +17,16 @@ import {
   FOOTER_BYTES,
   propertiesOffset,
   summariesBytes,
+  SUMMARY_VERSION,
 } from "./footer.ts";
 import { type Compression, decompressContent, UNCOMPRESSED, ZSTD } from "./compression.ts";
-import { encodeRunDirectory, RunDirectory, type TableExtent } from "./run-directory.ts";
+import {
+  encodeRunDirectory,
+  indexPiecesOf,
+  RUN_BLOCKS,
+  RunDirectory,
+  type TableExtent,
+} from "./run-directory.ts";
 import { isSectionIntact, tableSalt, TRAILER_BYTES } from "./section.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 import { decodeProperties, type TableProperties } from "./table-properties.ts";
@@ -82,6 +89,11 @@ export class TableFile {
     return this.file.path;
   }
 
+  /** The pieces of the index name the common prefix of their separators once. */
+  get hasPrefixes(): boolean {
+    return this.footer.version >= SUMMARY_VERSION;
+  }
+
   close(): void {
     closeQuietly(this.file);
   }
@@ -103,7 +115,10 @@ export class TableFile {
   readIndex(): BlockIndex {
     const { indexOffset, indexBytes, blockCount } = this.footer;
     const content = this.readContent(indexOffset, indexBytes);
-    return this.decoding(indexOffset, () => BlockIndex.decode(content, blockCount, indexOffset));
+    return this.decoding(indexOffset, () => {
+      const whole = this.hasPrefixes ? joinPieces(content, RUN_BLOCKS) : content;
+      return BlockIndex.decode(whole, blockCount, indexOffset);
+    });
   }
 
   /** The run directory that the table stores; `undefined` in version 1. */
@@ -118,7 +133,9 @@ export class TableFile {
 
   /** A run directory without summaries, computed from the whole index. */
   deriveDirectory(): RunDirectory {
-    return new RunDirectory(encodeRunDirectory(this.readIndex(), EMPTY_BYTES), this.extent(0));
+    const index = this.readIndex();
+    const pieces = indexPiecesOf(index, this.hasPrefixes);
+    return new RunDirectory(encodeRunDirectory(index, pieces, EMPTY_BYTES), this.extent(0));
   }
 
   private extent(summaryBytes: number): TableExtent {

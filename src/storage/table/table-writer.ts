@@ -31,7 +31,7 @@ import {
   ZSTD,
 } from "./compression.ts";
 import { encodeFooter, FOOTER_BYTES, SUMMARY_VERSION, TABLE_FORMAT_VERSION } from "./footer.ts";
-import { encodeRunDirectory } from "./run-directory.ts";
+import { encodeRunDirectory, indexPiecesOf } from "./run-directory.ts";
 import { endSection, tableSalt, TRAILER_BYTES } from "./section.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 import { encodeProperties, type TableOrigin } from "./table-properties.ts";
@@ -289,10 +289,14 @@ export class TableWriter {
 
   private writeTail(): { checksum: number; fileBytes: number } {
     const indexOffset = this.writtenBytes;
-    const indexBytes = this.writeSection(this.index.content(), UNCOMPRESSED);
+    const index = BlockIndex.decode(this.index.content(), this.index.blockCount, indexOffset);
+    const pieces = indexPiecesOf(index, this.summaries !== undefined);
+    const content = new ByteWriter(this.index.bytes);
+    for (const piece of pieces) content.raw(piece);
+    const indexBytes = this.writeSection(content.view(), UNCOMPRESSED);
     const bloomBytes = this.writeSection(this.bloomFilter(), UNCOMPRESSED);
     const propertiesBytes = this.writeSection(this.properties(), UNCOMPRESSED);
-    const directoryBytes = this.writeSummaries(indexOffset);
+    const directoryBytes = this.writeSummaries(index, pieces);
     const fileBytes = this.writtenBytes + FOOTER_BYTES;
     const { id: tableId, checksums } = this;
     const { blockCount } = this.index;
@@ -307,12 +311,11 @@ export class TableWriter {
   }
 
   /** Writes the block summaries and the run directory; returns the bytes of the directory. */
-  private writeSummaries(dataBytes: number): number {
+  private writeSummaries(index: BlockIndex, pieces: readonly Uint8Array[]): number {
     if (this.summaries === undefined) return 0;
     const summaries = this.summaries.content();
-    const index = BlockIndex.decode(this.index.content(), this.index.blockCount, dataBytes);
     this.writeSection(summaries, UNCOMPRESSED);
-    return this.writeSection(encodeRunDirectory(index, summaries), UNCOMPRESSED);
+    return this.writeSection(encodeRunDirectory(index, pieces, summaries), UNCOMPRESSED);
   }
 
   private bloomFilter(): Uint8Array {

@@ -135,7 +135,7 @@ describe("a table gives back what was written", () => {
 /** Taken from the first release of format version 1; a change of it is a change of the format. */
 const GOLDEN_CHECKSUM = 2_824_810_146;
 /** The same for version 2. */
-const GOLDEN_CHECKSUM_2 = 3_577_846_450;
+const GOLDEN_CHECKSUM_2 = 3_248_598_669;
 
 describe("TableWriter", () => {
   test("the name appears after the sync of the file, and the directory is synced last", () => {
