@@ -149,6 +149,7 @@ export class ShipReceiver {
     page: ShipPage,
   ): Promise<ShipProgress> {
     shipment.isWorking = true;
+    this.side.node.pace.shipments++;
     shipment.silence?.cancel();
     let progress: ShipProgress | undefined;
     try {
@@ -161,6 +162,7 @@ export class ShipReceiver {
       throw thrown;
     } finally {
       shipment.isWorking = false;
+      this.side.node.pace.shipments--;
       if (progress === DONE || this.isStopped) this.end(shipment);
       else this.awaitSender(shipment);
     }

@@ -5,7 +5,7 @@
  *   share of time    1 with no clients about, falling in a straight line to `SHARE_MIN` as the node gets busy: never to
  *                    nothing, or a busy cluster would stay unequal for ever
  *                    1 as well while clients wait for a quorum that only catching up can bring back
- *                    1 as well while a node without clients ships a partition, which makes its loop late by itself
+ *                    1 as well while a node without clients sends or stores a shipment, which makes its loop late
  *   busy             the largest of: operations under way, operations a second, lateness of the loop, each as a part of
  *                    what counts as full
  *   bytes a second   at most `bytesPerSecond` times the share, on the network and the disks: what
@@ -62,7 +62,7 @@ export class BackgroundPace {
   private operationsAtSample: number;
   private perSecond = 0;
   private lateMs = 0;
-  /** Under way from this node (`layout/ship-sender.ts`). */
+  /** That this node is sending or storing (`layout/ship-sender.ts`). */
   shipments = 0;
   /** ms of work and of rest so far, and bytes. */
   readonly counters = { workMs: 0, restMs: 0, bytes: 0 };
