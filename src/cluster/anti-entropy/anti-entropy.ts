@@ -1,17 +1,16 @@
 /**
- * Anti-entropy: what makes replicas equal whatever happened to them (Dynamo, section 4.7). It runs all the time for all
- * pairs of owners.
+ * Anti-entropy makes replicas converge after any failure (Dynamo, section 4.7). It runs continuously for all pairs of
+ * replicas.
  *
  *   every `intervalMs`, give or take   with each peer that is up: the roots of all trees that both own, hundreds in one
  *                                      message; those that differ are exchanged (`tree-exchange.ts`), `EXCHANGES_MAX`
  *                                      at a time
- *   on request                         the same at once (`runNow`), one tree with one peer (`exchange`), what a
- *                                      peer lacks (`push`), or own partitions from a quorum of their owners
+ *   on request                         the same at once (`runNow`), one tree with one peer (`exchange`), the keys
+ *                                      that a peer lacks (`push`), or local partitions from a quorum of replicas
  *                                      (`repairPartitions`)
  *
- * Both nodes of a pair do this, each in its own time, so a difference is found even where one of them never gets to it.
- * A round that is due while the last one is still at work is left out. What is equal costs 15 bytes and a comparison of
- * two numbers.
+ * Both nodes of a pair do this on their own schedules, so a difference is found even if one of them never runs. A round
+ * is skipped if the previous one is still running. An equal tree costs 15 bytes and a comparison of two numbers.
  */
 import { ageSeconds, defineCounters } from "../../base/counters.ts";
 import type { Mechanism } from "../node/mechanism.ts";
@@ -33,20 +32,20 @@ import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import { RepairLog, type RepairReport, type RepairRound } from "./repair-log.ts";
 import { TreeExchange } from "./tree-exchange.ts";
 
-/** Exchanges of one round, or of one repair, at the same time: most of an exchange is waiting. */
+/** Concurrent exchanges in one round or repair. An exchange spends most of its time waiting. */
 const EXCHANGES_MAX = 8;
-/** The first round of a life comes after at most this part of the interval. */
+/** The first round after a start begins within this fraction of the interval. */
 const FIRST_ROUND_SHARE = 0.1;
-/** Rounds come an interval apart, give or take this part, so that nodes do not go in step. */
+/** The interval varies by this fraction, so that nodes do not synchronise. */
 const JITTER = 0.25;
 
 export interface RepairOptions {
   /**
-   * This node may have been among those that acknowledged, and has lost it, so it takes one more. Default: true with
-   * `heal`, else false.
+   * This node may have lost writes that it acknowledged, so one more replica is needed. Default: true with `heal`, else
+   * false.
    */
   readonly hasForgotten?: boolean;
-  /** Lost here: only this range, by its keys, and damage counts as absent. */
+  /** A range that is lost here. Only this range is repaired, key by key, and corrupt records count as absent. */
   readonly heal?: KeyRange;
 }
 
@@ -62,10 +61,10 @@ export class AntiEntropy implements Mechanism {
   readonly side: ExchangeSide;
   readonly log: RepairLog;
   private readonly ending = new AbortController();
-  /** Each with the name of its pair, which may have several. */
+  /** Each exchange with the name of its peer and tree. One pair may have several exchanges. */
   private readonly underWay = new Map<Promise<ExchangeResult>, string>();
   private current: RepairRound | undefined;
-  /** Asked for while `current` was under way. */
+  /** The round that was requested while `current` was running. */
   private next: { readonly round: RepairRound; readonly finished: Promise<void> } | undefined;
   private isNextScheduled = false;
   private finished: Promise<void> = Promise.resolve();
@@ -91,7 +90,9 @@ export class AntiEntropy implements Mechanism {
     this.schedule(this.intervalMs * FIRST_ROUND_SHARE * this.chance());
   }
 
-  /** Calls off what is under way; nothing is asked or merged any more when this settles, and the trees are on disk. */
+  /**
+   * Cancels the running exchanges. When this resolves, no more requests or merges happen, and the trees are durable.
+   */
   async close(): Promise<void> {
     this.timer?.cancel();
     this.ending.abort();
@@ -117,8 +118,7 @@ export class AntiEntropy implements Mechanism {
   }
 
   /**
-   * Begins a round, after the one under way where there is one; `finished` never rejects. Asked twice before that, it
-   * is one.
+   * Starts a round, after the current one if any. Calls made before it starts share it. `finished` never rejects.
    *
    * @param isScheduled such a round leaves trees to the handover that is filling their new replica
    */
@@ -173,12 +173,12 @@ export class AntiEntropy implements Mechanism {
     return this.ending.signal.aborted;
   }
 
-  /** Requests that are called off when this node closes. */
+  /** The requests are cancelled when this node closes. */
   callsTo(peer: NodeId): ExchangeCalls {
     return new ExchangeCalls(this.node, peer, this.ending.signal);
   }
 
-  /** Those that differ. */
+  /** Returns the trees whose roots differ. */
   private async compareRoots(
     peer: NodeId,
     trees: readonly TreeId[],
@@ -200,7 +200,7 @@ export class AntiEntropy implements Mechanism {
   }
 
   private async mend(peer: NodeId, tree: TreeId, round: RepairRound): Promise<void> {
-    // A repair that somebody asked for is at it.
+    // Skip the tree if a requested repair is already exchanging it.
     if (![...this.underWay.values()].includes(pairName(peer, tree))) {
       const result = await this.exchange(peer, tree, { direction: "both" });
       if (result.leavesDiffering > 0) round.differing++;
@@ -209,7 +209,7 @@ export class AntiEntropy implements Mechanism {
     round.done++;
   }
 
-  /** One tree with one peer. Never rejects for what the peer does. */
+  /** Exchanges one tree with one peer. A failure of the peer never causes a rejection. */
   async exchange(peer: NodeId, tree: TreeId, options: ExchangeOptions): Promise<ExchangeResult> {
     const calls = this.callsTo(peer);
     const exchange = new TreeExchange(this.side, calls, tree, options).run();
@@ -232,7 +232,7 @@ export class AntiEntropy implements Mechanism {
       logger.debug("exchanged", { peer, ...tree, keysSent, keysReceived });
   }
 
-  /** Brings `target` to at least what is here of the partition. What a tree has not seen yet it could not tell. */
+  /** Sends `target` all local records of the partition that it lacks. Complete only if the trees cover every record. */
   async push(partition: number, target: NodeId): Promise<PushResult> {
     this.trees.hold(partition);
     let isComplete = this.trees.isTrusted(partition);
@@ -248,18 +248,17 @@ export class AntiEntropy implements Mechanism {
   }
 
   /**
-   * Fetches what this node may lack of its partitions from a quorum of their owners; false where that has to be tried
-   * again.
+   * Fetches the writes that this node may have missed from a quorum of replicas. Returns false if it must be retried.
    */
   catchUp(hasForgotten: boolean): Promise<boolean> {
     return this.repairPartitions(partitionsHeld(this.node), { hasForgotten });
   }
 
   /**
-   * Brings own partitions up to what their other owners have: all of them that are up.
+   * Repairs local partitions from all of their other replicas that are up.
    *
-   * @returns true when for each tree so many of them answered to the end that one has every acknowledged write; the
-   * caller asks again otherwise, which goes on where this ended
+   * @returns true if, for each tree, enough replicas completed the exchange to cover every acknowledged write.
+   * Otherwise the caller retries, which resumes where this call ended.
    */
   async repairPartitions(partitions: readonly number[], options: RepairOptions): Promise<boolean> {
     const owners = this.otherOwners(new Set(partitions));
@@ -272,7 +271,7 @@ export class AntiEntropy implements Mechanism {
 
   private async repairTree({ tree, others }: SharedTree, options: RepairOptions): Promise<boolean> {
     const { heal } = options;
-    // What comes in needs no proof of its own: several owners are compared with.
+    // Incoming records need no provenance check, because several replicas are compared.
     const how = { direction: "both", isBulk: true, isVerified: true, heal } as const;
     let complete = 0;
     let heard = 0;
@@ -282,12 +281,12 @@ export class AntiEntropy implements Mechanism {
       if (result.isComplete) complete++;
       if (result.isSettled) heard++;
     }
-    // Where several copies have lost the same, nobody has more than what all of them have told.
+    // If several replicas have lost the same range, the union of all of them is all that can be recovered.
     if (heal !== undefined && others.length > 0 && heard === others.length) return true;
     return complete >= witnessesNeeded(others.length, options);
   }
 
-  /** The trees of these partitions with their other owners, down or not. */
+  /** The trees of these partitions, each with its other replicas, whether up or down. */
   private otherOwners(partitions: ReadonlySet<number>): SharedTree[] {
     const byName = new Map<string, SharedTree>();
     for (const peer of this.node.view.others)
@@ -331,9 +330,9 @@ export class AntiEntropy implements Mechanism {
 }
 
 /**
- * Of n owners a write has reached n/2 + 1. One that this node missed was acknowledged by that many others, so n/2 of
- * the others meet it; of one that it had and lost only n/2 others tell, so it takes n/2 + 1 to meet it, or all of
- * them where there are fewer.
+ * A write has reached n/2 + 1 of n replicas. If this node missed it, that many others have it, so any n/2 others
+ * include one. If this node had it and lost it, only n/2 others have it, so n/2 + 1 must be asked, or all if there are
+ * fewer.
  */
 function witnessesNeeded(
   otherCount: number,

@@ -1,10 +1,10 @@
 /**
- * The answering side of a Merkle exchange: the topics `roots`, `hashes`, `compare` and `store` (`exchange-codec.ts`).
- * It keeps nothing between two requests, so an exchange may break off anywhere and go on anywhere. Every request has a
- * bound: `compare` looks at `VISITS_MAX` entries, answers with `RECORD_BYTES_MAX` of records, uses half of the time
- * that the asker waits, and says how far it got.
+ * The responder of a Merkle exchange: the topics `roots`, `hashes`, `compare` and `store` (`exchange-codec.ts`). It is
+ * stateless, so an exchange may be interrupted and resumed anywhere. Every request is bounded: `compare` scans at most
+ * `VISITS_MAX` entries, returns at most `RECORD_BYTES_MAX` of records, uses half of the caller's timeout, and reports
+ * how far it got.
  *
- * What is told to be here is durable here: the asker may be about to drop its own copy.
+ * A record is reported as present only once it is durable, because the caller may be about to drop its own.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -33,11 +33,11 @@ import type { Answerer } from "../peers/topics.ts";
 import { Slices } from "../pacing/slices.ts";
 import { TreeScan } from "./tree-scan.ts";
 
-/** Entries that one request looks at. */
+/** The maximum number of entries that one request scans. */
 export const VISITS_MAX = 65_536;
-/** Comparisons in work at once; more are told to come back. */
+/** The maximum number of concurrent comparisons. More are refused with `overloaded`. */
 const COMPARES_MAX = 16;
-/** The part of the asker's patience that an answer may take; the rest is for the way. */
+/** The fraction of the caller's timeout that processing may take. The rest is for the network. */
 const BUDGET_SHARE = 0.5;
 
 export class ExchangeAnswers {
@@ -132,7 +132,7 @@ export class ExchangeAnswers {
     return { isIncomplete, reached, ownedSince, lacking: asked.unmet(), records: page.records };
   }
 
-  /** False where the entry has no room in the page. */
+  /** Returns false if the entry does not fit in the page. */
   private look(
     scan: TreeScan,
     asked: AskedHashes,
@@ -157,7 +157,7 @@ export class ExchangeAnswers {
   }
 }
 
-/** In the words of the asking side: `theirs` is its own. */
+/** The result is from the caller's point of view. `theirs` is the caller's root. */
 function compareRoots(theirs: Uint32Array | undefined, own: Uint32Array | undefined): RootAnswer {
   if (theirs === undefined || own === undefined) return "unknown";
   if (theirs[0] === own[0] && theirs[1] === own[1]) return "equal";
@@ -169,12 +169,10 @@ function isZero(root: Uint32Array): boolean {
   return root[0] === 0 && root[1] === 0;
 }
 
-/** The asker's entry hashes, and which of them have an equal one here. */
+/** The caller's entry hashes, and which of them match a local entry. */
 class AskedHashes {
   private readonly hashes: Uint32Array;
-  /**
-   * Position by the low 53 bits; two hashes that share them make one of them look unmet, which costs a needless record.
-   */
+  /** Positions by the low 53 bits. A collision makes one hash look unmatched, which costs a needless transfer. */
   private readonly positions = new Map<number, number>();
   private readonly isMet: Uint8Array;
 
@@ -185,7 +183,7 @@ class AskedHashes {
       this.positions.set(shortened(hashes[2 * i]!, hashes[2 * i + 1]!), i);
   }
 
-  /** True where the asker has the entry with this hash. */
+  /** Returns true if the caller has the entry with this hash. */
   meet(low: number, high: number): boolean {
     const position = this.positions.get(shortened(low, high));
     if (position === undefined || this.hashes[2 * position + 1] !== high) return false;

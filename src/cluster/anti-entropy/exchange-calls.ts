@@ -1,6 +1,6 @@
 /**
- * What the driving side of an exchange asks its peer: one request at a time, each tried again where trying again can
- * help. All four topics may be asked twice, so a reply that was lost costs only the time.
+ * The requests from the initiator of an exchange to its peer: one at a time, with retries where they can help. All four
+ * topics are idempotent, so a lost reply only costs time.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -15,44 +15,42 @@ const ATTEMPTS_MAX = 3;
 const PAUSE_MS = 250;
 
 export interface ExchangeOptions {
-  /** `push`: only what the peer lacks; complete when it holds at least what we do. */
+  /** `push`: only send the records that the peer lacks. Complete when the peer has all local records. */
   readonly direction: "both" | "push";
-  /** Everything that differs at once, without a second look, and without trees where there are none. */
+  /** Transfers all differences at once, without confirming them, and without trees if there are none. */
   readonly isBulk?: boolean;
-  /**
-   * What comes in needs no check against collected deletions (provenance), because several owners are compared with.
-   */
+  /** Incoming records need no check for resurrection (provenance), because several replicas are compared. */
   readonly isVerified?: boolean;
-  /** Mends what is lost here: of this range, by its keys alone. */
+  /** Heals this locally lost range, key by key, without trees. */
   readonly heal?: KeyRange | undefined;
 }
 
-/** What an exchange has moved so far, and what came of it. */
+/** The progress and outcome of an exchange. */
 export class ExchangeResult {
-  /** Records that the other side had not, and now has. */
+  /** Records that the receiving side lacked and now has. */
   keysSent = 0;
   keysReceived = 0;
-  /** Bodies of messages, both ways of a request. */
+  /** The bytes of request bodies and of response bodies. */
   bytesSent = 0;
   bytesReceived = 0;
   leavesDiffering = 0;
-  /** Records that did not get to where they should be. */
+  /** Records that were not stored at their destination. */
   unsettled = 0;
-  /** A side has lost part of the range, so its silence says nothing. */
+  /** One side has lost part of the range, so a key's absence there proves nothing. */
   hasLosses = false;
-  /** It came to its end. */
+  /** The exchange ran to its end. */
   isThrough = false;
   /** The roots were equal at the end. */
   isEqual = false;
   /** Why it ended early. */
   failure: string | undefined = undefined;
 
-  /** All that is left of it was moved; damage may have taken some at either end. */
+  /** All surviving records were transferred. Corruption may have destroyed some on either side. */
   get isSettled(): boolean {
     return this.isThrough && this.unsettled === 0;
   }
 
-  /** All that differed was moved. */
+  /** All differing records were transferred. */
   get isComplete(): boolean {
     return this.isSettled && !this.hasLosses;
   }
@@ -71,7 +69,7 @@ export class ExchangeCalls {
   }
 
   /**
-   * The body of the reply. Throws `PeerError`, the peer's `HutchError`, and `shutting-down` once the signal says so.
+   * The body of the reply. Throws `PeerError`, the peer's `HutchError`, and `shutting-down` once the signal is aborted.
    */
   async ask(topic: Topic, body: Uint8Array): Promise<Uint8Array> {
     for (let attempt = 1; ; attempt++) {
@@ -85,7 +83,7 @@ export class ExchangeCalls {
     }
   }
 
-  /** Throws `shutting-down` as soon as the exchange is called off. */
+  /** Throws `shutting-down` as soon as the exchange is cancelled. */
   async pause(pauseMs: number): Promise<void> {
     this.checkWanted();
     await unlessAborted(this.node.clock.sleep(pauseMs), this.signal);
@@ -106,7 +104,7 @@ export class ExchangeCalls {
   }
 }
 
-/** As `work`, but rejects as soon as nobody waits for it any more. */
+/** Like `work`, but rejects as soon as the signal is aborted. */
 function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(calledOff());

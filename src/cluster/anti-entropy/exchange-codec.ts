@@ -1,14 +1,14 @@
 /**
- * The bodies of the four topics by which two nodes compare what they hold (`peer-messages.ts`), as tables
- * (`message-table.ts`). The checksum is that of the batch around them.
+ * The message bodies of the four anti-entropy topics (`peer-messages.ts`), defined as tables (`message-table.ts`). The
+ * enclosing batch carries the checksum.
  *
- *   roots      -> an answer for each tree, in that order
+ *   roots      -> a verdict for each tree, in that order
  *   hashes     -> low u32, high u32 of each hash; where no branch is named, of the 64 branches themselves
- *   compare    -> what either side lacks, as far as the answer got
- *   store      -> what became of the records, by their positions
+ *   compare    -> the records that either side lacks, as far as the scan got
+ *   store      -> the outcome for the records, by their positions
  *
- * An empty `upper` is the end of the partition, an empty `reached` that of the range that was asked about. What is read
- * is checked: order, bounds and partition.
+ * An empty `upper` means the end of the partition, and an empty `reached` the end of the requested range. Decoding
+ * checks order, bounds and partition.
  */
 import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -33,15 +33,15 @@ import {
 } from "../../base/message-table.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
 
-/** Trees in one `roots`; the sender asks for more with another. */
+/** Trees in one `roots` message. More take another message. */
 export const ROOTS_MAX = 512;
 /** Entry hashes in one `compare`. */
 export const HASHES_MAX = 4096;
 const BRANCHES_MAX = 64;
 const LEAVES_MAX = 4096;
-/** Records in one message; the bytes are bounded by its maker (`RECORD_BYTES_MAX`). */
+/** Records in one message; the bytes are bounded by the sender (`RECORD_BYTES_MAX`). */
 export const RECORDS_MAX = 16_384;
-/** Beyond them, one record of any size. */
+/** A single record may exceed this. */
 export const RECORD_BYTES_MAX = 1024 * 1024;
 
 /** Ascending numbers below `end`, each as the varint difference to the one before; the first as it is. */
@@ -76,7 +76,7 @@ const hashes: Field<Uint32Array> = {
   read: (reader) => readHashes(reader, readCount(reader, HASHES_MAX, 8)),
 };
 
-/** `undefined` where there is no tree now; eight bytes all the same. */
+/** `undefined` if the tree is not available now. It still takes eight bytes. */
 const root: Field<Uint32Array | undefined> = {
   bytesMin: 9,
   write: (writer, words) => {
@@ -116,22 +116,22 @@ export const records = (partition: number): Field<readonly ScannedEntry[]> => ({
 });
 
 const tree = { partition: u16, n: varint as Field<ReplicaCount> };
-/** The tree of all keys of a partition whose buckets have `n` copies. */
+/** The tree of all keys of a partition whose buckets have replication factor `n`. */
 export type TreeId = ValueOf<typeof TREE>;
 export const TREE = struct(tree);
 
 const ROOT = struct({
   ...tree,
   root,
-  /** The highest HLC of any deletion that was collected in the partition. */
+  /** The highest HLC of any tombstone that was garbage-collected in the partition. */
   gcFloor: varint,
 });
 export type RootEntry = ValueOf<typeof ROOT>;
 export const ROOTS: Message<readonly RootEntry[]> = message(list(ROOT, ROOTS_MAX));
 
 /**
- * What the answering side says of a root, in the words of the asking side: the answering one is "there". `not-held`: it
- * owns no such tree. Frozen: positions travel.
+ * The responder's verdict on a root, from the caller's point of view: the responder is "there". `not-held`: it is not a
+ * replica of the tree. Frozen: the indexes are part of the wire format.
  */
 export type RootReply = RootAnswer | "not-held";
 const ROOT_REPLIES: readonly RootReply[] = [
@@ -144,7 +144,7 @@ const ROOT_REPLIES: readonly RootReply[] = [
 ];
 const VERDICT = struct({ reply: choice(ROOT_REPLIES, "answer about a root"), gcFloor: varint });
 export type RootVerdict = ValueOf<typeof VERDICT>;
-/** @param count as many as were asked about */
+/** @param count the number of trees in the request */
 export const rootVerdicts = (count: number): Message<readonly RootVerdict[]> =>
   message(answers(VERDICT, count));
 
@@ -178,15 +178,15 @@ function readHashes(reader: ByteReader, count: number): Uint32Array {
 
 const COMPARE_FIELDS = struct({
   ...tree,
-  /** Send what I lack, too. */
+  /** Also return the records that the caller lacks. */
   wantsRecords: flag,
-  /** Of the tree; `undefined` for all. */
+  /** The leaves to compare, or `undefined` for all. */
   leaves: optional(gaps(LEAVES_MAX)),
   /** Inclusive. */
   lower: bytes,
   /** Exclusive. */
   upper: bytes,
-  /** Of the sender's entries in the range, in key order. */
+  /** The hashes of the sender's entries in the range, in key order. */
   hashes,
 });
 export type CompareMessage = ValueOf<typeof COMPARE_FIELDS>;
@@ -194,23 +194,23 @@ export const COMPARE: Message<CompareMessage> = message(COMPARE_FIELDS);
 
 const compareReplyFields = ({ partition, hashes: { length }, lower }: CompareMessage) =>
   struct({
-    /** Something of the range is lost here. */
+    /** Part of the range is lost on the responder. */
     isIncomplete: flag,
-    /** Where the next page begins; empty where all of the range was looked at. */
+    /** The start of the next page, or empty if the whole range was scanned. */
     reached: behind(lower),
-    /** Since when the answerer has held the partition without a gap, an HLC. */
+    /** The HLC since which the responder has held the partition continuously. */
     ownedSince: varint,
     /** Positions of hashes for which there is no equal entry here. */
     lacking: gaps(length / 2),
-    /** What the asker lacks, up to `reached`. */
+    /** The records that the caller lacks, up to `reached`. */
     records: records(partition),
   });
 export type CompareReply = ValueOf<ReturnType<typeof compareReplyFields>>;
-/** @param asked what it answers */
+/** @param asked the request */
 export const compareReply = (asked: CompareMessage): Message<CompareReply> =>
   message(compareReplyFields(asked));
 
-/** An asker that goes on from there comes to an end. */
+/** Requires progress past `lower`, so that the caller's loop terminates. */
 const behind = (lower: Uint8Array): Field<Uint8Array> => ({
   ...bytes,
   read: (reader) => {
@@ -222,7 +222,7 @@ const behind = (lower: Uint8Array): Field<Uint8Array> => ({
 
 export interface StoreMessage {
   readonly partition: number;
-  /** Since when the sender has held the partition without a gap, an HLC. */
+  /** The HLC since which the sender has held the partition continuously. */
   readonly ownedSince: number;
   readonly records: readonly ScannedEntry[];
 }
@@ -243,14 +243,14 @@ const storeReplyFields = (recordCount: number) =>
   struct({
     /** Not stored, as far as the receiver knows. */
     unsettled: gaps(recordCount),
-    /** Those of them that no owner vouches for, and that may have been deleted. */
+    /** The unsettled records that no replica vouches for, and that may have been deleted. */
     suspects: gaps(recordCount),
   });
 export type StoreReply = ValueOf<ReturnType<typeof storeReplyFields>>;
 export const storeReply = (recordCount: number): Message<StoreReply> =>
   message(storeReplyFields(recordCount));
 
-/** Records that travel in one message: bounded in count and bytes, beyond the bytes one record of any size. */
+/** The records of one message, bounded in count and bytes. A single record may exceed the byte limit. */
 export class RecordPage {
   readonly records: ScannedEntry[] = [];
   private bytes = 0;

@@ -1,4 +1,4 @@
-/** This node's side of every exchange: its trees, and what it remembers of collected deletions. */
+/** This node's state for all exchanges: its Merkle trees and its metadata on garbage-collected tombstones. */
 import { SecondChanceCache } from "../../base/second-chance.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { PartitionFacts } from "../tombstones/partition-facts.ts";
@@ -7,9 +7,9 @@ import type { Tombstones } from "../tombstones/tombstones.ts";
 import type { RootEntry, TreeId } from "./exchange-codec.ts";
 import type { MerkleIndex } from "./merkle-index.ts";
 
-/** Of more, one is forgotten: that exchange begins anew. */
+/** Beyond this number a cursor is evicted, and its exchange starts over. */
 const CURSORS_MAX = 4096;
-/** Longer than a write takes to reach all owners. */
+/** Longer than a write takes to reach all replicas. */
 export const CONFIRM_PAUSE_MS = 1000;
 
 export class ExchangeSide {
@@ -18,11 +18,11 @@ export class ExchangeSide {
   readonly facts: PartitionFacts;
   readonly suspects: Suspects;
   /**
-   * How far exchanges of everything have come that broke off, by the name of the exchange. In memory: after a restart
-   * the trees find what is left.
+   * The resume positions of interrupted full exchanges, by name. They are in memory only: after a restart the trees
+   * find the remaining differences.
    */
   readonly cursors = new SecondChanceCache<string, Uint8Array>(CURSORS_MAX);
-  /** Between two looks at the same leaves. */
+  /** The pause between two comparisons of the same leaves. */
   confirmPauseMs = CONFIRM_PAUSE_MS;
 
   constructor(node: LocalNode, trees: MerkleIndex, { facts, suspects }: Tombstones) {
@@ -32,7 +32,7 @@ export class ExchangeSide {
     this.suspects = suspects;
   }
 
-  /** What a `roots` message says of a tree. */
+  /** The entry of a tree in a `roots` message. */
   rootEntry({ partition, n }: TreeId): RootEntry {
     const root = this.trees.isReady(partition) ? this.trees.tree(partition, n).root() : undefined;
     return { partition, n, root, gcFloor: this.facts.gcFloorOf(partition) };

@@ -1,9 +1,9 @@
-/** Of which trees this node has the keys, in any active layout, and with whom it shares them. */
+/** The trees of which this node is a replica in any active layout, and the peers that share them. */
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { TreeId } from "./exchange-codec.ts";
 
-/** May states of the tree be stored here now, and of the bucket where it is named? */
+/** May records of the tree, and of the bucket if one is given, be stored here now? */
 export function holdsTree(node: LocalNode, { partition, n }: TreeId, bucket?: string): boolean {
   const isHolder = node.view.holders(partition, n).includes(node.id);
   return isHolder && node.leftOver.mayStore(partition, bucket);

@@ -1,12 +1,12 @@
 /**
- * Many states from one node, merged as `replica.merge` would merge each, in a few batches instead of as many: read,
- * join and put, all records of a slice without an `await` in between, then one `apply`. Nothing is overwritten unread.
+ * Merges many states from one node as `replica.merge` would, but in a few batches. All records of a slice are read,
+ * joined and put without an `await` in between, followed by one `apply`. No record is overwritten without being read.
  *
- *   a record that cannot be merged     does not stop the others; told as unsettled
- *   a suspect                          merged by itself after the others, which asks the other owners about it; told
- *                                      where it is refused
+ *   a record that cannot be merged     does not stop the others; reported as unsettled
+ *   a suspect                          merged separately afterwards, which consults the other replicas; reported if
+ *                                      it is refused
  *
- * Between slices the store is asked for admission and the pace for time.
+ * Admission control and pacing apply between slices.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { CorruptionError, HutchError } from "../../base/errors.ts";
@@ -26,14 +26,14 @@ import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 /** Records and bytes that are merged in one turn of the event loop: about a millisecond. */
 const SLICE_RECORDS_MAX = 128;
 const SLICE_BYTES_MAX = 256 * 1024;
-/** About which the other owners are asked at the same time. */
+/** The maximum number of suspect records that are verified concurrently. */
 const SUSPECTS_MAX = 16;
 
 export interface MergeManyOptions {
   readonly from: NodeId;
-  /** Since when `from` has held the partition without a gap, an HLC. */
+  /** The HLC since which `from` has held the partition continuously. */
   readonly ownedSince: number;
-  /** On the clock's `monoMs`; what is not merged by then is unsettled. */
+  /** On the clock's `monoMs`. Records not merged by then are unsettled. */
   readonly deadlineMs: number;
   readonly isVerified?: boolean;
   readonly isHealing?: boolean;
@@ -49,9 +49,9 @@ export interface RecordTaker {
 export interface ManyMerged {
   /** Records that changed something here. */
   readonly changed: number;
-  /** Positions of those that are not here now, ascending. */
+  /** The positions of the records that were not stored, ascending. */
   readonly unsettled: readonly number[];
-  /** Those of them that may undo a deletion, as far as the other owners know. */
+  /** The unsettled records that may resurrect a deleted key, as far as the other replicas know. */
   readonly suspects: readonly number[];
 }
 
@@ -73,7 +73,7 @@ export class ManyMerge {
     this.source = { node: options.from, purpose: "exchange", ownedSince: options.ownedSince };
   }
 
-  /** Settles when all that was merged is durable. Throws where the store takes nothing at all. */
+  /** Resolves when all merged records are durable. Throws if the store accepts no writes at all. */
   async run(): Promise<ManyMerged> {
     const { clock, pace, store } = this.node;
     let next = 0;
@@ -110,7 +110,7 @@ export class ManyMerge {
     return end;
   }
 
-  /** No `await` in here: between read and apply nobody may come in between. */
+  /** There must be no `await` here, so that no other write comes between read and apply. */
   private mergeSlice(start: number, end: number): void {
     const batch = new WriteBatch();
     const changed: KeyPlace[] = [];
@@ -126,14 +126,14 @@ export class ManyMerge {
     this.awaitLater(this.node.replica.writer.apply(batch, changed));
   }
 
-  /** Waited for with the others; until then nobody listens. */
+  /** The promise is awaited later with the others. Until then its rejection must not count as unhandled. */
   private awaitLater(durable: Promise<void> | undefined): void {
     if (durable === undefined) return;
     durable.catch(() => undefined);
     this.durables.push(durable);
   }
 
-  /** `undefined` where the batch has got nothing. */
+  /** Returns `undefined` if nothing was added to the batch. */
   private join(batch: WriteBatch, { key, record }: ScannedEntry): KeyPlace | undefined {
     const { replica, store } = this.node;
     const place = this.node.locate(key);
@@ -148,11 +148,11 @@ export class ManyMerge {
     const options = { encoded: record, isFromPeer: true, isVerified, isHealing };
     const joined = replica.join(place, incoming, options);
     if (joined.after === undefined) {
-      this.awaitLater(store.whenDurable(joined.stored!.sequence)); // nothing to store: something is stored
+      this.awaitLater(store.whenDurable(joined.stored!.sequence)); // so a record is stored
       return undefined;
     }
     if (joined.stored === undefined && shipping?.table.take(place, joined.after)) return undefined;
-    // The scratch of `join` is the next record's.
+    // `join` reuses its scratch buffer for the next record.
     const after = joined.after === record ? record : joined.after.slice();
     replica.writer.put(batch, place, joined.stored?.value, after);
     return place;
@@ -164,14 +164,14 @@ export class ManyMerge {
     (isSuspectState(thrown) ? this.suspects : this.unsettled).push(position);
   }
 
-  /** With the other owners' help, so this one waits for each. */
+  /** Merges a suspect record, and waits while the other replicas verify it. */
   private async judge(position: number): Promise<void> {
     if (this.isLate) return void this.unsettled.push(position);
     const { node, source } = this;
     const { key, record } = this.entries[position]!;
     try {
       const place = node.locate(key);
-      // The partition may have gone to others, and been dropped here, while this one waited for its turn.
+      // The partition may have moved to other nodes, and been dropped here, while this record was queued.
       if (!node.isOwner(place)) throw notOwner(node.view, place);
       const options = { encoded: record, isFromPeer: true, source };
       await node.replica.merge(place, decodeRecord(record), options);

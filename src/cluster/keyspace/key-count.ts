@@ -1,9 +1,9 @@
 /**
- * How many keys a node holds that a GET would show. A store knows its entries only: deletions, values that were
- * written over and small marks of the node are among them, so one that nobody has used has hundreds.
+ * Counts the keys on a node that a GET would return. The store only counts entries, which include tombstones,
+ * overwritten values and system entries, so even an unused store has hundreds.
  *
- * Whole partitions are counted, as many as the limits below allow. Hashes spread keys evenly over partitions, so these
- * stand for all: in a small store the number is exact, in a large one an estimate, rounded to what is known of it.
+ * Whole partitions are counted, as many as the limits below allow. Hashing spreads keys evenly, so these partitions are
+ * a fair sample. The count is exact in a small store, and a rounded estimate in a large one.
  */
 import type { Store } from "../../storage/store.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -14,12 +14,12 @@ import { ScanTurn } from "./key-scan.ts";
 import { PartitionScan } from "./partition-scan.ts";
 import { decodeStored } from "./replica-store.ts";
 
-/** Some ten milliseconds of work. */
+/** About ten milliseconds of work. */
 const COUNTED_KEYS_MAX = 10_000;
 const COUNTED_BYTES_MAX = 16 * 1024 * 1024;
-/** Counting takes at most one part in so many of the time, however often somebody asks. */
+/** Counting takes at most 1/`REST` of the time, however often it is requested. */
 const REST = 50;
-/** The caller has more questions, and a bound for all of them. */
+/** The caller has other work to do within the same timeout. */
 const WAIT_MS_MAX = 100;
 /** Keys expire without a write. */
 const VALID_MS_MAX = 10_000;
@@ -39,14 +39,14 @@ export class KeyCount {
   #last: Count | undefined;
   #counting: Promise<number> | undefined;
 
-  /** @param keysMax with more of them it is an estimate */
+  /** @param keysMax above this number of keys the count is an estimate */
   constructor(store: Store, clock: Clock, keysMax = COUNTED_KEYS_MAX) {
     this.#store = store;
     this.#clock = clock;
     this.#keysMax = keysMax;
   }
 
-  /** Everybody who asks while a count is under way gets that one, or the one before where it takes long. */
+  /** Concurrent callers share one count. If it is slow, they get the previous result. */
   async in(partitions: readonly number[]): Promise<number> {
     if (this.#last !== undefined && this.#holds(this.#last)) return this.#last.keys;
     this.#counting ??= this.#countAnew(partitions).finally(() => (this.#counting = undefined));
@@ -76,7 +76,7 @@ export class KeyCount {
     return keys;
   }
 
-  /** `undefined` where not even one partition could be counted. */
+  /** Returns `undefined` if not even one partition could be counted. */
   async #count(partitions: readonly number[]): Promise<number | undefined> {
     const tally = new Tally(this.#clock.wallMs(), this.#keysMax);
     let counted = 0;
@@ -89,7 +89,7 @@ export class KeyCount {
         counted++;
       }
     } catch (thrown) {
-      // What is damaged is mended by others; here the rest stands for it.
+      // Healing repairs the corruption. Here, the partitions counted so far serve as the sample.
       if (!(thrown instanceof HutchError)) throw thrown;
       this.#store.reportDamage(thrown);
     }
@@ -139,5 +139,5 @@ function isShown(record: Uint8Array, nowMs: number): boolean {
   );
 }
 
-/** Two digits: a sample knows no more. */
+/** Two significant digits, because a sample is no more precise. */
 const rounded = (count: number): number => Number(count.toPrecision(2));

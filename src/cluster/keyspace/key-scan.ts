@@ -1,10 +1,10 @@
 /**
- * The keys of a bucket in byte order, wherever they are: in the own store (`bucket-scan.ts`) or on several nodes
- * (`cluster-scan.ts`). Deleted and expired keys are there too: the reader decides what to show.
+ * The keys of a bucket in byte order, from the local store (`bucket-scan.ts`) or from several nodes
+ * (`cluster-scan.ts`). Deleted and expired keys are included, and the caller filters them.
  */
 import type { HutchError } from "../../base/errors.ts";
 
-/** What is looked at in one turn of the event loop: so many keys, or so many bytes of records. */
+/** The maximum number of keys, and of record bytes, scanned in one turn of the event loop. */
 const TURN_KEYS = 512;
 const TURN_BYTES = 1024 * 1024;
 
@@ -12,7 +12,7 @@ export class ScanTurn {
   private keys = 0;
   private bytes = 0;
 
-  /** True where the turn is over; the next one begins with that. */
+  /** Returns true if the turn is over, and starts the next one. */
   add(recordBytes: number): boolean {
     this.keys++;
     this.bytes += recordBytes;
@@ -30,9 +30,7 @@ export interface KeyRange {
 }
 
 export interface KeyScan extends Disposable {
-  /**
-   * To be awaited before the scan is looked at, at first and after every move; `undefined` where the answer is here.
-   */
+  /** Must be awaited before the first access and after every move. Returns `undefined` if the entry is ready. */
   settle(): Promise<void> | undefined;
   /** On a key, as opposed to past the last one. */
   readonly isValid: boolean;
@@ -40,13 +38,13 @@ export interface KeyScan extends Disposable {
   readonly key: Uint8Array;
   /** The encoded record. */
   readonly value: Uint8Array;
-  /** Of the own store: the key may be shown when all up to this is durable. 0 where it already is. */
+  /** For the local store: the key may be returned once this sequence number is durable. 0 if it already is. */
   readonly sequence: number;
   /** See `Snapshot.whenDurable`. */
   whenDurable(sequence: number): Promise<void> | undefined;
-  /** What may be missing up to here, or `undefined`. */
+  /** The error that explains why keys up to this position may be missing, or `undefined`. */
   readonly gap: HutchError | undefined;
   next(): void;
-  /** Past every key that starts with `group`; the current one does. */
+  /** Moves past every key that starts with `group`. The current key must start with it. */
   skip(group: Uint8Array): void;
 }

@@ -1,7 +1,7 @@
 /**
- * Entries that a node keeps for itself under one name, in its one store: `NAME/` and something that tells them apart,
- * or `NAME` alone for a single one. They sort below every bucket of partition 0, so that they are one range that damage
- * may meet or spare.
+ * A system table: entries that a node keeps for itself in its store. The keys are `NAME/` and a suffix, or just `NAME`
+ * for a single entry. They sort below every bucket of partition 0, so each table is one contiguous range that can be
+ * checked against lost ranges.
  */
 import { compareBytes, concatBytes, prefixSuccessor, utf8, utf8Text } from "../../base/bytes.ts";
 import { CorruptionError } from "../../base/errors.ts";
@@ -9,21 +9,21 @@ import type { LostRange, ScanIterator, Store, VisibleIterator } from "../../stor
 import { asCorruption, systemKey } from "./replica-store.ts";
 
 /**
- * @param rest what stands behind the name in the entry's key; a copy
- * @param value a view until this returns
- * @returns false where nothing more is wanted
+ * @param rest a copy of the key's suffix after the table name
+ * @param value a view that is valid until the call returns
+ * @returns false to stop the iteration
  */
 export type VisitEntry = (rest: Uint8Array, value: Uint8Array) => boolean | void;
 
 const ZERO = new Uint8Array([0]);
 
 export class OwnTable {
-  /** The key of the single entry, too. */
+  /** Also the key of a single entry. */
   readonly start: Uint8Array;
   /** Exclusive. */
   readonly end: Uint8Array;
 
-  /** @param name such as `bucket/` or `layout`, or the bytes that stand before every key */
+  /** @param name such as `bucket/` or `layout`, or the byte prefix of all keys */
   constructor(name: string | Uint8Array) {
     const isSingle = typeof name === "string" && !name.endsWith("/");
     this.start = typeof name === "string" ? systemKey(name) : name;
@@ -34,12 +34,12 @@ export class OwnTable {
     return concatBytes(this.start, typeof rest === "string" ? utf8(rest) : rest);
   }
 
-  /** The smallest key behind the entry `after`; the start of the table where that is left out. */
+  /** The smallest key after the entry `after`, or the start of the table if `after` is undefined. */
   behind(after: Uint8Array | undefined): Uint8Array {
     return after === undefined ? this.start : concatBytes(this.key(after), ZERO);
   }
 
-  /** Waits for the first entries behind `after`; see `Store.whenPageCached`. */
+  /** Waits for the first entries after `after`; see `Store.whenPageCached`. */
   whenCached(
     store: Store,
     entriesMax: number,
@@ -62,7 +62,7 @@ export class OwnTable {
     return compareBytes(this.start, key) <= 0 && compareBytes(key, this.end) < 0;
   }
 
-  /** In key order. False where some of it may be lost; damage that is met ends it, and is reported. */
+  /** Visits the entries in key order. Returns false if some may be lost. Corruption ends the read and is reported. */
   read(store: Store, visit: VisitEntry, after?: Uint8Array): boolean {
     using snapshot = store.snapshot();
     try {
@@ -76,14 +76,14 @@ export class OwnTable {
     }
   }
 
-  /** @param after what stands behind the name in the last entry that is not wanted any more */
+  /** @param after the key suffix of the last entry to skip */
   visit(iterator: VisibleIterator, visit: VisitEntry, after?: Uint8Array): void {
     iterator.limit = this.end;
     for (iterator.seek(this.behind(after)); iterator.isValid; iterator.next())
       if (this.visitCurrent(iterator, visit) === false) return;
   }
 
-  /** As `visit`, but a long run of deletions ends it, too. Returns the `after` with which to go on in that case. */
+  /** Like `visit`, but also stops after a long run of deleted entries, and then returns the `after` to resume with. */
   visitPage(iterator: ScanIterator, visit: VisitEntry, after?: Uint8Array): Uint8Array | undefined {
     iterator.limit = this.end;
     for (iterator.seek(this.behind(after)); iterator.isInPage; iterator.next())
@@ -98,12 +98,12 @@ export class OwnTable {
   }
 }
 
-/** One entry for each partition is called by its number in four hex digits. */
+/** A per-partition entry is named by the partition number in four hex digits. */
 export function partitionName(partition: number): string {
   return partition.toString(16).padStart(4, "0");
 }
 
-/** The partition of such an entry; NaN for what is none. */
+/** The partition of such an entry, or NaN for any other name. */
 export function partitionNamed(rest: Uint8Array): number {
   return Number.parseInt(utf8Text(rest) ?? "", 16);
 }

@@ -1,11 +1,11 @@
 /**
- * Everything that clients wrote into some partitions, of all buckets: internal keys, partition after partition, from
- * one snapshot. What is the node's own (system entries, the memory of idempotency keys, hints) is left out; it sorts
- * below every bucket of its partition.
+ * Scans the client data of all buckets in some partitions, by internal key, partition by partition, from one snapshot.
+ * The node's own entries (system entries, idempotency keys, hints) are skipped: they sort below every bucket of their
+ * partition.
  *
  * A move may pause (`storage/iterators/scan-iterator.ts`), so a reader asks after each one whether there is an entry:
  *
- *   await scan.hasEntry()   waits for the disk, and rests between runs of deletions
+ *   await scan.hasEntry()   waits for the disk, and yields between runs of deleted entries
  *   scan.isInPage           for a page that is read in one turn, after `whenPageCached`; the next begins at `position`
  *   scan.isValid            blocks for as long as it takes
  */
@@ -25,7 +25,7 @@ import type { KeyRange } from "./key-scan.ts";
 const BUCKETS_LOWER = new Uint8Array([HINT_KEY_MARK + 1]);
 const BUCKETS_UPPER = new Uint8Array([0xff]);
 
-/** One snapshot of the store, and a place in it. */
+/** A snapshot of the store and a position in it. */
 export class EntryScan<Iterator extends EntryIterator = EntryIterator> {
   protected readonly snapshot: Snapshot;
   protected readonly iterator: Iterator;
@@ -38,7 +38,9 @@ export class EntryScan<Iterator extends EntryIterator = EntryIterator> {
     this.iterator = iteratorOf(this.snapshot);
   }
 
-  /** To be called at the end of a constructor: a scan that meets damage at once keeps no snapshot, and says so. */
+  /**
+   * Call this at the end of a constructor. If the first seek fails, it reports the damage and releases the snapshot.
+   */
   protected begin(seek: () => void): void {
     try {
       seek();
@@ -62,7 +64,7 @@ export class EntryScan<Iterator extends EntryIterator = EntryIterator> {
     return this.iterator.valueBytes.subarray(this.iterator.valueStart, this.iterator.valueEnd);
   }
 
-  /** Without reading it: it may be large. */
+  /** Does not read the value, which may be large. */
   get valueLength(): number {
     return this.iterator.valueEnd - this.iterator.valueStart;
   }
@@ -79,7 +81,7 @@ export class EntryScan<Iterator extends EntryIterator = EntryIterator> {
 
 export class PartitionScan extends EntryScan<ScanIterator> {
   private readonly isReverse: boolean;
-  /** What is read, one range per partition, in the order of the scan; an `upper` always. */
+  /** The ranges to read, one per partition, in scan order. Each has an `upper`. */
   private readonly ranges: readonly Required<KeyRange>[];
   private rangeIndex = -1;
 
@@ -123,7 +125,7 @@ export class PartitionScan extends EntryScan<ScanIterator> {
     return this.iterator.whenValueCached();
   }
 
-  /** False at the end of a forward scan of one partition, and after a long run of deletions. */
+  /** False at the end of a forward scan of one partition, and after a long run of deleted entries. */
   get isInPage(): boolean {
     return this.iterator.isInPage;
   }
@@ -147,13 +149,13 @@ export class PartitionScan extends EntryScan<ScanIterator> {
     this.leaveEndedRange();
   }
 
-  /** On the first entry that is not before `key`, forward only. */
+  /** Moves forward to the first entry at or after `key`. */
   skipTo(key: Uint8Array): void {
     this.iterator.seek(key);
     this.leaveEndedRange();
   }
 
-  /** Where the iterator has come to the end of its range, goes on in the next one that has an entry or a pause. */
+  /** If the iterator is at the end of its range, continues in the next range that has an entry or a pause. */
   private leaveEndedRange(): void {
     const { iterator, ranges, isReverse } = this;
     while (!iterator.isValid && !iterator.isPaused && this.rangeIndex + 1 < ranges.length) {

@@ -2,7 +2,7 @@
 export class PartitionSet {
   readonly bytes: Uint8Array;
 
-  /** @param bytes taken over, not copied; what lies behind its end is not in the set */
+  /** @param bytes adopted, not copied; partitions beyond its end are not in the set */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
   }

@@ -1,4 +1,4 @@
-/** Records as they are stored, and the keys that are the node's own. */
+/** Decoding of stored records, and the node's system keys. */
 import { CorruptionError } from "../../base/errors.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
@@ -13,8 +13,8 @@ export function systemKey(name: string): Uint8Array {
 }
 
 /**
- * A stored record whose checksum was right and which still cannot be decoded is damage all the same: `data-corrupt`,
- * never "absent".
+ * A stored record that has a valid checksum but cannot be decoded is corrupt: the result is `data-corrupt`, never
+ * "absent".
  */
 export function decodeStored(bytes: Uint8Array): Record {
   try {
@@ -24,7 +24,7 @@ export function decodeStored(bytes: Uint8Array): Record {
   }
 }
 
-/** What the node keeps for itself under `key`, as a copy; `undefined` for nothing. Throws `CorruptionError`. */
+/** A copy of the system entry under `key`, or `undefined` if there is none. Throws `CorruptionError`. */
 export function ownEntry<Value>(
   store: Store,
   key: Uint8Array,

@@ -1,4 +1,4 @@
-/** What a PATCH makes of a key's state: `causality/change-parts.ts`, with what the bucket and the request say to it. */
+/** Applies a PATCH to a key's state: `causality/change-parts.ts`, plus the rules of the bucket and the request. */
 import { HutchError } from "../../base/errors.ts";
 import { boundEntries } from "../../causality/bound-entries.ts";
 import { decodeChange } from "../../causality/change.ts";
@@ -10,7 +10,7 @@ import { contextOf, entryOf } from "../../causality/siblings.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
 import type { WriteDecision, WriteSetting } from "./write-decision.ts";
 
-/** A change that cannot be made is answered as the error that it is. */
+/** Returns, rather than throws, the error of a change that cannot be applied. */
 export function decideChange(
   before: Record,
   request: WriteRequest,
@@ -38,7 +38,7 @@ function changed(before: Record, request: WriteRequest, setting: WriteSetting): 
   return {
     after: boundEntries(after),
     counter: entryOf(after, actor)!.counterMax,
-    // The writer is shown the value that this makes.
+    // The response shows the writer the resulting value.
     seen: contextOf(after),
     seenHlc: maxHlc(after),
     conflictDropped: 0,
@@ -46,13 +46,13 @@ function changed(before: Record, request: WriteRequest, setting: WriteSetting): 
   };
 }
 
-/** Unix ms that a request names as the end; 0 for none. */
+/** The expiry that a request specifies, in Unix ms, or 0 for none. */
 export function extendedTo(expiry: Expiry, nowMs: number): number {
   if (expiry.kind === "after") return nowMs + expiry.ttlMs;
   return expiry.kind === "at" ? expiry.wallMs : 0;
 }
 
-/** What has become too large in several places at once may still be made smaller. */
+/** A value that concurrent updates have made too large may still shrink. */
 function refuseGrowth(before: Record, after: Record, { valueBytesMax }: BucketProperties): void {
   const bytes = partBytes(after);
   if (bytes <= valueBytesMax || bytes <= partBytes(before)) return;

@@ -1,6 +1,6 @@
 /**
- * How far the node's clock may have gone, on disk: no tick above it is given to a write whose batch does not raise it,
- * so the next life of the node starts above every dot of this one.
+ * The durable upper bound of the node's hybrid logical clock. A write gets a tick above it only if the same batch
+ * raises it, so after a restart the clock starts above every dot assigned before.
  */
 import { CorruptionError } from "../../base/errors.ts";
 import type { Logger } from "../../ports/logger.ts";
@@ -12,8 +12,8 @@ import { type Message, message, u64 } from "../../base/message-table.ts";
 export const CEILING = new OwnTable("hlc-ceiling");
 const FORMAT: Message<number> = message(u64, 1);
 /**
- * How far it is set ahead: about half a second of ticks. Smaller: more often stored; larger: a restart runs further
- * ahead.
+ * How far ahead the ceiling is set: about half a second of ticks. A smaller value means more writes of it, and a larger
+ * one a bigger jump at restart.
  */
 const LEASE = 1_000_000;
 
@@ -24,14 +24,14 @@ export class ClockCeiling {
     this.stored = readCeiling(store, logger);
   }
 
-  /** Raises it in `batch` where `tick` has passed it. */
+  /** Raises the ceiling in `batch` if `tick` has passed it. */
   raiseIn(batch: WriteBatch, tick: number): void {
     if (tick <= this.stored) return;
     this.stored = tick + LEASE;
     batch.put(CEILING.start, FORMAT.encode(this.stored));
   }
 
-  /** Damage has taken it. Settles when it is on disk again. */
+  /** Rewrites the ceiling after it was lost to corruption. Resolves when it is durable. */
   async rewrite(store: Store, tick: number): Promise<void> {
     const batch = new WriteBatch();
     this.stored = 0;
@@ -39,15 +39,15 @@ export class ClockCeiling {
     await store.apply(batch);
   }
 
-  /** The disk has taken a batch back: what it raised is not there. To store it once more is harmless. */
+  /** The store has rolled back a batch that raised the ceiling. Storing the ceiling again is harmless. */
   takenBack(before: number): void {
     this.stored = Math.min(this.stored, before);
   }
 }
 
 /**
- * Where it is lost with a damaged table the clock starts anew: the node has a new incarnation then, so no dot can
- * come again, and a write is stamped above everything that its key holds in any case.
+ * If the ceiling is lost with a corrupt SSTable, the clock starts afresh. That is safe: the node then has a new
+ * incarnation, so no dot is reused, and a write is always stamped above all versions of its key.
  */
 function readCeiling(store: Store, logger: Logger): number {
   try {

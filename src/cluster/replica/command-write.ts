@@ -1,4 +1,4 @@
-/** A write that a command decides: what it makes of the value that is stored at this moment. */
+/** A read-modify-write: a command computes the write from the currently stored value. */
 import { readSent } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -12,12 +12,12 @@ import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, wholeBytesMax } from "../../quorum/whole-value.ts";
 
 export interface CommandWrite {
-  /** What is to be written; `undefined` where nothing changes. */
+  /** The write to apply, or `undefined` if nothing changes. */
   readonly change: WriteRequest | undefined;
   readonly result: Uint8Array;
 }
 
-/** The write replaces all siblings (docs/decisions/redis-siblings.md). @param seed of all that is left to chance */
+/** The write replaces all siblings (docs/decisions/redis-siblings.md). @param seed for the command's random choices */
 export function runCommand(
   request: WriteRequest,
   current: KeyAnswer,

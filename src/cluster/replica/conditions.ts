@@ -1,6 +1,6 @@
 /**
- * `If-Match` and `If-None-Match`, decided in the same synchronous step that writes. `*` means "a live value is there":
- * a tombstone is none. An ETag matches only what a GET would show.
+ * `If-Match` and `If-None-Match`, evaluated in the same synchronous step as the write. `*` means that a live value
+ * exists, which a tombstone is not. An ETag matches only a state that a GET would return.
  */
 import type { EtagCondition } from "../../quorum/operation.ts";
 import type { KeyAnswer } from "./key-state.ts";

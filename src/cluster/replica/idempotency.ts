@@ -1,13 +1,13 @@
 /**
- * The memory of `Idempotency-Key`: a retry within ten minutes is the same write and gets the first answer. Stored in
- * the batch of the write itself, so either both are there or neither.
+ * Idempotency records: a retry with the same `Idempotency-Key` within ten minutes is the same write and gets the
+ * original response. The record is stored in the write's own batch, so the two are atomic.
  *
  *   key     partition u16 | 0x02 | xxHash128 of (length u32, internal key, idempotency key)
- *   value   u8 1 | may go at u64 | body digest 16 | node id 8, incarnation varint, counter varint (the write's dot) |
+ *   value   u8 1 | expires at u64 | body digest 16 | node id 8, incarnation varint, counter varint (the write's dot) |
  *           conflicts dropped varint | context token (string) | record after the write, with the written value left out
  *
- * The value itself is not kept a second time: a retry brings it along, and the digest says that it is the same. Of a
- * change of a merged value only the dot is kept, with 2 as the first byte: its answer is the value of the moment.
+ * The value is not stored a second time: a retry carries it, and the digest proves that it is the same. For a CRDT
+ * update only the dot is kept, with 2 as the first byte, because the response to its retry is the current value.
  */
 import { ByteReader } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -26,7 +26,7 @@ const VERSION = 1;
 const DOT_ONLY = 2;
 const DIGEST_BYTES = 16;
 
-/** The first answer. */
+/** The original response. */
 export interface RememberedWrite {
   readonly expiresAtMs: number;
   readonly actor: Actor;
@@ -49,16 +49,16 @@ export function idempotencyKeyOf(internalKey: Uint8Array, idempotencyKey: string
   return key;
 }
 
-/** Frozen: they are in digests on disk. */
+/** Frozen: these codes are part of digests on disk. */
 const KIND_CODES = { put: 1, delete: 2, patch: 3 } as const;
 
-/** What makes two requests the same one: what they would store. */
+/** Two requests are the same if they would store the same data. */
 export function bodyDigest(request: WriteRequest): Uint8Array {
   const writer = new ByteWriter(request.value.length + 256);
   writer.u8(KIND_CODES[request.kind]);
   writer.bytes(utf8(request.contentType));
   writer.bytes(utf8(request.contentEncoding));
-  // A large value comes again in chunks of other names.
+  // A retried large value arrives in chunks with different names.
   writeMetadata(writer, shownMetadata(request.meta));
   writer.raw(request.value);
   return stateDigest(writer.view());
@@ -81,8 +81,8 @@ export function encodeRemembered(request: WriteRequest, remembered: RememberedWr
 }
 
 /**
- * The answer to repeat, or `undefined` when the entry's window is over. Throws `idempotency-mismatch` when `request` is
- * not the one that made it, `DecodeError` when the entry is none.
+ * The response to replay, or `undefined` if the entry has expired. Throws `idempotency-mismatch` if `request` differs
+ * from the original one, and `DecodeError` if the entry is malformed.
  */
 export function recall(
   bytes: Uint8Array,

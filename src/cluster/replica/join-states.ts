@@ -1,4 +1,4 @@
-/** The join of two encoded states, encoded: what a coordinator does with replies that differ. */
+/** Merges two encoded states into one. A coordinator uses this on replies that differ. */
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { collapse } from "../../causality/lww.ts";
 import { type Record, encodeRecord } from "../../causality/record.ts";

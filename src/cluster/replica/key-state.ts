@@ -1,10 +1,9 @@
 /**
- * What a client is told of a key: the stored record seen at one instant, through the eyes of the bucket's conflict
- * mode.
+ * The client's view of a key: the stored record at one instant, resolved by the bucket's conflict mode.
  *
  *   record -> values, newest first -> in lww only the newest -> equal ones once -> expired and deleted ones marked
  *
- * Context and ETag are made when somebody asks for them. Values are views on the record.
+ * The context and the ETag are computed lazily. Values are views on the record.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Actor, dotText } from "../../causality/actor.ts";
@@ -77,7 +76,7 @@ export class KeyAnswer implements ReadResult {
   fencingToken = 0;
   private readonly tokens: ContextTokens;
   private readonly fingerprint: number;
-  /** A record of one value, or of any; never both, neither for a key never seen. */
+  /** Either a single value or a general record. Never both, and neither for a key that does not exist. */
   private readonly single: Dotted | undefined;
   private readonly record: Record | undefined;
   private madeContext = "";
@@ -124,7 +123,7 @@ export class KeyAnswer implements ReadResult {
     return this.record === undefined ? "" : etagOf(this.record);
   }
 
-  /** Is a value there that a GET would show? */
+  /** Is there a value that a GET would return? */
   get isLive(): boolean {
     return this.siblings.length > 0 && !this.isTombstone;
   }
@@ -140,7 +139,7 @@ function areAllDeleted(siblings: readonly SiblingView[]): boolean {
   return siblings.length > 0;
 }
 
-/** Makes them of what is stored. */
+/** Builds `KeyAnswer`s from stored records. */
 export class KeyAnswers {
   readonly tokens: ContextTokens;
   readonly trusted: TrustedClock;
@@ -150,7 +149,7 @@ export class KeyAnswers {
     this.trusted = trusted;
   }
 
-  /** Of stored bytes, now; `undefined` for none. Throws `CorruptionError`. */
+  /** The current view of the stored bytes, which are `undefined` for an absent key. Throws `CorruptionError`. */
   stored(place: KeyPlace, value: Uint8Array | undefined): KeyAnswer {
     if (value === undefined) return this.single(place, undefined, 0);
     try {
@@ -165,7 +164,7 @@ export class KeyAnswers {
     return this.record(place, decodeStored(value), this.trusted.nowMs());
   }
 
-  /** @param nowMs 0 where it is settled that the value has not come to its end */
+  /** @param nowMs 0 if the value is known not to have expired */
   single(place: KeyPlace, single: Dotted | undefined, nowMs: number): KeyAnswer {
     const { tokens } = this;
     if (single === undefined)
@@ -177,7 +176,7 @@ export class KeyAnswers {
     return new KeyAnswer(tokens, place, [sibling], 0, seen, undefined);
   }
 
-  /** Of a key of a strong bucket. */
+  /** For a key of a strong bucket. */
   strong(place: KeyPlace, single: Dotted | undefined, nowMs: number): KeyAnswer {
     const answer = this.single(place, single, nowMs);
     if (single !== undefined) answer.fencingToken = markOf(single).edition;

@@ -1,49 +1,49 @@
-/**
- * What comes with a state that is to be merged, and who is asked before one is that could undo a deletion (provenance).
- */
+/** The options of a merge, and the gate that checks a state which could resurrect a deleted key (provenance). */
 import type { Record } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { SideEntry } from "../peers/peer-messages.ts";
 
 export interface MergeOptions {
-  /** Another node sent it, so it has no dot of ours that is still to come. */
+  /** The state comes from another node, so it must not contain a dot of this node that has not been assigned yet. */
   readonly isFromPeer?: boolean;
-  /** The bytes of the incoming record, where they are at hand. */
+  /** The encoding of the incoming record, if it is available. */
   readonly encoded?: Uint8Array;
-  /** Refuse, with nothing written, unless what is here is covered by what comes in. */
+  /** Refuse, and write nothing, unless the incoming state covers the local one. */
   readonly isConditional?: boolean;
   readonly side?: SideEntry | undefined;
-  /** The other owners have been asked about it. */
+  /** The other replicas have verified the state. */
   readonly isVerified?: boolean;
-  /** Where it comes from, for the case that it is suspect. */
+  /** The origin of the state, which matters if it is suspect. */
   readonly source?: StateSource;
-  /** What is damaged here counts as absent: this is what mends it. */
+  /** The merge heals the key, so a corrupt local record counts as absent. */
   readonly isHealing?: boolean;
-  /** Counts what this merge does, also where it is done in parts and later. */
+  /** Counts the effects of this merge, including parts of it that are applied later. */
   readonly tally?: MergeTally;
 }
 
 export interface MergeTally {
-  /** Concurrent values that a lww bucket has given up. */
+  /** Concurrent values that a last-write-wins bucket has dropped. */
   conflictDropped: number;
 }
 
-/** Where a state comes from. */
+/** The origin of a state. */
 export interface StateSource {
   readonly node: NodeId;
   readonly purpose: "write" | "repair" | "handoff" | "exchange" | "link";
   /**
-   * The node has held the partition since then without having forgotten anything, and the state is its own; 0 where it
-   * does not say so.
+   * The state is the sender's own, and the sender has held the partition without data loss since this time. 0 if it
+   * makes no such claim.
    */
   readonly ownedSince: number;
 }
 
-/** Knows which absences are those of collected deletions (`suspects.ts`). */
+/** Knows where an absent key may be a garbage-collected tombstone (`suspects.ts`). */
 export interface MergeGate {
-  /** Could `incoming` undo one, with `before` being what is here? */
+  /** Could `incoming` resurrect a deleted value, given the local state `before`? */
   isSuspect(partition: number, before: Record, incoming: Record): boolean;
-  /** Merges a suspect state as far as the other owners confirm it; rejects with `suspect-state` or `unavailable`. */
+  /**
+   * Merges the parts of a suspect state that the other replicas confirm. Rejects with `suspect-state` or `unavailable`.
+   */
   consider(place: KeyPlace, incoming: Record, options: MergeOptions): Promise<void>;
 }

@@ -1,19 +1,19 @@
 /**
- * Programs from before there were values that merge by themselves take a record with pieces of one for damage. So
- * before the first of them is stored here, the data directory says what it may hold, and such a program refuses it.
+ * Versions of hutch without CRDTs treat a record with CRDT pieces as corrupt. So the format of the data directory is
+ * raised before the first such record is stored, and those versions refuse to open it.
  */
 import { HutchError } from "../../base/errors.ts";
 import { hasPieces } from "../../causality/pieces.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import type { Store } from "../../storage/store.ts";
 
-/** Of `CONTENT_FORMAT` in `storage/levels/manifest-edit.ts`. */
+/** A value of `CONTENT_FORMAT` in `storage/levels/manifest-edit.ts`. */
 export const MERGING_FORMAT = 2;
 
 /**
- * Settles when `record` may be stored; `undefined` where it may be now.
+ * Resolves when `record` may be stored. Returns `undefined` if it may be stored now.
  *
- * @param record as it is, or encoded; throws `DecodeError` for bytes that are none
+ * @param record decoded or encoded; throws `DecodeError` for malformed bytes
  */
 export function untilStorable(
   store: Store,
@@ -24,7 +24,7 @@ export function untilStorable(
   return hasPieces(state) ? store.raiseFormat(MERGING_FORMAT) : undefined;
 }
 
-/** For who cannot wait; `suspect-state` has the record merged by itself, by somebody who can. */
+/** For callers that cannot wait. After `suspect-state` the record is merged separately, on a path that can. */
 export function expectStorable(store: Store, record: Record): void {
   if (store.format >= MERGING_FORMAT || !hasPieces(record)) return;
   throw new HutchError(

@@ -1,15 +1,15 @@
 /**
- * The one way in which a key's record changes on this node: one batch with everything that belongs to the change, under
- * the key lock.
+ * The only path by which a key's record changes on this node: one atomic batch with all parts of the change, under the
+ * key lock.
  *
- *   record      put, or deleted when its tombstone is collected
- *   side        the memory of an `Idempotency-Key`
- *   hints       what the caller adds
+ *   record      put, or deleted when its tombstone is garbage-collected
+ *   side        the record of an `Idempotency-Key`
+ *   hints       added by the caller
  *   bucket      its name, at its first record
  *   clock       its ceiling, when a tick has passed it
- *   tree        the keeper of the Merkle tree of the partition hears of the record before and after
+ *   tree        the partition's Merkle tree is notified of the record before and after
  *
- * A full disk takes a batch back; what we believe to be stored goes back with it.
+ * A full disk rolls a batch back, and the in-memory state is rolled back with it.
  */
 import { JointWait } from "../../base/joint-wait.ts";
 import type { Actor } from "../../causality/actor.ts";
@@ -23,7 +23,7 @@ import type { ViewHolder } from "../view/view-holder.ts";
 import type { SideEntry } from "../peers/peer-messages.ts";
 import type { WriteStamps } from "./write-stamps.ts";
 
-/** Hears of every change of a record, before it is applied. */
+/** Is notified of every change of a record before it is applied. */
 export interface RecordObserver {
   /** `before` and `after` are views, valid during the call; `undefined` for no record. May add to `batch`. */
   changing(
@@ -36,17 +36,17 @@ export interface RecordObserver {
   ): void;
   /** `batch` is complete, and is the next that the store applies. May add to it. */
   applying?(batch: WriteBatch): void;
-  /** The disk has refused a batch with such a change. Left out where what was noted of it does no harm. */
+  /** A batch with such a change was rolled back. Omitted by observers to which that does no harm. */
   takenBack?(partition: number): void;
   /** An SSTable of records for new keys has become visible. `diedAtMs` is the least `deathOf` of them. */
   installed?(partition: number, diedAtMs: number): void;
 }
 
-/** What there is to a write besides its record. What is left out is as for a node alone. */
+/** The optional parts of a write besides its record. The defaults are those of a single node. */
 export interface WritePlan {
-  /** The actor that mints, where it is not the replica's own: a fallback has one of its own (`fallback-actor.ts`). */
+  /** The actor that assigns the dot, if it is not the replica's. A fallback node has its own (`fallback-actor.ts`). */
   readonly actor?: Actor | undefined;
-  /** The state to write on, where it is not the replica's own; the new one is a hint then, not stored under its key. */
+  /** The base state, if it is not the replica's. The result is then stored as a hint, not under its key. */
   readonly before?: Record | undefined;
   /**
    * Adds to the write's own batch, so that all of it becomes durable together. The bytes are valid only during the
@@ -56,10 +56,10 @@ export interface WritePlan {
 }
 
 export class RecordWriter {
-  /** A mechanism that has to follow every change adds itself. */
+  /** Mechanisms that must follow every change register here. */
   readonly observers: RecordObserver[] = [];
   readonly store: Store;
-  /** The node's own, behind which its ceiling on disk never falls. */
+  /** The node's hybrid logical clock. Its ceiling on disk never falls behind it. */
   readonly clock: HybridClock;
   readonly views: ViewHolder;
   private readonly buckets: Buckets;
@@ -70,7 +70,7 @@ export class RecordWriter {
     (changed) => this.takenBack(changed),
   );
 
-  /** Reads how far the clock may have gone in the last life of the node. */
+  /** Starts the clock at the ceiling that was stored before the restart. */
   constructor(
     store: Store,
     buckets: Buckets,
@@ -86,7 +86,7 @@ export class RecordWriter {
     this.clock = new HybridClock(this.ceiling.stored);
   }
 
-  /** `before` is what is stored, `after` what is to be. Settles when it is durable. */
+  /** Replaces the stored record `before` with `after`. Resolves when it is durable. */
   write(
     place: KeyPlace,
     before: Uint8Array | undefined,
@@ -102,7 +102,7 @@ export class RecordWriter {
     return this.apply(batch, [place]);
   }
 
-  /** Adds one record to a batch that `apply` gets. */
+  /** Adds one record to a batch for `apply`. */
   put(batch: WriteBatch, place: KeyPlace, before: Uint8Array | undefined, after: Uint8Array): void {
     batch.put(place.internalKey, after);
     this.tell(batch, place, before, after);
@@ -120,18 +120,18 @@ export class RecordWriter {
       this.observers[i]!.changing(batch, partition, copies, internalKey, before, after);
   }
 
-  /** Adds the name of a bucket that is not listed yet to a batch that `apply` gets. */
+  /** Adds the name of a bucket that is not listed yet to a batch for `apply`. */
   list(batch: WriteBatch, bucket: Bucket): void {
     if (!bucket.isListed) this.buckets.listIn(batch, bucket);
   }
 
-  /** Adds the end of one record to a batch that `apply` gets. */
+  /** Adds the removal of one record to a batch for `apply`. */
   drop(batch: WriteBatch, place: KeyPlace, before: Uint8Array): void {
     batch.delete(place.internalKey);
     this.tell(batch, place, before, undefined);
   }
 
-  /** Stores what `put` and `drop` have added; without an `await` since the records before were read. */
+  /** Applies a batch from `put` and `drop`. There must be no `await` between reading the old records and this call. */
   apply(batch: WriteBatch, changed: readonly KeyPlace[]): Promise<void> {
     const { ceiling, stamps } = this;
     const ceilingBefore = ceiling.stored;
@@ -164,7 +164,7 @@ export class RecordWriter {
     }
   }
 
-  /** Damage has taken how far the clock may have gone; settles when it is on disk again. */
+  /** Rewrites the clock's ceiling after it was lost to corruption. Resolves when it is durable. */
   rewriteCeiling(): Promise<void> {
     return this.ceiling.rewrite(this.store, this.clock.last);
   }

@@ -1,24 +1,24 @@
 /**
- * The name under which a copy mints (new name after amnesia): an actor that is never used again once something that was
- * minted under it is gone.
+ * The actor under which a replica assigns dots (new name after amnesia). An actor is never used again once a write that
+ * was coordinated under it has been lost.
  *
- *   renew     something was let go: minted from now on under another name
- *   taint     something may be gone. A full disk has taken back what others may have been sent and have acknowledged: a
- *             later dot of the same name would claim that this copy has it, and the others would drop it
- *   settle    before every mint: a name that is owed is taken first
+ *   renew     Data was dropped. Later dots are assigned under a new actor.
+ *   taint     Data may be lost: a full disk rolled back a write that other replicas may have acknowledged. A later
+ *             dot of the same actor would claim that this replica has that write, and the others would drop it.
+ *   settle    Runs before every write, and switches to the new actor if one is owed.
  *
- * What arrives is no reason for another name, not even a write of this very name that is not here: clients can import
- * any state under any key, and it comes by way of the other nodes as well (docs/decisions/one-incarnation.md).
+ * An incoming state never causes a new actor, not even one with an unknown write of this very actor: clients can import
+ * any state under any key, and it also arrives through other nodes (docs/decisions/one-incarnation.md).
  *
- * A name is on disk before it is used. Where the disk does not take one it is owed: nothing is minted until it is
- * there, and the node must not stop as if all were well, because its next life would go on under the old name.
+ * An actor is durable before it is used. If it cannot be written, it is owed: the node coordinates no writes until it
+ * is stored, and must not record a clean shutdown, because it would restart under the old actor.
  */
 import { type ErrorCode, HutchError, messageOf } from "../../base/errors.ts";
 import type { Actor } from "../../causality/actor.ts";
 import { DiskError, type DiskErrorKind } from "../../ports/disk.ts";
 import type { Logger } from "../../ports/logger.ts";
 
-/** Answers the next actor, on disk. */
+/** Returns the next actor, which is already durable. */
 export type NextActor = () => Actor;
 
 export class ReplicaName {
@@ -27,20 +27,20 @@ export class ReplicaName {
   private readonly next: NextActor | undefined;
   private readonly logger: Logger;
 
-  /** @param next left out where nobody else knows the name: then it never changes */
+  /** @param next omitted if no other node knows the actor, which then never changes */
   constructor(actor: Actor, next: NextActor | undefined, logger: Logger) {
     this.actor = actor;
     this.next = next;
     this.logger = logger;
   }
 
-  /** May the next life of the node go on under it? */
+  /** May the node keep this actor after a restart? */
   get mayOutlive(): boolean {
     return !this.isOwed;
   }
 
   taint(): void {
-    // Only where somebody else knows it.
+    // This matters only if other nodes know the actor.
     this.isOwed = this.next !== undefined;
   }
 
@@ -53,7 +53,7 @@ export class ReplicaName {
     }
   }
 
-  /** Throws `disk-full`, `overloaded` or `unavailable` where the disk does not take the name that is owed. */
+  /** Throws `disk-full`, `overloaded` or `unavailable` if the owed actor cannot be written to disk. */
   settle(): void {
     if (!this.isOwed || this.next === undefined) return;
     try {

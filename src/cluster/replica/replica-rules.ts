@@ -1,4 +1,4 @@
-/** What a replica refuses, and what it copies, as functions of their arguments alone. */
+/** Pure helpers of the replica: its errors, and the copying of records. */
 import { CorruptionError, HutchError } from "../../base/errors.ts";
 import { maxHlc } from "../../causality/lww.ts";
 import { newestDot } from "../../causality/provenance.ts";
@@ -45,7 +45,7 @@ export function changeNotHere(): HutchError {
   );
 }
 
-/** Damage is thrown, a mismatch is an answer. */
+/** Throws on corruption, but returns a mismatch. */
 export function recallStored(
   bytes: Uint8Array,
   request: WriteRequest,
@@ -59,7 +59,7 @@ export function recallStored(
   }
 }
 
-/** A record none of whose values points into storage. `own` belongs to us already. */
+/** Copies a record so that none of its values points into storage. `own` needs no copy. */
 export function ownedRecord(record: Record, own: Uint8Array): Record {
   const isOwned = record.every(({ values }) =>
     values.every(({ payload }) => payload.value === own),
@@ -75,9 +75,7 @@ export function ownedRecord(record: Record, own: Uint8Array): Record {
       }));
 }
 
-/**
- * A record holds all siblings of its key, and storage takes no more than one block of it: nothing has been written yet.
- */
+/** A record holds all siblings of its key and must fit in one storage block. This check runs before any write. */
 export function refuseOversized(
   recordBytes: number,
   rememberedBytes: number,
@@ -106,14 +104,14 @@ export function notHealedYet(): CorruptionError {
   );
 }
 
-/** What says for certain that nothing was done, and may be otherwise at another node. */
+/** Errors that guarantee that nothing was applied, and that another node may not have. */
 const REFUSALS: ReadonlySet<string> = new Set([
   "unavailable",
   "shutting-down",
   "overloaded",
   "disk-full",
   "clock-skew",
-  // Its own copy is damaged; the others are not.
+  // The local replica is corrupt, but the others are not.
   "data-corrupt",
   "not-owner",
 ]);

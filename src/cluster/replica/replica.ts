@@ -1,15 +1,15 @@
 /**
- * One node's copy of the keys it owns: the three verbs that everything else ends in.
+ * One node's replica of its keys. Every other operation ends in one of these three:
  *
- *   read    the stored record
- *   mint    a client's write gets its dot here, exactly once
- *   merge   somebody else's state joins ours; mints nothing
+ *   read    returns the stored record
+ *   mint    assigns a dot to a client's write, exactly once
+ *   merge   joins another node's state with the local one, and assigns no dot
  *
- * mint and merge read, decide and apply without an `await` in between. On one event loop that is the key lock: nobody
- * can see or change the key between `store.get` and `store.apply`. Ask `store.admit` before.
+ * `mint` and `merge` read, decide and apply without an `await` in between. On one event loop that is the key lock: no
+ * other task can see or change the key between `store.get` and `store.apply`. Call `store.admit` first.
  *
- * The counter of a dot is a tick of the node-wide HLC, so it is never used twice while this process lives. Across a
- * restart the clock's ceiling, stored in the batch of a write that passes it, keeps the next life above this one.
+ * The counter of a dot is a tick of the node-wide HLC, so this process never uses it twice. The clock's ceiling, which
+ * is stored in the batch of the write that passes it, keeps counters increasing across restarts.
  */
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
@@ -58,22 +58,22 @@ import {
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { type WriteDecision, type WriteSetting, decideWrite } from "./write-decision.ts";
 
-/** Scratch above this size is given back after use. */
+/** A scratch buffer above this size is released after use. */
 const SCRATCH_BYTES_MAX = 1024 * 1024;
-/** Siblings of one key that are worth a warning. */
+/** The number of siblings of one key at which a warning is logged. */
 const SIBLINGS_WARN = 10;
 
-/** The bytes that `WritePlan.addTo` was given, for keeps: scratch of that length is not used again. */
+/** Retains the bytes passed to `WritePlan.addTo`. An oversized scratch buffer is never reused, so it needs no copy. */
 export function keptState(encoded: Uint8Array): Uint8Array {
   return encoded.length > SCRATCH_BYTES_MAX ? encoded : encoded.slice();
 }
 
-/** What a merge comes to. */
+/** The result of a merge. */
 export interface JoinedState {
   readonly stored: StoreRead | undefined;
   /**
-   * `undefined` where the stored state knows everything. A view that the next call overwrites, unless it is
-   * `MergeOptions.encoded`.
+   * `undefined` if the stored state already covers the incoming one. Otherwise a view that the next call overwrites,
+   * unless it is `MergeOptions.encoded`.
    */
   readonly after: Uint8Array | undefined;
 }
@@ -81,33 +81,33 @@ export interface JoinedState {
 const ALONE: WritePlan = { actor: undefined, before: undefined };
 const PLAIN_MERGE: MergeOptions = {};
 
-/** What became of a `mint`. It may be kept: nothing in it points into storage. */
+/** The outcome of `mint`. It may be retained, because nothing in it points into storage. */
 export type MintOutcome =
   | {
-      /** `unchanged`: a command has read, and written nothing. */
+      /** `unchanged`: a command has only read. */
       readonly kind: "minted" | "replayed" | "unchanged";
       readonly answer: KeyAnswer;
-      /** Token of what the writer has seen. */
+      /** The causal context of the versions that the writer has seen. */
       readonly context: string;
       readonly record: Record;
-      /** For the other owners: the memory of the request's `Idempotency-Key`. */
+      /** The record of the request's `Idempotency-Key`, for the other replicas. */
       readonly side: SideEntry | undefined;
-      /** Settles when the write is durable, or the state that the result speaks of. */
+      /** Resolves when the write, or the state on which the result is based, is durable. */
       readonly durable: Promise<void> | undefined;
-      /** Of a command; empty for other writes. */
+      /** The result of a command; empty for other writes. */
       readonly result: Uint8Array;
     }
   | {
       readonly kind: "refused";
       readonly error: HutchError;
-      /** Settles when the state that the refusal speaks of is durable. */
+      /** Resolves when the state on which the refusal is based is durable. */
       readonly durable: Promise<void> | undefined;
     };
 
 export interface ReplicaLimits {
-  /** How far ahead of our clock a state from elsewhere may be. */
+  /** How far ahead of the local clock a remote state may be. */
   readonly driftMaxMs: number;
-  /** What was removed before that is known to all; `Infinity` for never. */
+  /** All replicas know of a removal that is older than this. `Infinity` for never. */
   readonly gcDelayMs: number;
 }
 
@@ -120,16 +120,16 @@ export class Replica {
     replayed: 0,
     refused: 0,
     conflictsDropped: 0,
-    /** PUTs that took the place of a value of which their writers did not say to have read it. */
+    /** PUTs that replaced a value which their writer did not claim to have read. */
     replacedUnread: 0,
   };
-  /** For what changes many records at once. */
+  /** For callers that change many records at once. */
   readonly writer: RecordWriter;
-  /** Under which it mints. */
+  /** The actor under which this replica assigns dots. */
   readonly name: ReplicaName;
-  /** Knows which absences are those of collected tombstones. */
+  /** Knows where an absent key may be a garbage-collected tombstone. */
   gate: MergeGate | undefined = undefined;
-  /** Is the key among what a damaged disk has lost and is not healed yet? Its copy here counts for nothing then. */
+  /** Is the key in a range that was lost to corruption and is not healed yet? Its local record is then ignored. */
   isLost: ((internalKey: Uint8Array) => boolean) | undefined = undefined;
   private readonly store: Store;
   private readonly answers: KeyAnswers;
@@ -137,7 +137,7 @@ export class Replica {
   private readonly logger: Logger;
   private readonly turnWork: TurnWork;
   private scratch = new ByteWriter(4096);
-  /** Settles with the last writes that were minted under the own name. */
+  /** Resolves when the latest writes under the replica's own actor are durable. */
   private minting: Promise<void> | undefined = undefined;
 
   constructor(
@@ -164,7 +164,7 @@ export class Replica {
   }
 
   /**
-   * Throws `bad-context`, `context-mismatch`, `data-corrupt`, `disk-full` and what else keeps a write from being tried.
+   * Throws `bad-context`, `context-mismatch`, `data-corrupt`, `disk-full` and other errors that prevent the attempt.
    */
   mint(
     place: KeyPlace,
@@ -205,7 +205,7 @@ export class Replica {
     return this.carryOut(place, request, decision, setting, retryKey, plan, stored);
   }
 
-  /** The command sees the state on which its write is decided: no `await` stands between. */
+  /** The command reads the same state that its write is applied to, because there is no `await` in between. */
   private mintCommand(
     place: KeyPlace,
     request: WriteRequest,
@@ -263,7 +263,7 @@ export class Replica {
     // A write may have taken several dots.
     this.clock.last = Math.max(this.clock.last, counter);
     const context = this.answers.tokens.encode(place.fingerprint, seen, seenHlc);
-    // An answer waits for the disk, so it must not point into storage; the new value is the request's own.
+    // The response waits for the sync, so it must not point into storage. The new value belongs to the request.
     const isOwned = request.kind === "patch" && stored !== undefined;
     const record = isOwned ? after : ownedRecord(after, request.value);
     const answer = this.answers.record(place, record, nowMs, conflictDropped);
@@ -283,7 +283,7 @@ export class Replica {
     return { kind: "minted", answer, context, record, side, durable, result: EMPTY_BYTES };
   }
 
-  /** What the disk takes back taints the name; one handler for all writes that end together. */
+  /** A rolled-back write taints the actor. All writes of one group commit share a handler. */
   private watchName(durable: Promise<void>): void {
     if (durable === this.minting) return;
     this.minting = durable;
@@ -313,7 +313,7 @@ export class Replica {
     return { kind: "replayed", answer, context, record, side, durable, result: EMPTY_BYTES };
   }
 
-  /** The answer is the value of now; the change has to be in it. */
+  /** The response is the current value, which must already include the update. */
   private replayChange(
     place: KeyPlace,
     { actor, counter }: RememberedWrite,
@@ -369,7 +369,7 @@ export class Replica {
     }
   }
 
-  /** While the disk was prepared, the key may have gone to others and been dropped here. */
+  /** While the format was being raised, the key may have moved to other nodes and been dropped here. */
   private async mergeLate(place: KeyPlace, incoming: Record, options: MergeOptions): Promise<void> {
     const { view } = this.writer.views;
     if (!view.holdersOf(place).includes(view.self)) throw notOwner(view, place);
@@ -377,9 +377,9 @@ export class Replica {
   }
 
   /**
-   * `merge` for callers that go on with the state: settles as soon as it is part of what is here, which for a suspect
-   * one is after the other owners have been asked. What is written here afterwards is behind it in the log, and so
-   * durable only after it.
+   * `merge` for callers that continue with the state. Resolves as soon as the state is applied locally, which for a
+   * suspect state is after the other replicas have been asked. Later local writes follow it in the write-ahead log, so
+   * they cannot be durable before it.
    */
   async mergeAhead(
     place: KeyPlace,
@@ -396,14 +396,14 @@ export class Replica {
     }
   }
 
-  /** Throws `suspect-state` for what the other owners have to be asked about. */
+  /** Throws `suspect-state` if the other replicas have to verify the state. */
   private mergeUnasked(
     place: KeyPlace,
     incoming: Record,
     options: MergeOptions,
   ): Promise<void> | undefined {
     const { stored, after } = this.join(place, incoming, options);
-    if (after === undefined) return this.store.whenDurable(stored!.sequence); // something is stored that is equal
+    if (after === undefined) return this.store.whenDurable(stored!.sequence); // an equal record is stored
     return this.writer.write(place, stored?.value, after, options.side);
   }
 
@@ -418,8 +418,8 @@ export class Replica {
   }
 
   /**
-   * What `merge` would store, for callers that store many records in one batch (`merge-many.ts`): without an `await`
-   * before that. Throws as `merge` does, and `suspect-state` where that would ask the other owners.
+   * Computes the record that `merge` would store, for callers that put many records in one batch (`merge-many.ts`) with
+   * no `await` in between. Throws as `merge` does, and `suspect-state` if `merge` would ask the other replicas.
    */
   join(place: KeyPlace, incoming: Record, options: MergeOptions): JoinedState {
     expectStorable(this.store, incoming);
@@ -442,13 +442,13 @@ export class Replica {
     return { stored, after: bytes };
   }
 
-  /** For the repair that brings it back, a copy that is lost here is absent. */
+  /** A healing merge treats a corrupt local record as absent. */
   private storedFor(place: KeyPlace, options: MergeOptions): StoreRead | undefined {
     if (options.isHealing !== true) return this.read(place);
     return attempt(CorruptionError, () => this.store.get(place.internalKey));
   }
 
-  /** Takes note of the timestamps of a state from elsewhere; throws `clock-skew`, and `bad-dot` from a peer. */
+  /** Advances the clock to the timestamps of a remote state. Throws `clock-skew`, or `bad-dot` for a peer's state. */
   witness(incoming: Record, isFromPeer: boolean): void {
     const greatest = newestTick(incoming);
     const { driftMaxMs } = this.limits;
@@ -460,8 +460,8 @@ export class Replica {
   }
 
   /**
-   * How long until our clock comes to all timestamps of the state by itself; 0 where it has. Throws `clock-skew` where
-   * it is too far ahead.
+   * The time until the local clock reaches all timestamps of the state, or 0 if it has. Throws `clock-skew` if the
+   * state is too far ahead.
    */
   msUntil(record: Record): number {
     const { driftMaxMs } = this.limits;
@@ -480,7 +480,7 @@ export class Replica {
     );
   }
 
-  /** Every dot of our actor was given out by this clock; one above it is somebody else's mistake. */
+  /** This clock assigned every dot of the local actor, so a dot above it is an error of the sender. */
   private checkNotFromFuture(incoming: Record, lastTick: number): void {
     const own = entryOf(incoming, this.name.actor);
     if (own === undefined || own.counterMax <= lastTick) return;
@@ -492,7 +492,7 @@ export class Replica {
     );
   }
 
-  /** Into scratch that the next call overwrites; the store reads it before `apply` returns. */
+  /** Encodes into a scratch buffer that the next call overwrites. The store reads it before `apply` returns. */
   private encode(record: Record): Uint8Array {
     if (this.scratch.buffer.length > SCRATCH_BYTES_MAX) this.scratch = new ByteWriter(4096);
     this.scratch.reset();
@@ -502,8 +502,8 @@ export class Replica {
 }
 
 /**
- * What is stored, for a write to go on from. A change keeps most of it: one copy of all costs less than one of each
- * piece.
+ * Decodes the stored record as the base of a write. A CRDT update keeps most of it, and one copy of the whole is
+ * cheaper than a copy of each piece.
  */
 function writtenOn({ kind }: WriteRequest, { value }: StoreRead): Record {
   return decodeStored(kind === "patch" ? value.slice() : value);

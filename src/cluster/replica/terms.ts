@@ -1,13 +1,14 @@
 /**
- * What this node has promised as an owner of strong keys: for each group the highest term, and to whom.
+ * The promises of this node as a replica of strong keys: for each group, the highest term and the node it was promised
+ * to.
  *
  *   system key `term/<group, 8 hex digits>`   u8 1 | term varint | node 8
- *   system key `term/silent`                  u8 1       it may have forgotten promises
+ *   system key `term/silent`                  u8 1       the node may have lost promises
  *
- * A promise never goes down, and nobody hears of one before it is on disk. A node that may have forgotten some is
- * silent until nobody counts any more what it said before, and has taken over what the other owners have promised since
- * (`strong/recall.ts`). What is asked for is kept in memory: what a full disk takes back was more than is on it, and is
- * read again.
+ * A promised term never decreases, and is durable before any other node learns of it. A node that may have lost
+ * promises stays silent until its earlier votes no longer count and it has adopted the promises of the other replicas
+ * (`strong/recall.ts`). Promises are cached in memory. After a rollback by a full disk the cached term is too high, so
+ * it is read again.
  */
 import { assert } from "../../base/assert.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
@@ -29,7 +30,7 @@ const FORMAT = 1;
 const SILENT = TERMS.key("silent");
 const SILENCE = new Uint8Array([FORMAT]);
 
-/** To whom, and up to which term. */
+/** The highest promised term, and the node it was promised to. */
 export const PROMISED = struct({ term: varint, node });
 export type Promised = ValueOf<typeof PROMISED>;
 export const NO_PROMISE: Promised = { term: 0, node: "00".repeat(8) };
@@ -39,19 +40,19 @@ export const GIVEN_PROMISE = struct({ group: u32, promised: PROMISED });
 type GivenPromise = ValueOf<typeof GIVEN_PROMISE>;
 
 export class Terms {
-  /** One for each group of which this node is an owner. */
+  /** One entry for each group of which this node is a replica. */
   private readonly known = new Map<number, Promised>();
   private readonly store: Store;
-  /** May have forgotten promises, and so says nothing. */
+  /** The node may have lost promises, so it does not vote. */
   isSilent: boolean;
 
   constructor(store: Store) {
     this.store = store;
-    // What cannot be read may have been there.
+    // If the marker is unreadable, assume that it is set.
     this.isSilent = attempt(CorruptionError, () => store.get(SILENT) !== undefined) ?? true;
   }
 
-  /** Throws `CorruptionError` where it is lost. */
+  /** Throws `CorruptionError` if the promise is lost. */
   of(group: number): Promised {
     let promised = this.known.get(group);
     if (promised !== undefined) return promised;
@@ -60,29 +61,29 @@ export class Terms {
     return promised;
   }
 
-  /** Waits for what `of` will look up; see `Store.whenCached`. */
+  /** Prefetches the entries that `of` will read; see `Store.whenCached`. */
   whenCached(groups: readonly number[]): Promise<void> | undefined {
     return this.store.whenAllCached(groups.flatMap((group) => this.keysOf(group) ?? []));
   }
 
-  /** What `of` will look up in the store. */
+  /** The keys that `of` will read from the store. */
   keysOf(group: number): Uint8Array[] | undefined {
     return this.known.has(group) ? undefined : [keyOf(group)];
   }
 
-  /** Counts from now on. `durable` is that of the batch. */
+  /** The promise takes effect at once, and is durable when the batch is. */
   promise(batch: WriteBatch, group: number, promised: Promised): void {
     assert(promised.term > this.of(group).term, "a promised term only increases");
     batch.put(keyOf(group), KEPT.encode(promised));
     this.known.set(group, promised);
   }
 
-  /** The disk has taken back what was promised last. */
+  /** The latest promise was rolled back. */
   takenBack(group: number): void {
     this.known.delete(group);
   }
 
-  /** What others have promised for groups that this node owns now, too. Settles when it is on disk. */
+  /** Adopts the promises of other replicas for groups that this node now replicates. Resolves when they are durable. */
   async takeOver(given: readonly GivenPromise[]): Promise<void> {
     const batch = new WriteBatch();
     for (const { group, promised } of given)
@@ -90,13 +91,13 @@ export class Terms {
     await this.write(batch);
   }
 
-  /** Settles when that is on disk. */
+  /** Resolves when the marker is durable. */
   async fallSilent(): Promise<void> {
     this.isSilent = true;
     await this.store.apply(new WriteBatch().put(SILENT, SILENCE));
   }
 
-  /** With all that others have promised meanwhile; settles when it is on disk. */
+  /** Ends the silence and adopts the promises that the other replicas made meanwhile. Resolves when that is durable. */
   async speakAgain(promises: ReadonlyMap<number, Promised>): Promise<void> {
     this.known.clear();
     const batch = new WriteBatch().delete(SILENT);
@@ -106,7 +107,7 @@ export class Terms {
     this.isSilent = false;
   }
 
-  /** With what is known already and may still be on its way. What the disk refuses was not promised. */
+  /** Also waits for cached promises that are not durable yet. A promise that the disk refuses is void. */
   private async write(batch: WriteBatch): Promise<void> {
     const { store } = this;
     try {

@@ -1,13 +1,13 @@
 /**
- * The wall clock, as far as it can be believed. TTLs and timestamps come from here.
+ * The wall clock, guarded against steps. TTLs and timestamps come from here.
  *
- * The monotonic clock and the sleep of the machine say how much time has really passed, so a step of the wall clock
- * shows:
+ * The monotonic clock plus the time that the machine was suspended gives the real elapsed time, which reveals a step of
+ * the wall clock:
  * - small differences are followed (NTP slewing, drift), never backwards;
  * - a step back is not followed: time goes on from where it was, at the monotonic clock's pace;
- * - a step forward by more than `STEP_MS_MAX` is not believed at once, or a wrong clock would expire everything that
- *   has a TTL. Writes are refused as `clock-skew` while it lasts. After `STEP_ACCEPTED_AFTER_MS` it is taken for true:
- *   the clock was wrong before, or the machine has slept and its system does not tell for how long.
+ * - a step forward by more than `STEP_MS_MAX` is not trusted at once, or a wrong clock would expire everything that has
+ *   a TTL. Writes are refused with `clock-skew` meanwhile. After `STEP_ACCEPTED_AFTER_MS` the step is accepted: either
+ *   the clock was wrong before, or the machine was suspended and its operating system does not report for how long.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -29,7 +29,7 @@ export class TrustedClock {
   /** Monotonic time at which the step was first seen; -1 for none. */
   private steppedAtMonoMs = -1;
 
-  /** @param onStep called once for each step that is not believed, when it is seen first */
+  /** @param onStep called once for each untrusted step, when it is first seen */
   constructor(clock: Clock, logger: Logger, onStep: () => void) {
     this.clock = clock;
     this.logger = logger;
@@ -49,7 +49,7 @@ export class TrustedClock {
     if (aheadMs > STEP_MS_MAX && !this.isStepAccepted(monoMs, aheadMs))
       return Math.floor(expectedMs);
     if (aheadMs <= STEP_MS_MAX) this.steppedAtMonoMs = -1;
-    // Slightly behind: wait for it where we are. Far behind: somebody set it back, go on by ourselves.
+    // If the wall clock is slightly behind, wait for it. If it is far behind, it was set back, so advance without it.
     if (aheadMs >= 0 || aheadMs < -STEP_MS_MAX)
       this.lastMs = Math.max(this.lastMs, wallMs, expectedMs);
     else this.lastMs = Math.max(this.lastMs, wallMs);
@@ -69,7 +69,7 @@ export class TrustedClock {
     return true;
   }
 
-  /** `nowMs` for somebody who is about to stamp a write; throws `clock-skew` while a step is not accepted. */
+  /** `nowMs` for the timestamp of a write. Throws `clock-skew` while a step is not accepted. */
   nowMsForWrite(): number {
     const nowMs = this.nowMs();
     if (this.steppedAtMonoMs !== -1)

@@ -1,17 +1,17 @@
 /**
- * What a write makes of a key's state, as one pure function.
+ * Applies a write to a key's state, as one pure function.
  *
  *   before --(drop what the write's context covers, and know it for superseded)--> kept --(append the new dot)--> after
  *
  * The context is:
- *   lww bucket, command    all that the minter holds; the client's own context only moves the clock
- *   a client context       exactly that, whether the minter holds it or not: its seal says that somebody here has shown
- *                          it
- *   a delete without one   all that the minter holds
- *   a put without one      all that the minter holds, or nothing where the bucket says `blindPut: "sibling"`
+ *   lww bucket, command    all versions on the coordinator; the client's own context only moves the clock
+ *   a client context       exactly that, even if the coordinator lacks those versions: the signature proves that a node
+ *                          of this cluster issued it
+ *   a delete without one   all versions on the coordinator
+ *   a put without one      all versions on the coordinator, or none if the bucket says `blindPut: "sibling"`
  *
- * Where it replaces counts, a memo of them stands beside it (`causality/memos.ts`). Changes of values that merge by
- * themselves are decided in `change-decision.ts`.
+ * A write that replaces counters stores a memo of them (`causality/memos.ts`). CRDT updates are decided in
+ * `change-decision.ts`.
  */
 import type { Actor } from "../../causality/actor.ts";
 import { boundEntries } from "../../causality/bound-entries.ts";
@@ -43,20 +43,20 @@ export interface WriteSetting {
   /** The new dot's counter; above all that `before` knows of `actor`. */
   readonly counter: number;
   readonly nowMs: number;
-  /** The hybrid clock before which removals are known everywhere; 0 where that is never sure. */
+  /** Removals before this hybrid timestamp are known to all replicas. 0 if that is never certain. */
   readonly settledHlc: number;
 }
 
 export interface WriteDecision {
   readonly after: Record;
-  /** Of the newest dot. */
+  /** The counter of the newest dot. */
   readonly counter: number;
-  /** What the client has seen now: what its context covered plus this write, nothing else. */
+  /** The client's new causal context: its old context plus this write, and nothing else. */
   readonly seen: CausalContext;
   readonly seenHlc: number;
-  /** Concurrent values that were given up for this write, by a lww bucket or by a writer who had read none of them. */
+  /** Concurrent values that this write dropped, under last write wins or because it was a blind write. */
   readonly conflictDropped: number;
-  /** It took the place of a value of which its writer did not say to have read it. */
+  /** The write replaced a value that its writer did not claim to have read. */
   readonly isUnread: boolean;
 }
 
@@ -71,8 +71,8 @@ export function decideWrite(
 }
 
 /**
- * Nearly every write: without a context, and on nothing, or on one whole value of the same actor that it replaces. What
- * comes of it is the new value alone.
+ * The common case: a write without a context, either to an absent key or over one plain value of the same actor. The
+ * result is the new value alone.
  */
 function isOnlyOwn(
   before: Record,
@@ -87,7 +87,7 @@ function isOnlyOwn(
   return kind === "delete" || properties.conflicts === "lww" || properties.blindPut === "supersede";
 }
 
-/** `decideAny`, without its detours. */
+/** The fast path of `decideAny`. */
 function replaceOwn(before: Record, request: WriteRequest, setting: WriteSetting): WriteDecision {
   const { actor, counter, nowMs } = setting;
   const hlc = Math.max(counter, maxHlc(before) + 1);
@@ -102,7 +102,7 @@ function replaceOwn(before: Record, request: WriteRequest, setting: WriteSetting
   };
 }
 
-/** What a write makes of any state. */
+/** The general case. */
 export function decideAny(
   before: Record,
   request: WriteRequest,
@@ -145,7 +145,7 @@ function supersededBy(
   return EMPTY_CONTEXT;
 }
 
-/** The value that a write stores, with the instant of its end. */
+/** The value that a write stores, with its expiry time. */
 export function payloadOf(
   before: Record,
   superseded: CausalContext,
@@ -196,13 +196,13 @@ function keptExpiry(before: Record, superseded: CausalContext, nowMs: number): n
   return replaced?.payload.expiresAtMs;
 }
 
-/** A token has this many single dots at most; with more the vector claims what lies between. */
+/** The maximum number of single dots in a context. Beyond it, the version vector also covers the gaps between them. */
 const SINGLE_DOTS_MAX = 32;
 
 /**
- * Every value of `actor` was minted here. So where the writer had seen all of them the vector goes on; otherwise the
- * new dot stands alone: what lies between may have been replaced by somebody of whom the writer knows nothing, and its
- * next write, on the other side of a partition, must not hide it there.
+ * This node assigned every dot of `actor`. If the writer had seen all of them, the version vector advances. Otherwise
+ * the new dot is listed separately: a version in the gap may have been replaced by a write that the writer does not
+ * know, and the writer's next write, across a network partition, must not hide that version there.
  */
 function seenAfter(
   seen: CausalContext,
@@ -218,7 +218,7 @@ function seenAfter(
   return isAlone && isFull ? withVector(seen, actor, counter) : withDot(seen, actor, counter);
 }
 
-/** Replaces what is there where siblings are kept, and neither context nor condition says that its writer knew. */
+/** A PUT that replaces values in a siblings bucket, with no context or condition to show that the writer saw them. */
 function isBlindPut({ kind, condition }: WriteRequest, { properties, context }: WriteSetting) {
   if (kind !== "put" || context !== undefined || condition.kind !== "none") return false;
   return properties.conflicts === "siblings" && properties.blindPut === "supersede";
@@ -231,8 +231,8 @@ function hasValue(record: Record, nowMs: number): boolean {
 }
 
 /**
- * Values that the writer had not seen, or, where it sent no context, all but the newest. Where siblings are kept only a
- * blind PUT gives any up.
+ * Counts the values that the writer had not seen or, without a context, all but the newest. In a siblings bucket only a
+ * blind PUT drops any.
  */
 function conflictsDropped(
   before: Record,

@@ -1,10 +1,10 @@
 /**
- * Has a key been written since it was read? One counter for each of 65,536 slots, a key's slot from its fingerprint;
- * every write of a key moves its slot's counter on, in the same turn in which the write becomes visible.
+ * Detects whether a key has been written since it was read. Each of 65,536 slots has a counter, and a key's fingerprint
+ * selects its slot. Every write increments the counter in the turn in which it becomes visible.
  *
- *   freshness = counter x 65,536 + slot, an exact integer: what a reader keeps and asks about later
+ *   freshness = counter x 65,536 + slot, an exact integer: a reader keeps it and checks it later
  *
- * Two keys of one slot only cost each other a look into the store. There is no entry per key, so nothing grows.
+ * A collision of two keys only costs an extra read from the store. There is no entry per key, so memory is constant.
  */
 const SLOTS = 65_536;
 
@@ -27,7 +27,7 @@ export class WriteStamps {
     this.counters[fingerprint & (SLOTS - 1)]!++;
   }
 
-  /** Something changed that answers of many keys depend on. */
+  /** Invalidates all keys, after a change that affects the responses for many of them. */
   allWritten(): void {
     for (let slot = 0; slot < SLOTS; slot++) this.counters[slot]!++;
   }

@@ -1,15 +1,15 @@
 /**
- * An owner's part in the collection of deletions: it says whether it holds the very same state, and forgets it when all
- * do.
+ * A replica's part in tombstone garbage collection: it reports whether it holds exactly the same state, and drops the
+ * state when all replicas do.
  *
- * What an answer promises:
- *   equal   the state is on disk, so that no crash can make this owner one that has missed the deletion
- *   gone    nothing is held, and the floor is at or above the deletion, on disk: a state that the deletion had
+ * The verdicts guarantee:
+ *   equal   the state is durable, so no crash can make this replica miss the tombstone
+ *   gone    the key is absent, and the durable GC floor is at or above the tombstone, so a state that the tombstone
  *           superseded is suspect here
  *
- * The clock of every owner has a say: a state counts only when it is long enough dead by each of them, so one clock
- * that runs ahead collects nothing. A hint for the key forbids, because its state would be joined with one that has
- * forgotten.
+ * Every replica checks by its own clock that the state has been dead for long enough, so one fast clock cannot cause a
+ * collection. A hint for the key blocks collection, because it would later be merged into a replica without the
+ * tombstone.
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { CorruptionError, HutchError } from "../../base/errors.ts";
@@ -37,7 +37,7 @@ interface PlacedItem extends CollectItem {
   readonly place: KeyPlace;
 }
 
-/** Another cluster may still have what was deleted. */
+/** Another cluster may still have the deleted value. */
 export const isLinked = ({ bucket }: KeyPlace): boolean => bucket.properties.links.length > 0;
 
 export class CollectAnswers {
@@ -59,7 +59,7 @@ export class CollectAnswers {
     return collectVerdicts(request.items.length).encode(await this.verdicts(request));
   }
 
-  /** One for each item, in order; settles when what it says is on disk. */
+  /** One verdict for each item, in order. Resolves when the state behind the verdicts is durable. */
   async verdicts(request: CollectRequest): Promise<CollectVerdict[]> {
     const keys = request.items.flatMap(({ internalKey }) => [
       internalKey,
@@ -69,7 +69,7 @@ export class CollectAnswers {
     if (fetching !== undefined) await fetching;
     const { view, id } = this.node;
     const items = request.items.map((item) => this.placed(item, request.partition));
-    // A collector that does not know of the newest layout does not know all owners.
+    // A collector that does not know the newest layout does not know all replicas.
     if (!view.isServing(id) || view.layout.version > request.layoutVersion)
       return items.map(() => "later");
     const isAboutLinked = request.step.endsWith("-linked");
@@ -110,7 +110,7 @@ export class CollectAnswers {
     isAboutLinked: boolean,
   ): CollectVerdict {
     const { node, facts } = this;
-    // The collector may not know yet that the bucket is linked, or not any more.
+    // The collector may not know yet that the bucket was linked or unlinked.
     if (isLinked(item.place) !== isAboutLinked) return "later";
     if (!node.isOwner(item.place) || node.hints.read(item.internalKey) !== undefined)
       return "later";
@@ -125,7 +125,7 @@ export class CollectAnswers {
     return mayCollect(stored.value, node.nowMs() - node.config.gcDelayMs) ? "equal" : "later";
   }
 
-  /** All in one batch with the floor; no `await` between reading and dropping. */
+  /** Drops the records and raises the floor in one batch, with no `await` between reading and dropping. */
   private async drop(
     partition: number,
     items: readonly PlacedItem[],
@@ -156,7 +156,7 @@ export class CollectAnswers {
     return verdicts;
   }
 
-  /** The deletions of linked clusters count as this cluster's own: they were made in the same live bucket. */
+  /** Tombstones from linked clusters count as this cluster's own, because they were written to the same live bucket. */
   private noteFloor(floors: Map<string, Floors>, item: PlacedItem, stored: Uint8Array): void {
     if (isChunkKey(item.internalKey)) return;
     const [last] = newestFirst(decodeStored(stored));

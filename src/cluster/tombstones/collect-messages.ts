@@ -1,11 +1,11 @@
 /**
- * Topic `collect`: what a collector asks the owners of a partition, and their verdicts.
+ * Topic `collect`: the requests of a tombstone collector to the replicas of a partition, and their verdicts.
  *
- *   step `compare`   is this exactly what you hold?       `drop`   then forget it, if it still is
- *   `...-linked`     the same of a bucket that other clusters have, too: you have held it for long (`quiet-mark.ts`)
+ *   step `compare`   does the replica hold exactly this state?       `drop`   remove it, if it is unchanged
+ *   `...-linked`     the same for a linked bucket, where the replica must have held it for long (`quiet-mark.ts`)
  *
- *   verdict   equal   the very same state, on disk, and long enough dead by my clock too
- *             gone    nothing is here, and no state that the deletion had superseded can come here unnoticed
+ *   verdict   equal   exactly this state is durable, and has been dead for long enough by the replica's clock
+ *             gone    the key is absent, and no state that the tombstone superseded can return unnoticed
  *             other   another state, or none
  *             later   not now
  */
@@ -23,17 +23,17 @@ import {
 } from "../../base/message-table.ts";
 
 const VERSION = 1;
-/** Keys of one message; few enough that looking all of them up does not hold up the loop. */
+/** Keys in one message: few enough that reading them all does not block the event loop. */
 export const COLLECT_KEYS_MAX = 256;
 
-/** Frozen: positions travel; append only. */
+/** Frozen: the indexes are part of the wire format. Append only. */
 const STEPS = ["compare", "drop", "compare-linked", "drop-linked"] as const;
 const VERDICTS = ["equal", "gone", "other", "later"] as const;
 
 export type CollectStep = (typeof STEPS)[number];
 export type CollectVerdict = (typeof VERDICTS)[number];
 
-/** A state, as owners are asked about it. */
+/** Identifies a state in a request to the replicas. */
 export const COLLECT_ITEM = struct({
   internalKey: bytes,
   /** `newestDot` of its record. */
@@ -53,6 +53,6 @@ const REQUEST = struct({
 export type CollectRequest = ValueOf<typeof REQUEST>;
 export const COLLECT: Message<CollectRequest> = message(REQUEST, VERSION);
 
-/** @param count of the items that were asked about */
+/** @param count the number of items in the request */
 export const collectVerdicts = (count: number): Message<readonly CollectVerdict[]> =>
   message(answers(choice(VERDICTS, "verdict"), count), VERSION);

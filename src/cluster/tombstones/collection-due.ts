@@ -1,7 +1,7 @@
 /**
- * When something in each partition may be collected, as far as is known without looking: every change of a record
- * tells, and a sweep tells what it has left. 0, where nobody has looked yet, is due at once; Infinity is nothing to do.
- * One number for each partition, in memory alone.
+ * The earliest known time at which each partition has something to garbage-collect. Every record change updates it, and
+ * a sweep reports the records that it leaves. 0 means not scanned yet, and is due at once; Infinity means nothing to
+ * do. There is one number per partition, in memory only.
  */
 import { deathOf } from "../../causality/retention.ts";
 import type { RecordObserver } from "../replica/record-writer.ts";
@@ -24,12 +24,12 @@ export class CollectionDue implements RecordObserver {
     if (dueMs < this.due[partition]!) this.due[partition] = dueMs;
   }
 
-  /** A sweep begins, and will note what it leaves. */
+  /** Starts a sweep, which will report the records that it leaves. */
   begin(partition: number): void {
     this.due[partition] = Infinity;
   }
 
-  /** A record of which the last value died then. */
+  /** Notes a record whose last value was deleted or expires at `diedAtMs`. */
   noteDeath(partition: number, diedAtMs: number): void {
     this.note(partition, diedAtMs + this.gcDelayMs);
   }
@@ -38,7 +38,7 @@ export class CollectionDue implements RecordObserver {
     this.noteDeath(partition, diedAtMs);
   }
 
-  /** A change that is taken back does no harm: too early a sweep finds nothing. */
+  /** A rolled-back change is harmless, because an early sweep finds nothing. */
   changing(
     _batch: unknown,
     partition: number,

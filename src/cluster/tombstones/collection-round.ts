@@ -1,4 +1,6 @@
-/** The two phases for some records of one partition that have the same owners (`tombstone-collector.ts`). */
+/**
+ * The two phases of garbage collection for records of one partition with the same replicas (`tombstone-collector.ts`).
+ */
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { CollectAnswers } from "./collect-answers.ts";
@@ -13,14 +15,14 @@ import type { DeadGroup, DeadRecord } from "./collection-scan.ts";
 import { hear } from "../peers/topics.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
-/** States that are sent to one owner at once. */
+/** States that are sent to one replica at once. */
 const SENDS_AT_ONCE_MAX = 32;
 
-/** The clusters that a bucket is linked to, as the collection of its deletions meets them (`links/links.ts`). */
+/** The linked clusters of a bucket, as tombstone garbage collection sees them (`links/links.ts`). */
 export interface OtherClusters {
   /**
-   * Those of the records that each of them is done with: all its owners have had exactly this for long, or have let go
-   * of it. None where one of them does not say so.
+   * The records that every linked cluster has released: all its replicas have held exactly this state for long, or have
+   * dropped it. Empty if one of the clusters does not confirm.
    */
   doneWith(bucket: string, records: readonly DeadRecord[]): Promise<readonly DeadRecord[]>;
 }
@@ -35,7 +37,7 @@ export class CollectionRound {
   private readonly linkedBucket: string | undefined;
   private readonly elsewhere: OtherClusters | undefined;
 
-  /** @param elsewhere asked before anything of a linked bucket is forgotten */
+  /** @param elsewhere consulted before a record of a linked bucket is dropped */
   constructor(
     node: LocalNode,
     own: CollectAnswers,
@@ -54,7 +56,7 @@ export class CollectionRound {
     this.elsewhere = elsewhere;
   }
 
-  /** How many are gone from all their owners. */
+  /** Returns the number of records that were dropped from all their replicas. */
   async collect(records: readonly DeadRecord[]): Promise<number> {
     const { id, view } = this.node;
     if (!this.isOwner || !this.others.every((node) => view.isServing(node))) return 0;
@@ -67,13 +69,13 @@ export class CollectionRound {
     return gone.filter((verdict) => verdict === "gone").length;
   }
 
-  /** None where nobody can ask the other clusters. */
+  /** Returns no records if the other clusters cannot be consulted. */
   private async freeElsewhere(records: readonly DeadRecord[]): Promise<readonly DeadRecord[]> {
     if (this.linkedBucket === undefined || records.length === 0) return records;
     return (await this.elsewhere?.doneWith(this.linkedBucket, records)) ?? [];
   }
 
-  /** For another cluster: do all owners have it, and have had it for long, or have they let go of it? */
+  /** For another cluster: has every replica either held the state for long or dropped it? */
   async isDoneWith(items: readonly CollectItem[]): Promise<readonly boolean[]> {
     const { id, view } = this.node;
     const owners = this.isOwner ? [id, ...this.others] : this.others;
@@ -82,7 +84,7 @@ export class CollectionRound {
     return items.map((_, i) => areAgreed(answers, i));
   }
 
-  /** Those of which every other owner says `equal` or `gone`. */
+  /** The records for which every other replica responds `equal` or `gone`. */
   private async keepAgreed(
     records: readonly DeadRecord[],
     ask: (node: NodeId, records: readonly DeadRecord[]) => Promise<readonly CollectVerdict[]>,
@@ -92,7 +94,7 @@ export class CollectionRound {
     return records.filter((_, i) => areAgreed(answers, i));
   }
 
-  /** Phase 1 at one owner: what it does not have it gets, once. */
+  /** Phase 1 at one replica. Records that it lacks are sent to it once, and compared again. */
   private async ensure(
     node: NodeId,
     records: readonly DeadRecord[],
@@ -106,7 +108,7 @@ export class CollectionRound {
     return verdicts.map((verdict) => (verdict === "other" ? again[at++]! : verdict));
   }
 
-  /** What does not arrive shows in the next answer. */
+  /** Failures are ignored, because the next comparison reveals them. */
   private async send(node: NodeId, records: readonly DeadRecord[]): Promise<void> {
     for (let at = 0; at < records.length; at += SENDS_AT_ONCE_MAX)
       await Promise.allSettled(
@@ -136,7 +138,7 @@ export class CollectionRound {
   }
 }
 
-/** @param at of the record in each answer */
+/** @param at the index of the record in each response */
 function areAgreed(answers: readonly (readonly CollectVerdict[])[], at: number): boolean {
   return answers.every((verdicts) => verdicts[at] === "equal" || verdicts[at] === "gone");
 }

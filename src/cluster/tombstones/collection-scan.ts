@@ -1,7 +1,7 @@
 /**
- * One slice of a sweep: what in a piece of a partition has been dead for long enough, as copies that live on after the
- * slice. The scan reads only blocks whose summaries say that something in them is due. It can therefore meet a dead
- * record whose newer version lies in a skipped block, so a point read confirms each one.
+ * One slice of a sweep: copies of the records in a range of a partition that have been dead for long enough. The scan
+ * reads only blocks whose summaries say that something in them is due. It can therefore meet a dead record whose newer
+ * version lies in a skipped block, so a point read confirms each one.
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { newestDot } from "../../causality/provenance.ts";
@@ -15,7 +15,7 @@ import { decodeStored } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { CollectionDue } from "./collection-due.ts";
 
-/** Entries that one slice looks at: about a millisecond. */
+/** Entries scanned in one slice: about a millisecond. */
 const SLICE_ENTRIES = 1024;
 const SLICE_BYTES = 1024 * 1024;
 
@@ -23,11 +23,11 @@ export interface DeadRecord extends CollectItem {
   readonly record: Uint8Array;
 }
 
-/** Records whose buckets have the same owners. */
+/** Records whose buckets have the same replicas. */
 export interface DeadGroup {
-  /** Copies that the buckets want. */
+  /** The replication factor of the buckets. */
   readonly n: ReplicaCount;
-  /** The one bucket, where other clusters have it, too. */
+  /** The name of the bucket, if it is linked. Such a group has only one bucket. */
   readonly linkedBucket: string | undefined;
   readonly records: DeadRecord[];
 }
@@ -35,15 +35,15 @@ export interface DeadGroup {
 export interface DeadPage {
   /** At most `COLLECT_KEYS_MAX` records in all. */
   readonly groups: readonly DeadGroup[];
-  /** Where to go on, `undefined` at the end of the partition. */
+  /** The key at which to resume, or `undefined` at the end of the partition. */
   readonly next: Uint8Array | undefined;
-  /** Read. */
+  /** The bytes that were read. */
   readonly bytes: number;
 }
 
 /**
- * Tells `due` of every record that is dead, or will be, and not for long enough. Rejects with `CorruptionError`, also
- * where some of the piece is lost.
+ * Reports to `due` every record that is dead or will expire, but cannot be collected yet. Rejects with
+ * `CorruptionError`, also if part of the range is lost.
  */
 export async function readDead(
   node: LocalNode,

@@ -1,11 +1,11 @@
 /**
- * Topic `held`: what the owners of a key know of entries that are suspect somewhere.
+ * Topic `held`: asks the replicas of a key about entries that are suspect on some node.
  *
- *   ask       -> what is known here of each entry, in order
- *   accept    -> nothing but a version: an operator says that the record is to be merged
+ *   ask       -> the replica's knowledge of each entry, in order
+ *   accept    -> only a version byte; an operator has ordered that the record be merged
  *
- *   knowledge   lists        every one of these values is here
- *               lacks        at least one of them is unknown here
+ *   knowledge   lists        the replica has all of these values
+ *               lacks        at least one of them is unknown to it
  *               superseded   all are known, and at least one has been replaced or deleted
  */
 import { type Actor, readActor, writeActor } from "../../causality/actor.ts";
@@ -28,11 +28,11 @@ import {
 } from "../../base/message-table.ts";
 
 const VERSION = 1;
-/** Of one question; a state with more is asked about in part, and the rest waits. */
+/** The maximum in one request. The remaining entries of a larger state wait. */
 const ENTRIES_MAX = 4096;
 const COUNTERS_MAX = 65_536;
 
-/** Frozen: positions travel; append only. */
+/** Frozen: the indexes are part of the wire format. Append only. */
 const KNOWLEDGE = ["lists", "lacks", "superseded"] as const;
 export type Knowledge = (typeof KNOWLEDGE)[number];
 
@@ -56,20 +56,20 @@ export const ACCEPTED: Message<object> = message(struct({}), VERSION);
 
 const answerFields = (count: number) =>
   struct({
-    /** What the owner says of absences counts. */
+    /** The replica is serving, so an absent value on it is evidence. */
     isServing: flag,
-    /** 0 where it is no owner. */
+    /** 0 if the node is not a replica. */
     ownedSince: varint,
     gcFloor: varint,
     /** One for each entry, in order. */
     knowledge: answers(choice(KNOWLEDGE, "knowledge"), count),
   });
 export type HeldAnswer = ValueOf<ReturnType<typeof answerFields>>;
-/** @param count of the entries that were asked about */
+/** @param count the number of entries in the request */
 export const heldAnswer = (count: number): Message<HeldAnswer> =>
   message(answerFields(count), VERSION);
 
-/** What an owner that holds `record` says of `entry`. */
+/** The knowledge of `entry` on a replica that holds `record`. */
 export function knowledgeOf(record: Record, { actor: by, counters }: AskedEntry): Knowledge {
   const own = entryOf(record, by);
   const known = own?.counterMax ?? 0;

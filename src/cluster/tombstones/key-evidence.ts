@@ -1,4 +1,4 @@
-/** What the owners of a key know of some of its values: asks them, and answers for this node (`held-messages.ts`). */
+/** Asks the replicas of a key about some of its values, and responds for this node (`held-messages.ts`). */
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import type { Message } from "../../base/message-table.ts";
 import type { Record } from "../../causality/record.ts";
@@ -27,7 +27,7 @@ export class KeyEvidence {
     this.facts = facts;
   }
 
-  /** Of the owners that answer, this node included where it is one. Their floors are learned on the way. */
+  /** The responses of the replicas, including this node if it is one. Also learns their GC floors. */
   async ask(place: KeyPlace, entries: readonly AskedEntry[]): Promise<readonly HeldAnswer[]> {
     const { internalKey, partition } = place;
     const body = HELD.encode({ kind: "ask", internalKey, entries });
@@ -49,7 +49,7 @@ export class KeyEvidence {
     return view.isServing(node) ? this.hear(node, body, heldAnswer(entries.length)) : undefined;
   }
 
-  /** One question of topic `held`. */
+  /** Sends one request of topic `held`. */
   hear<Answer>(
     node: NodeId,
     body: Uint8Array,
@@ -59,7 +59,7 @@ export class KeyEvidence {
     return hear(peers, node, { topic: "held", body }, answer, CALL_TIMEOUT_MS, "repair");
   }
 
-  /** What this node answers. */
+  /** This node's response. */
   here(place: KeyPlace, entries: readonly AskedEntry[]): HeldAnswer {
     const { facts } = this;
     const { id, view } = this.node;
@@ -74,9 +74,9 @@ export class KeyEvidence {
   }
 
   /**
-   * Its values are views, until the next `await`.
+   * The record's values are views that are valid until the next `await`.
    *
-   * @param isHealing what is damaged here counts as absent
+   * @param isHealing a corrupt local record counts as absent
    */
   recordOf({ internalKey }: KeyPlace, isHealing = false): Record {
     const read = (): Record => {

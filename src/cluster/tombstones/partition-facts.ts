@@ -1,17 +1,16 @@
 /**
- * What a node has to remember of each partition so that deletions stay deleted (provenance).
+ * The per-partition metadata that keeps deleted keys from being resurrected (provenance).
  *
- *   gcFloor      no deletion that was collected here, or anywhere that we have heard of, knew of a newer dot than this
- *   ownedSince   since when this node has held the partition without having forgotten anything, and in the same place
- *   rank         that place: 0 for the first owner. A bucket with n copies has those below n, so a node that moves up
- *                may own keys that it did not before
+ *   gcFloor      no tombstone known to be garbage-collected, here or elsewhere, covered a newer dot than this
+ *   ownedSince   the time since which this node has held the partition without data loss, and at the same rank
+ *   rank         the position in the preference list, from 0. Replication factor n uses the ranks below n, so a node
+ *                that moves up may become a replica of more keys
  *
  * Invariants:
- * - The batch that drops a deletion carries a floor at or above it, so after any crash either both are there or
- *   neither.
- * - gcFloor never falls. Copies of it join by maximum, so nodes may tell each other in any order.
- * - What is lost with a damaged table is replaced by the careful assumption: the floor is as high as any can be, and
- *   the partition is ours since now. That costs questions about old data.
+ * - The batch that drops a tombstone also stores a floor at or above it, so the two are atomic across a crash.
+ * - gcFloor never decreases. Floors merge by maximum, so nodes may exchange them in any order.
+ * - An entry that is lost with a corrupt SSTable is replaced by the conservative assumption: the floor is the highest
+ *   possible, and the partition is owned since now. The cost is extra verification of old data.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { attempt } from "../../base/errors.ts";
@@ -33,7 +32,7 @@ const ENTRY_BYTES = 1 + FIELDS.bytesMin;
 /** The highest floor that the floors of the buckets account for. Older versions raise floors and leave this entry. */
 export const ACCOUNTED = new OwnTable("floors-accounted");
 const ACCOUNTED_ENTRY: Message<number> = message(u64, 1);
-/** Nowhere: no bucket has so many copies. */
+/** Not a replica: no bucket has so high a replication factor. */
 export const NO_RANK = 255;
 
 export class PartitionFacts {
@@ -41,7 +40,7 @@ export class PartitionFacts {
   private readonly gcFloors: Float64Array;
   private readonly ownedSinces: Float64Array;
   private readonly ranks: Uint8Array;
-  /** Partitions whose entry on disk may be behind. */
+  /** Partitions whose entry on disk may be stale. */
   private readonly dirty = new Set<number>();
   private highestFloor = 0;
   private saving: Promise<void> | undefined;
@@ -56,7 +55,7 @@ export class PartitionFacts {
     this.accountForFloors();
   }
 
-  /** A collection that no floor of a bucket tells of, after an upgrade or damage, may have been in any bucket. */
+  /** After an upgrade or corruption, a collection that no bucket's floor accounts for may have been in any bucket. */
   private accountForFloors(): void {
     const { store, floors, buckets, logger } = this.node;
     let accounted = 0;
@@ -74,8 +73,8 @@ export class PartitionFacts {
   }
 
   /**
-   * A timestamp at or above every dot that any node has given out by then: clocks are apart by no more than the drift
-   * that is allowed.
+   * A timestamp at or above every dot that any node has assigned by then, since clocks differ by at most the allowed
+   * drift.
    */
   private hlcAt(afterMs: number): number {
     const { clock, config } = this.node;
@@ -83,8 +82,8 @@ export class PartitionFacts {
   }
 
   /**
-   * The highest that the floor of any partition can be: a deletion is older than gc-delay by every owner's clock before
-   * it is collected, and so are its dots.
+   * The highest possible floor of any partition. A tombstone and its dots are older than gc-delay by every replica's
+   * clock before it is collected.
    */
   private get floorMax(): number {
     return this.hlcAt(-this.node.config.gcDelayMs);
@@ -98,13 +97,13 @@ export class PartitionFacts {
       if (partition < this.ranks.length)
         (this.loadOne(partition, value) ? found : unreadable).add(partition);
     });
-    // Of the partitions that were not found some may have had an entry.
+    // Some of the partitions that were not found may have had an entry.
     const all = [...this.gcFloors.keys()];
     const lost = isWhole ? [...unreadable] : all.filter((partition) => !found.has(partition));
     if (lost.length > 0) this.assumeTheWorst(lost);
   }
 
-  /** False for an entry that cannot be read, or is of a later version: it says nothing of the others. */
+  /** Returns false for an entry that is unreadable or of a later version. The other entries are unaffected. */
   private loadOne(partition: number, value: Uint8Array): boolean {
     if (value.length !== ENTRY_BYTES || value[0] !== VERSION) return false;
     const { gcFloor, ownedSince, rank } = ENTRY.decode(value);
@@ -128,21 +127,23 @@ export class PartitionFacts {
     return this.gcFloors[partition]!;
   }
 
-  /** 0 where the partition is not ours. */
+  /** 0 if this node does not hold the partition. */
   ownedSinceOf(partition: number): number {
     return this.ownedSinces[partition]!;
   }
 
   /**
-   * For the batch that drops deletions whose newest dot is `newest`. The entry is put even where the floor was higher
-   * before: what raised it may yet be taken back by the disk, and each batch has to stand by itself.
+   * Adds the floor to a batch that drops tombstones whose newest dot is `newest`. The entry is written even if the
+   * floor was already higher, because the batch that raised it may still be rolled back.
    */
   raiseIn(batch: WriteBatch, partition: number, newest: number): void {
     this.gcFloors[partition] = Math.max(this.gcFloors[partition]!, newest);
     this.put(batch, partition);
   }
 
-  /** What another node told. A floor above `floorMax` would make fresh writes suspect, and cannot be true. */
+  /**
+   * Adopts another node's floor, capped at `floorMax`: a higher one cannot be true, and would make new writes suspect.
+   */
   learnFloor(partition: number, gcFloor: number): void {
     const known = this.gcFloors[partition];
     const floor = Math.min(gcFloor, this.floorMax);
@@ -154,8 +155,8 @@ export class PartitionFacts {
   }
 
   /**
-   * After every change of who owns what: `rankOf` is this node's best place in any active layout, `NO_RANK` for none.
-   * Settles when it is on disk.
+   * Call this after every layout change. `rankOf` is this node's best rank in any active layout, or `NO_RANK`. Resolves
+   * when the ranks are durable.
    */
   setRanks(rankOf: (partition: number) => number): Promise<void> {
     const now = this.hlcAt(0);
@@ -169,8 +170,8 @@ export class PartitionFacts {
   }
 
   /**
-   * This node may have forgotten some of what it held of them; of all its partitions where none are named. `saved`
-   * writes it.
+   * Records that this node may have lost data of these partitions, or of all its partitions if none are given. `saved`
+   * makes it durable.
    */
   resetOwnedSince(partitions?: Iterable<number>): void {
     const now = this.hlcAt(0);
@@ -178,7 +179,7 @@ export class PartitionFacts {
       if (this.ranks[partition] !== NO_RANK) this.setSince(partition, now);
   }
 
-  /** Everything anew: what was on disk went with a damaged table. */
+  /** Rewrites all entries after they were lost with a corrupt SSTable. */
   rewrite(): Promise<void> {
     for (let partition = 0; partition < this.ranks.length; partition++)
       if (this.gcFloors[partition] !== 0 || this.ranks[partition] !== NO_RANK)
@@ -191,10 +192,7 @@ export class PartitionFacts {
     this.dirty.add(partition);
   }
 
-  /**
-   * Settles when all that is known is on disk; rejects where the disk does not take it, and then the next call tries
-   * again.
-   */
+  /** Resolves when all facts are durable. Rejects if the write fails, and the next call retries it. */
   async saved(): Promise<void> {
     while (this.saving !== undefined || this.dirty.size > 0) {
       this.saving ??= this.save().finally(() => (this.saving = undefined));

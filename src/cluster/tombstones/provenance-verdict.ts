@@ -1,21 +1,20 @@
 /**
- * What becomes of a suspect entry once the owners of its key have been asked (provenance). Pure.
+ * The verdict on a suspect entry, as a pure function of the responses of its key's replicas (provenance).
  *
- *   real         a quorum of the owners has it, so what is here is a hole; or one of them has it that has held the
- *                partition without a gap since before the values were written: all owners had the deletion before any
- *                of them let go of it, so that one cannot have missed it
- *   superseded   an owner knows that it was replaced or deleted, and its state, not this one, is what has to spread
- *   doubtful     a quorum does not have it, and nobody who does can vouch for it
- *   open         too few have answered
+ *   real         A quorum of replicas has the entry, so this node missed it. Or one replica has it that has held the
+ *                partition continuously since before the write: all replicas had a tombstone before any dropped it, so
+ *                that replica cannot have missed one.
+ *   superseded   A replica knows that the entry was replaced or deleted, and that replica's state must spread instead.
+ *   doubtful     A quorum lacks the entry, and no replica that has it can vouch for it.
+ *   open         Too few replicas have responded.
  *
- * Only owners that serve have a vote: the absences of others are no evidence, and what they hold may itself be what is
- * in doubt.
+ * Only serving replicas vote. On the others, an absent value is no evidence, and a present one may itself be suspect.
  */
 import type { AskedEntry, HeldAnswer } from "./held-messages.ts";
 
 export type Verdict = "real" | "superseded" | "doubtful" | "open";
 
-/** @param index of the entry in the answers; `ownerCount` is that of the layout that reads use */
+/** @param index of the entry in the responses; `ownerCount` is the number of replicas in the read layout */
 export function verdictOf(
   entry: AskedEntry,
   index: number,
@@ -36,7 +35,7 @@ export function verdictOf(
   return count.lacks >= quorum ? "doubtful" : "open";
 }
 
-/** Has a node that says so held the partition without a gap since before the values were written? */
+/** Has a node with this `ownedSince` held the partition continuously since before the values were written? */
 export function isContinuous(ownedSince: number, { counters }: AskedEntry): boolean {
   return ownedSince > 0 && counters.every((counter) => ownedSince < counter);
 }

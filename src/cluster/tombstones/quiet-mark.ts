@@ -1,15 +1,15 @@
 /**
- * What has lain in this node's store for so long that nothing which was under way between clusters when it came can
- * still arrive.
+ * Tells whether a record is quiet: it has been stored here for so long that no message which was in flight between
+ * clusters at its arrival can still be delivered.
  *
- * The sequence of the store is noted now and then; what is at or below a note of that age has been here since then. A
- * new process has no notes, and so nothing is quiet at first.
+ * The store's sequence number is sampled periodically. A record at or below a sufficiently old sample is quiet. A new
+ * process has no samples, so nothing is quiet at first.
  */
 import type { LocalNode } from "../node/local-node.ts";
 
-/** Notes within the time that has to pass. */
+/** Samples per quiet period. */
 const NOTES = 8;
-/** What two clocks may be apart besides, as a greeting cannot measure it better. */
+/** Extra clock skew to allow for, because the handshake cannot measure it more precisely. */
 const MEASURE_MS = 3000;
 
 interface Note {
@@ -20,17 +20,20 @@ interface Note {
 export class QuietMark {
   readonly #node: LocalNode;
   readonly #quietMs: number;
-  /** In order; the first is the youngest that is old enough, once there is one. */
+  /** In order of time. The first is the newest sample that is old enough, once there is one. */
   #notes: Note[] = [];
 
   constructor(node: LocalNode) {
     const { linkTimeoutMs, driftMaxMs } = node.config;
     this.#node = node;
-    // Read, and under way; then merged, or handed to the owners; and as long again, to be sure. Two clocks have a say.
+    // One timeout each for transit, for merging or forwarding to the replicas, and as a margin; plus two clock drifts.
     this.#quietMs = 3 * linkTimeoutMs + 2 * driftMaxMs + MEASURE_MS;
   }
 
-  /** To be called every second or so. What is not on disk yet a full one may take back, and use its sequence again. */
+  /**
+   * Call this about once a second. It waits for the disk, because a full disk may roll back and reuse a sequence
+   * number.
+   */
   async note(): Promise<void> {
     const { clock, store } = this.#node;
     const last = this.#notes.at(-1);

@@ -1,9 +1,9 @@
 /**
- * The side table of states that nobody could vouch for (provenance): kept for 30 days, shown to nobody but the
- * operator, who may accept them.
+ * The quarantine for states that no replica could vouch for (provenance). They are kept for 30 days and are visible
+ * only to the operator, who may accept them.
  *
- * One entry for each key; a second state is joined with the first. At `COUNT_MAX` or `BYTES_MAX` nothing more is taken:
- * it stays with the node that brought it.
+ * There is one entry per key, and a second state is merged into the first. At `COUNT_MAX` or `BYTES_MAX` further states
+ * are refused, and stay on the node that sent them.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
@@ -32,7 +32,7 @@ const record: Field<Record> = {
   write: encodeRecord,
   read: (reader) => decodeRecord(reader.raw(reader.remaining)),
 };
-/** Since when it is here, Unix ms. */
+/** `sinceMs` is the time of quarantine, in Unix ms. */
 const FIELDS = struct({ sinceMs: u64, broughtBy: node, record });
 const ENTRY: Message<ValueOf<typeof FIELDS>> = message(FIELDS, 1);
 
@@ -57,7 +57,9 @@ export class SuspectStore {
     this.held = held;
   }
 
-  /** False where there is no room, and nothing added. The caller applies the batch before its next `await`. */
+  /**
+   * Returns false, and adds nothing, if the quarantine is full. The caller applies the batch before its next `await`.
+   */
   addTo(batch: WriteBatch, { internalKey, sinceMs, broughtBy, record }: SuspectEntry): boolean {
     const before = this.get(internalKey);
     const joined = before === undefined ? record : merge(before.record, record);
@@ -70,13 +72,13 @@ export class SuspectStore {
     const isFull = bytes > SUSPECTS_BYTES_MAX || this.held.count >= SUSPECTS_COUNT_MAX;
     if ((before === undefined && isFull) || value.length > VALUE_BYTES_MAX) return false;
     batch.put(SUSPECTS.key(internalKey), value);
-    // A little too much after a batch that was taken back, until the next sweep counts again.
+    // After a rolled-back batch the count is slightly too high, until the next sweep recounts.
     if (before === undefined) this.held.count++;
     this.held.bytes = bytes;
     return true;
   }
 
-  /** `undefined` for none, and for one that cannot be read any more. */
+  /** Returns `undefined` if the entry is absent or unreadable. */
   get(internalKey: Uint8Array): SuspectEntry | undefined {
     const stored = attempt(CorruptionError, () => this.store.get(SUSPECTS.key(internalKey)));
     return stored && readable(internalKey, stored.value.slice());
@@ -99,7 +101,7 @@ export class SuspectStore {
     return entries;
   }
 
-  /** Drops what has been kept for long enough. */
+  /** Drops the entries whose retention has expired. */
   async sweep(nowMs: number): Promise<number> {
     const batch = new WriteBatch();
     SUSPECTS.read(this.store, (internalKey, value) => {
@@ -112,7 +114,7 @@ export class SuspectStore {
   }
 }
 
-/** `undefined` for one that this version cannot read; it stays, and hides none of the others. */
+/** Returns `undefined` for an entry that this version cannot read. The entry stays, and does not hide the others. */
 function readable(internalKey: Uint8Array, value: Uint8Array): SuspectEntry | undefined {
   return attempt(DecodeError, () => ({ internalKey, ...ENTRY.decode(value) }));
 }

@@ -1,17 +1,17 @@
 /**
- * Protection against resurrection (provenance). A state that could undo a collected deletion is taken apart; what is
- * beyond doubt is merged, and the other owners are asked about the rest (`provenance-verdict.ts`):
+ * Protection against resurrection (provenance). A state that could undo a garbage-collected tombstone is split: the
+ * safe entries are merged, and the other replicas are asked about the rest (`provenance-verdict.ts`):
  *
  *   real         merged
- *   superseded   left: the owner that knows better will tell
- *   doubtful     into a side table, for the operator (`suspect-store.ts`)
- *   open         refused for now; it stays with the node that brought it
+ *   superseded   ignored, because the replica with the newer state will send it
+ *   doubtful     quarantined for the operator (`suspect-store.ts`)
+ *   open         refused for now, so it stays on the node that sent it
  *
- * On the way of a write, a read or a repair this costs one comparison with the floor of the partition. Questions are
- * asked only about values older than a collected deletion that are missing here.
+ * On the write, read and repair paths this costs one comparison with the partition's GC floor. Other replicas are asked
+ * only about values that are missing here and older than a collected tombstone.
  *
- * `review` is the other side: a state of our own that others would not take is put to the same test, and leaves if
- * nobody can vouch for it. That is how a node that was away too long, or restored from a backup, gets rid of what was
+ * `review` is the reverse: a local state that other replicas reject gets the same test, and is withdrawn if no replica
+ * can vouch for it. In this way a node that was down for too long, or restored from a backup, drops the keys that were
  * deleted meanwhile.
  */
 import { HutchError } from "../../base/errors.ts";
@@ -34,12 +34,12 @@ import { type Verdict, isContinuous, verdictOf } from "./provenance-verdict.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { SuspectStore } from "./suspect-store.ts";
 
-/** States under consideration at once, and those that wait; more are refused as `overloaded`. */
+/** The maximum numbers of states being verified and waiting. More are refused with `overloaded`. */
 const AT_ONCE_MAX = 64;
 const WAITING_MAX = 1024;
 const SWEEP_EVERY_MS = 3_600_000;
 
-/** What became of a suspect state. */
+/** The outcome for a suspect state. */
 export type Consideration = "merged" | "superseded" | "quarantined" | "no-room" | "open";
 
 export class Suspects implements MergeGate {
@@ -73,7 +73,7 @@ export class Suspects implements MergeGate {
 
   isSuspect(partition: number, before: Record, incoming: Record): boolean {
     const floor = this.facts.gcFloorOf(partition);
-    // Nearly always all of it is newer than anything that was collected.
+    // In the common case the whole state is newer than any collected tombstone.
     if (incoming.every(({ counterMax }) => counterMax > floor)) return false;
     const nowMs = this.node.nowMs();
     return incoming.some((entry) => isSuspectEntry(before, entry, floor, nowMs));
@@ -97,7 +97,7 @@ export class Suspects implements MergeGate {
         "Cannot merge the state: it may have been deleted, and there is no room to keep it aside",
       );
     if (outcome === "open" || outcome === "no-room") throw undecided();
-    // A hint has nowhere else to go, and is as safe in the side table.
+    // A hint has no other destination, and is equally safe in quarantine.
     if (outcome === "quarantined" && options.source?.purpose !== "handoff")
       throw new HutchError(
         "suspect-state",
@@ -111,7 +111,7 @@ export class Suspects implements MergeGate {
     incoming: Record,
     options: MergeOptions,
   ): Promise<Consideration> {
-    // The bytes that came in are somebody else's to use again.
+    // The caller may reuse the incoming bytes.
     const own = decodeRecord(encodeState(incoming));
     if (this.slots.waitingCount >= WAITING_MAX)
       throw new HutchError("overloaded", "Cannot ask about the state: too many are waiting");
@@ -139,7 +139,7 @@ export class Suspects implements MergeGate {
     return having("real").length > 0 ? "merged" : "superseded";
   }
 
-  /** Of the entries that are suspect; the others are real. */
+  /** The verdicts on the suspect entries. All other entries are real. */
   private async verdictsOn(
     place: KeyPlace,
     incoming: Record,
@@ -159,7 +159,7 @@ export class Suspects implements MergeGate {
     return new Map(open.map(({ entry }, i) => [entry, verdicts[i]!])); // one for each
   }
 
-  /** What the owners make of the entries, in order; their floors are known afterwards. */
+  /** The replicas' verdicts on the entries, in order. Their GC floors are known afterwards. */
   private async judge(place: KeyPlace, asked: readonly AskedEntry[]): Promise<Verdict[]> {
     const answers = await this.evidence.ask(place, asked);
     const count = this.node.view.ownersOf(place).length;
@@ -171,7 +171,7 @@ export class Suspects implements MergeGate {
     return { actor: entry.actor, counters };
   }
 
-  /** By a source that brings its own state and has had it without a gap. */
+  /** Does the source send its own state, from a partition that it has held continuously? */
   private isVouchedFor(
     place: KeyPlace,
     asked: AskedEntry,
@@ -201,7 +201,7 @@ export class Suspects implements MergeGate {
 
   private async merge(place: KeyPlace, record: Record, options: MergeOptions): Promise<void> {
     if (record.length === 0) return;
-    // While the others were asked, the key may have gone to another node.
+    // While the other replicas were asked, the key may have moved to another node.
     if (!this.node.isOwner(place)) throw notOwner(this.node.view, place);
     const { encoded: _, ...rest } = options;
     const how = { ...rest, isVerified: true };
@@ -235,8 +235,8 @@ export class Suspects implements MergeGate {
   }
 
   /**
-   * Others would not take what we hold of this key. Values that are at or below any owner's floor, and that nobody can
-   * vouch for, go into the side table. Rejects with `unavailable` where too few owners answer.
+   * Reviews a local state that other replicas have rejected. Values that are at or below any replica's GC floor, and
+   * that no replica can vouch for, are quarantined. Rejects with `unavailable` if too few replicas respond.
    */
   async review(internalKey: Uint8Array): Promise<"kept" | "withdrawn"> {
     const { node } = this;
@@ -276,8 +276,8 @@ export class Suspects implements MergeGate {
   }
 
   /**
-   * The operator vouches for what is in the side table: it goes to all owners. False where there is no such entry;
-   * rejects where no quorum has taken it.
+   * The operator vouches for a quarantined state, which is sent to all replicas. Returns false if there is no such
+   * entry, and rejects if no quorum stores it.
    */
   async accept(internalKey: Uint8Array): Promise<boolean> {
     const entry = this.quarantine.get(internalKey);

@@ -1,29 +1,30 @@
 /**
- * Collection of deletions and expired values by all owners together (the two phases are those of Garage's `gc.rs`).
+ * Garbage collection of tombstones and expired values by all replicas together (the two phases are those of Garage's
+ * `gc.rs`).
  *
- *   sweep     the first owner of a partition reads those of its blocks that are due, and finds what has been dead for
- *             longer than gc-delay
- *   phase 1   every owner in every active layout: do you hold exactly this? An owner that does not gets the state and
- *             is asked once more
- *   phase 2   every owner drops it if it is still that, in one batch with the floor of its partition; the collector
- *             itself comes last
+ *   sweep     The first replica of a partition reads the blocks that are due, and finds the records that have been dead
+ *             for longer than gc-delay.
+ *   phase 1   Every replica in every active layout is asked whether it holds exactly this state. One that does not is
+ *             sent the state and asked once more.
+ *   phase 2   Every replica drops the state if it is unchanged, in one batch with the partition's GC floor. The
+ *             collector itself goes last.
  *
- * Nothing is dropped before all owners have the deletion on disk, so none of them can bring back what it had deleted,
- * and a state from elsewhere that could is known by its age (provenance). An owner that is down, behind, or of another
- * opinion means: later. Nothing is lost by that but room.
+ * Nothing is dropped before the tombstone is durable on all replicas, so none of them can resurrect the key. A state
+ * from elsewhere that could is recognised by its age (provenance). A replica that is down, lagging or different
+ * postpones the collection, which only costs disk space.
  *
- * Where it may break off:
+ * If a collection is interrupted:
  *   before phase 2          nothing has happened
- *   within phase 2          some owners have dropped it and some have not, the collector among these: the next sweep
- *                           finds it again, hears `gone` from those who did, and ends it. If a repair has given it back
- *                           to them meanwhile, the sweep begins anew: a deletion that comes back is a deletion like any
- *                           other, and all owners are equal again
- *   the collector is lost   the next first owner does the same
+ *   within phase 2          some replicas have dropped the record, but not the collector. Its next sweep finds the
+ *                           record again, gets `gone` from those replicas, and finishes. If a repair has restored the
+ *                           record to them meanwhile, the collection starts over: the tombstone is like any other, and
+ *                           all replicas are equal again
+ *   the collector is lost   the next first replica does the same
  *
- * What other clusters have as well they are asked about between the phases (`OtherClusters`).
+ * For a linked bucket, the other clusters are consulted between the phases (`OtherClusters`).
  *
- * Two collectors of one key do no harm. Only the first owner collects, because while it is down nothing can be
- * collected anyway.
+ * Two collectors of one key do no harm. Only the first replica collects, because nothing can be collected anyway while
+ * it is down.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -38,15 +39,15 @@ import type { QuietMark } from "./quiet-mark.ts";
 
 const LOOK_MS = 1000;
 
-/** A state that is dead, as another cluster names it. */
+/** A dead state, as another cluster identifies it. */
 export interface OfferedKey extends Pick<CollectItem, "newest" | "digest"> {
   readonly key: Uint8Array;
 }
 
 export interface Collected {
-  /** Records that are gone from all their owners. */
+  /** Records that were dropped from all their replicas. */
   readonly collected: number;
-  /** Records that are due and stay for now: an owner was away, behind, or of another opinion. */
+  /** Records that are due but were kept, because a replica was down, lagging or different. */
   readonly postponed: number;
 }
 
@@ -57,9 +58,9 @@ export class TombstoneCollector {
   private readonly due: CollectionDue;
   private readonly own: CollectAnswers;
   private readonly quiet: QuietMark;
-  /** Asked before anything of a linked bucket is forgotten; left out where there are none. */
+  /** Consulted before a record of a linked bucket is dropped. Undefined if there are no other clusters. */
   others: OtherClusters | undefined = undefined;
-  /** A partition is read no more often. */
+  /** The minimum interval between two sweeps of a partition. */
   private readonly sweepEveryMs: number;
   /** Unix ms before which a partition is not read again. */
   private readonly notBefore: Float64Array;
@@ -67,7 +68,7 @@ export class TombstoneCollector {
   /** One sweep at a time. */
   private sweeping: Promise<unknown> = Promise.resolve();
 
-  /** @param own what this node itself answers */
+  /** @param own this node's own responses */
   constructor(node: LocalNode, due: CollectionDue, own: CollectAnswers, quiet: QuietMark) {
     this.node = node;
     this.due = due;
@@ -78,9 +79,7 @@ export class TombstoneCollector {
     this.notBefore = new Float64Array(node.identity.q);
   }
 
-  /**
-   * What was left by the last life is looked for one partition after another, spread over the time between two sweeps.
-   */
+  /** The first sweeps after a start, which find older tombstones, are spread over one sweep interval. */
   start(): void {
     const nowMs = this.node.nowMs();
     for (let partition = 0; partition < this.notBefore.length; partition++)
@@ -88,7 +87,7 @@ export class TombstoneCollector {
     this.looks.start();
   }
 
-  /** Collects whatever is due now. */
+  /** Collects everything that is due now. */
   run(): Promise<Collected> {
     return this.sweepAll(() => true);
   }
@@ -115,7 +114,7 @@ export class TombstoneCollector {
       if (this.isDue(partition) && isTime(partition)) await this.trySweep(partition);
   }
 
-  /** Of the owners only the first collects: in the layout that reads use. */
+  /** Only the first replica in the read layout collects. */
   private isDue(partition: number): boolean {
     const { id, view } = this.node;
     const isFirst = view.walk(partition)[0] === id;
@@ -138,7 +137,7 @@ export class TombstoneCollector {
     }
   }
 
-  /** Another cluster wants to forget states of a bucket that both have: may it, as far as we are concerned? */
+  /** Tells another cluster, for each offered state of a linked bucket, whether this cluster allows its collection. */
   async isDoneWith(name: string, offered: readonly OfferedKey[]): Promise<readonly boolean[]> {
     const { node } = this;
     const bucket = node.buckets.get(name);
@@ -177,7 +176,7 @@ export class TombstoneCollector {
       lower = page.next;
       await pace.rest(workMs, page.bytes);
     }
-    // Not finished, or not all of it: there is something to do the next time that it is this partition's turn.
+    // Records remain, so the partition is due again at its next turn.
     if (lower !== undefined || hasLeft) this.due.note(partition, node.nowMs());
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Everything that keeps deletions deleted and lets go of them in the end: what is remembered of each partition, the
- * gate before the replica, the collector, and the answers to other nodes that ask about either.
+ * Wires up tombstone garbage collection and the protection against resurrection: the per-partition metadata, the
+ * replica's merge gate, the collector, and the handlers of their peer requests.
  */
 import { defineCounters } from "../../base/counters.ts";
 import type { Mechanism } from "../node/mechanism.ts";
@@ -54,7 +54,7 @@ export class Tombstones implements Mechanism {
   }
 
   start(): void {
-    // A node alone is asked by nobody since when it has held what it has, and writes nothing down.
+    // A single node is never asked since when it has held a partition, so it does not record that.
     if (this.node.peers !== NO_PEERS) this.tellOwnership();
     this.suspects.sweeps.start();
     this.collector.start();
@@ -65,7 +65,7 @@ export class Tombstones implements Mechanism {
     this.collector.looks.stop();
   }
 
-  /** With another number of copies this node may own keys that others have held all the time. */
+  /** After a change of the replication factor, this node may replicate keys that only other nodes have held so far. */
   private copiesMayDiffer(): void {
     const version = this.node.copies.version();
     if (version === this.copiesVersion) return;
@@ -74,7 +74,7 @@ export class Tombstones implements Mechanism {
   }
 
   private tellOwnership(): void {
-    // What is not on disk is told again with the next change, and is conservative until then.
+    // If the write fails, the next change retries it, and the stored facts are conservative until then.
     void unattended(this.node.logger, "partition_facts_not_saved", () => this.ownershipChanged());
   }
 
@@ -90,7 +90,7 @@ export class Tombstones implements Mechanism {
     );
   }
 
-  /** Settles when it is on disk what this node owns, and since when. */
+  /** Records which partitions this node holds, and since when. Resolves when that is durable. */
   ownershipChanged(): Promise<void> {
     const { layouts, self } = this.node.view;
     return this.facts.setRanks((partition) => {
