@@ -2,7 +2,7 @@
  * Anti-entropy makes replicas converge after any failure (Dynamo, section 4.7). It runs continuously for all pairs of
  * replicas.
  *
- *   every `intervalMs`, give or take   with each peer that is up: the roots of all trees that both own, hundreds in one
+ *   every `intervalMs`, give or take   with each peer that is up: the roots of all trees that they share, hundreds per
  *                                      message; those that differ are exchanged (`tree-exchange.ts`), `EXCHANGES_MAX`
  *                                      at a time
  *   on request                         the same at once (`runNow`), one tree with one peer (`exchange`), the keys

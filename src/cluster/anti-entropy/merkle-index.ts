@@ -1,17 +1,17 @@
 /**
- * The Merkle trees of one node: one for each partition that it holds and each number of copies that buckets have there,
- * always as its store is.
+ * The Merkle trees of one node: one per partition that it holds and replication factor in use there. They always match
+ * the store.
  *
  *   change    every change of a record is toggled into its tree and added to the journal, in the batch of the record;
  *             a batch that a full disk rolls back is toggled out again
  *   save      trees go to the store from time to time and at a clean stop, which empties the journal
  *   start     loads the saved trees and replays the journal; builds the others from their partitions while the node
  *             serves
- *   rebuild   builds trees again: on request, after damage, when a bucket has another number of copies, and slowly
+ *   rebuild   builds trees again: on request, after damage, when a replication factor changes, and slowly
  *             every 14 to 18 days
  *
- * Nobody waits for any of it: a tree that is not ready yet is left out of comparisons. What a tree says is
- * never the truth, only where to look for differences, so a tree that is wrong for a while costs work and no data.
+ * Nothing blocks on this work: a tree that is not ready is left out of comparisons. A tree only says where to look for
+ * differences, so one that is wrong for a while costs work but no data.
  *
  * A change costs two entry hashes, a leaf, a toggle and one small entry in its batch (`bench/merkle.ts`).
  */
@@ -30,14 +30,14 @@ import { type HeldForests, MerkleSaver } from "./merkle-saver.ts";
 import { MERKLE, forgetIn, loadForests, touchesPartition } from "./merkle-store.ts";
 import type { RecordObserver } from "../replica/record-writer.ts";
 
-/** Between two saves, unless the journal is full before. */
+/** The interval between saves, unless the journal fills up earlier. */
 export const SAVE_INTERVAL_MS = 10 * 60_000;
 const DAY_MS = 86_400_000;
 /** A tree is built again at this age and up to the spread later, so that not all are due at once. */
 export const LIFETIME_MS = 14 * DAY_MS;
 export const LIFETIME_SPREAD_MS = 4 * DAY_MS;
 
-/** A change whose batch is still being put together; it gets its sequence when the batch is applied. */
+/** A change whose batch is still being built. It gets its sequence number when the batch is applied. */
 interface OpenChange extends LeafChange {
   sequence: number;
   readonly internalKey: Uint8Array;
@@ -58,16 +58,16 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   readonly rebuilder: MerkleRebuilder;
   private readonly emptyTree: MerkleTree;
   private copiesVersion: number;
-  /** The batch that is being put together, and its changes. */
+  /** The batch that is being built, and its changes. */
   private openBatch: WriteBatch | undefined;
   private openChanges: OpenChange[] = [];
-  /** The changes of batches that were interrupted by another one, or given up. */
+  /** The changes of batches that were interrupted by another one, or abandoned. */
   private interrupted: WeakMap<WriteBatch, OpenChange[]> | undefined;
   private saveTimer: Timer | undefined;
   /** A partition that is not held may have a saved tree that is wrong: after damage, and after `forget`. */
   private isAnythingSaved = false;
 
-  /** Reads what the last life of the node left. */
+  /** Loads the trees and the journal that were saved before the restart. */
   constructor(node: LocalNode) {
     const { q, clusterSecret } = node.identity;
     this.node = node;
@@ -115,7 +115,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     return held;
   }
 
-  /** Begins to build and to save. @param partitions all that this node holds; what is known of others is forgotten */
+  /** Starts building and saving. @param partitions all that this node holds; the trees of others are dropped */
   start(partitions: readonly number[]): void {
     const wanted = new Set(partitions);
     for (const partition of [...this.held.keys()])
@@ -129,7 +129,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     this.scheduleSave();
   }
 
-  /** Ends the background work and saves what is not saved. Afterwards changes are still followed. */
+  /** Stops the background work and saves the unsaved trees. Changes are still tracked afterwards. */
   async close(): Promise<void> {
     this.saveTimer?.cancel();
     this.rebuilder.stop();
@@ -231,7 +231,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     void this.saver.saveOne(held);
   }
 
-  /** The first record of a partition that nobody has announced. */
+  /** Handles the first record of a partition for which `hold` was never called. */
   private adopt(partition: number): MerklePartition {
     const held = this.add(partition);
     this.request([held], "first record");
@@ -245,7 +245,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
       const held = this.held.get(partition);
       if (held === undefined) continue;
       held.forest.toggle(copies, leaf, low, high);
-      // A scan has seen the record, perhaps with another number of copies or after damage.
+      // A scan has seen the record, perhaps with another replication factor or after damage.
       if (held.builtSequence >= sequence || this.rebuilder.buildOf(partition) !== undefined)
         scanned.add(held);
     }
@@ -258,7 +258,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   }
 
   /**
-   * This node does not hold the partition any more. To be called before its records go, and again should one have come
+   * This node no longer holds the partition. Call this before its records are dropped, and again if one has arrived
    * meanwhile.
    */
   forget(partition: number): void {
@@ -271,8 +271,8 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   }
 
   /**
-   * Settles when the trees of the partition were built from a scan that began after this call. Rejects with what kept
-   * it from its end, and with `shutting-down`.
+   * Resolves when the partition's trees have been built from a scan that began after this call. Rejects with the scan's
+   * error, or with `shutting-down`.
    */
   rebuild(partition: number, reason: string): Promise<void> {
     const held = this.held.get(partition) ?? this.add(partition);
@@ -285,7 +285,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     this.request([...this.held.values()], reason);
   }
 
-  /** Part of the store was lost, or has come back. */
+  /** Part of the store was lost, or has been restored. */
   damaged(ranges: readonly LostRange[]): void {
     if (ranges.some((range) => MERKLE.meets(range))) {
       this.isAnythingSaved = true;
@@ -298,7 +298,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     this.request(touched, "damage");
   }
 
-  /** Properties of buckets have changed: keys of a bucket with another number of copies belong into other trees. */
+  /** Bucket properties have changed. The keys of a bucket with a new replication factor belong in other trees. */
   bucketsChanged(): void {
     const version = this.node.copies.version();
     if (version === this.copiesVersion) return;
@@ -311,7 +311,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     for (const held of partitions) void this.distrust(held, reason);
   }
 
-  /** From here on nothing that is saved of them is believed. */
+  /** Invalidates the saved trees of these partitions. */
   private mark(partitions: readonly MerklePartition[]): void {
     const batch = new WriteBatch();
     for (const held of partitions) held.markIn(batch, this.node.store);
@@ -336,7 +336,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     await this.saver.saveOne(held);
   }
 
-  /** Settles when all that can be saved is. A failure is logged. */
+  /** Resolves when every tree that can be saved has been. A failure is logged. */
   save(): Promise<void> {
     return this.saver.save();
   }
@@ -367,18 +367,18 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     return names;
   }
 
-  /** All trees of a partition become ready together; one without entries is as ready as the others. */
+  /** All trees of a partition become ready together, including empty ones. */
   isReady(partition: number): boolean {
     return this.held.get(partition)?.isReady ?? false;
   }
 
-  /** Ready, and as the store is: nobody waits for it to be built again. */
+  /** The trees are ready and match the store: no rebuild is pending. */
   isTrusted(partition: number): boolean {
     const held = this.held.get(partition);
     return held !== undefined && held.isReady && held.isTrusted;
   }
 
-  /** Not to be changed; an empty one where nothing is held. */
+  /** The caller must not modify the tree. It is empty if the partition is not held. */
   tree(partition: number, n: number): MerkleTree {
     return this.held.get(partition)?.forest.trees.get(n) ?? this.emptyTree;
   }

@@ -23,7 +23,7 @@ export const SLOTS = new OwnTable("merkle/slot/");
 export const PAGES = new OwnTable("merkle/page/");
 export const SLOT_COUNT = 256;
 const SLOT_KEYS = Array.from({ length: SLOT_COUNT }, (_, slot) => SLOTS.key(Uint8Array.of(slot)));
-/** With so many bytes the slots become a page early, so that large batches do not stay in memory. */
+/** At this size the slots become a page early, so that large batches do not stay in memory. */
 const PAGE_BYTES = 64 * 1024;
 /** At least the bytes of one change: a varint has up to 8. */
 const CHANGE_BYTES_MAX = 40;
@@ -31,7 +31,7 @@ const SEQUENCE_BYTES = 8;
 
 /** A hash that is toggled into one leaf. */
 export interface LeafChange {
-  /** Of the first entry of its batch. */
+  /** The sequence number of the first entry of its batch. */
   readonly sequence: number;
   readonly partition: number;
   readonly copies: number;
@@ -41,7 +41,7 @@ export interface LeafChange {
 }
 
 interface Page {
-  /** Of the batch that wrote it; all its changes are older. */
+  /** The sequence number of the batch that wrote the page. All its changes are older. */
   readonly sequence: number;
   readonly bytes: number;
   /** Kept while a full disk can still roll the page back. */
@@ -49,7 +49,7 @@ interface Page {
 }
 
 export class MerkleJournal {
-  /** Of all pages in the store. */
+  /** The size of all pages in the store. */
   bytes = 0;
   private readonly store: Store;
   /** The value of a slot with one change, by its length. A new view for each write would cost more than the rest. */

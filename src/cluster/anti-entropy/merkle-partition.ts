@@ -1,12 +1,12 @@
 /**
- * What this node knows of the trees of one partition: how they stand to the store, and to what is saved of them.
+ * The state of one partition's trees, relative to the store and to their saved form.
  *
  *   isReady    they were loaded or built once
- *   isTrusted  they are as the store is; false from the moment at which somebody asks for them to be built again
- *   mark       while they are not trusted: must the next change say in its batch that the saved trees are useless?
- *     needed     yes: something may be saved, and nothing says that it is behind
- *     sent       yes, once more: a batch said so, but the disk may still take that batch back
- *     kept       no: it is said for good, or nothing is saved
+ *   isTrusted  they match the store; false as soon as a rebuild is requested
+ *   mark       while they are not trusted: must the batch of the next change mark the saved trees as stale?
+ *     needed     yes: trees may be saved, and they have no mark
+ *     sent       yes, again: a batch has the mark, but may still be rolled back
+ *     kept       no: the mark is durable, or nothing is saved
  */
 import { MerkleForest } from "../../merkle/merkle-forest.ts";
 import type { WriteBatch, Store } from "../../storage/store.ts";
@@ -21,7 +21,7 @@ export class MerklePartition implements SavedForest {
   isTrusted = false;
   /** The saved trees lack changes from this sequence on: `Infinity` for none, 0 where that is unknown. */
   unsavedFrom = 0;
-  /** Of the batch that saved them last. */
+  /** The sequence number of the batch that last saved the trees. */
   savedSequence = 0;
   /** The last sequence of the store when the scan that built them ended. */
   builtSequence = 0;
@@ -40,7 +40,7 @@ export class MerklePartition implements SavedForest {
     this.mark = mark;
   }
 
-  /** The saved trees and the journal are as the store is. */
+  /** Adopts saved trees that, with the journal, match the store. */
   load({ forest, builtAtMs, isChanged }: LoadedForest): void {
     this.replace(forest, builtAtMs, 0);
     if (!isChanged) this.unsavedFrom = Infinity;
@@ -56,7 +56,7 @@ export class MerklePartition implements SavedForest {
     this.unsavedFrom = 0;
   }
 
-  /** Says in `batch`, where that is needed, that what is saved is behind. */
+  /** Marks the saved trees as stale in `batch`, if that is needed. */
   markIn(batch: WriteBatch, store: Store): void {
     if (this.mark === "kept") return;
     if (this.mark === "sent" && isMarkDurable(store, this.partition)) {

@@ -1,15 +1,15 @@
 /**
- * Trees computed anew from the store while it is read and written: one partition at a time, in slices.
+ * Rebuilds trees from the store while it serves reads and writes: one partition at a time, in slices.
  *
- *   behind the cursor            cursor                 before it
- *   |-- changes are toggled in --|-- not looked at yet: the scan will meet them as they are then --|
+ *   behind the cursor            cursor                 ahead of it
+ *   |-- changes are toggled in --|-- not scanned yet: the scan will read the current records --|
  *
- * Each slice reads on from the cursor in a snapshot of its own, so no snapshot lives longer than a turn of the event
- * loop, and a change belongs to exactly one side. After the last slice everything is behind the cursor, and the result
- * takes the place of the old trees; until then those serve.
+ * Each slice resumes at the cursor in its own snapshot, so no snapshot outlives a turn of the event loop, and a change
+ * belongs to exactly one side. After the last slice everything is behind the cursor, and the result replaces the old
+ * trees, which serve until then.
  *
- * A request for a partition that is being scanned starts it again afterwards: what the scan has met may be what the
- * request is about. A scan that meets damage is tried again later. There is at most one request for each partition.
+ * A request for a partition that is being scanned causes another scan afterwards, because it may concern keys that were
+ * already scanned. A scan that hits corruption is retried later. There is at most one request per partition.
  *
  * A refresh builds trees that are only old. It runs while no request waits, gives way to the next request, and reads at
  * most `REFRESH_BYTES_PER_SECOND`.
@@ -25,13 +25,13 @@ import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { Pace } from "../pacing/pace.ts";
 
-/** Of one slice: a millisecond or two of work. */
+/** The size of one slice: a millisecond or two of work. */
 const SLICE_KEYS = 1024;
 const SLICE_BYTES = 256 * 1024;
 export const RETRY_MS = 30_000;
 /** A terabyte takes three days, and 4.8 TB take the 14 days after which the first trees are old again. */
 export const REFRESH_BYTES_PER_SECOND = 4 * 1024 * 1024;
-/** A request waits no longer for a refresh that pauses. */
+/** The longest time that a pausing refresh delays a request. */
 const REFRESH_PAUSE_MS = 100;
 
 interface Request {
@@ -44,19 +44,19 @@ export class MerkleRebuilder {
   private readonly node: LocalNode;
   private readonly hasher: EntryHasher;
   private readonly built: (partition: number, forest: MerkleForest) => Promise<void>;
-  /** In the order in which they came. */
+  /** In order of arrival. */
   private readonly waiting = new Map<number, Request>();
-  /** Partitions that wait for a refresh, in the order in which they came. */
+  /** Partitions that wait for a refresh, in order of arrival. */
   private readonly old = new Set<number>();
   private readonly refreshPace = new Pace();
-  /** Partitions to be tried again, with the reason. */
+  /** Partitions to retry, with the reason. */
   private readonly failed = new Map<number, string>();
   private retryTimer: Timer | undefined;
   private current: PartitionBuild | undefined;
   private refreshing: PartitionBuild | undefined;
   private state: "new" | "idle" | "running" | "stopped" = "new";
 
-  /** @param built takes the forest, which is as the store is, before its first `await` */
+  /** @param built must adopt the forest before its first `await`, while it matches the store */
   constructor(
     node: LocalNode,
     hasher: EntryHasher,
@@ -67,13 +67,13 @@ export class MerkleRebuilder {
     this.built = built;
   }
 
-  /** What was asked for before waits for this. */
+  /** Earlier requests wait for this call. */
   start(): void {
     if (this.state === "new") this.state = "idle";
     void this.run();
   }
 
-  /** Nothing is built any more; callers that wait for it get `shutting-down`. */
+  /** Stops building. Waiting callers get `shutting-down`. */
   stop(): void {
     this.state = "stopped";
     this.current = undefined;
@@ -85,8 +85,7 @@ export class MerkleRebuilder {
   }
 
   /**
-   * Settles when the partition was built from a scan that began after this call; rejects with what kept the scan from
-   * its end.
+   * Resolves when the partition has been built from a scan that began after this call. Rejects with the scan's error.
    */
   request(partition: number, reason: string): Promise<void> {
     if (this.state === "stopped") return unlistened(Promise.reject(shuttingDown()));
@@ -99,7 +98,7 @@ export class MerkleRebuilder {
     return unlistened(done.promise);
   }
 
-  /** Builds the partition again when there is time. A refresh that fails is logged, and not tried again by itself. */
+  /** Rebuilds the partition at low priority. A failed refresh is logged and not retried automatically. */
   refresh(partition: number): void {
     if (this.state === "stopped") return;
     this.old.add(partition);
@@ -119,7 +118,7 @@ export class MerkleRebuilder {
     if (this.current?.partition === partition) this.current = undefined;
   }
 
-  /** The build of the partition, where one is under way. */
+  /** The running build of the partition, if any. */
   buildOf(partition: number): PartitionBuild | undefined {
     const build = this.current ?? this.refreshing;
     return build?.partition === partition ? build : undefined;
@@ -167,7 +166,7 @@ export class MerkleRebuilder {
       await clock.sleep(Math.min(owedMs, REFRESH_PAUSE_MS));
   }
 
-  /** Only a question that is asked again after every `await`. */
+  /** A method, so that the compiler does not assume that the state survives an `await`. */
   private isStopped(): boolean {
     return this.state === "stopped";
   }
@@ -243,7 +242,7 @@ export class MerkleRebuilder {
   }
 }
 
-/** One scan of one partition, and the trees of what it has met. */
+/** One scan of one partition, and the trees of the keys scanned so far. */
 class PartitionBuild {
   readonly partition: number;
   readonly forest: MerkleForest;
@@ -251,7 +250,7 @@ class PartitionBuild {
   keyCount = 0;
   private readonly node: LocalNode;
   private readonly hasher: EntryHasher;
-  /** Keys below it have been met. */
+  /** Keys below it have been scanned. */
   private cursor: Uint8Array = EMPTY_BYTES;
   /** The bucket of the last key: keys of a bucket follow each other. */
   private bucket = "";
@@ -295,7 +294,7 @@ class PartitionBuild {
     this.forest.toggle(this.copies, hasher.leafOf(key), hasher.low, hasher.high);
   }
 
-  /** A record of the partition changes, in the turn in which that is applied. */
+  /** Reports a record change of the partition, in the turn in which it is applied. */
   changing(internalKey: Uint8Array, copies: number, leaf: number, low: number, high: number): void {
     if (this.isComplete || compareBytes(internalKey, this.cursor) < 0)
       this.forest.toggle(copies, leaf, low, high);
@@ -306,7 +305,7 @@ function shuttingDown(): HutchError {
   return new HutchError("shutting-down", "Cannot rebuild a Merkle tree: the node is stopping");
 }
 
-/** A caller that does not wait for it need not hear that it failed: that is logged. */
+/** Avoids an unhandled rejection if the caller does not wait. The failure is logged elsewhere. */
 function unlistened(promise: Promise<void>): Promise<void> {
   promise.catch(() => undefined);
   return promise;

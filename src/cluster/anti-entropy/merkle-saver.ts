@@ -21,7 +21,7 @@ export const JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
 export interface HeldForests {
   readonly held: ReadonlyMap<number, MerklePartition>;
   readonly journal: MerkleJournal;
-  /** What hashes and their places depend on. */
+  /** A fingerprint of everything that determines the hashes and their leaves. */
   readonly basis: number;
   readonly counters: { saved: number };
 }
@@ -32,7 +32,7 @@ export class MerkleSaver {
   private saving: Promise<void> = Promise.resolve();
   /** Saves that run or wait. */
   private saveCount = 0;
-  /** The size of the journal when the last save ended: one that failed is not repeated at every write. */
+  /** The size of the journal after the last save, so that a failed save is not retried at every write. */
   private bytesLeft = 0;
 
   constructor(node: LocalNode, trees: HeldForests) {
@@ -40,7 +40,7 @@ export class MerkleSaver {
     this.trees = trees;
   }
 
-  /** Settles when all that can be saved is. It begins in a later microtask. */
+  /** Resolves when every tree that can be saved has been. The save begins in a later microtask. */
   save(): Promise<void> {
     this.saveCount++;
     this.saving = this.saving.then(async () => {
@@ -66,7 +66,7 @@ export class MerkleSaver {
     await this.trim(Math.min(sequence, store.lastSequence));
   }
 
-  /** False where the store has refused it. */
+  /** Returns false if the store refused the write. */
   async saveOne(held: MerklePartition): Promise<boolean> {
     const { store, logger } = this.node;
     const { trees } = this;

@@ -1,9 +1,9 @@
 /**
- * Merkle trees on disk: in the node's one store, like everything else of the node's own.
+ * Merkle trees on disk. They are system entries in the node's store.
  *
  *   saved    system key `merkle/tree/<partition, 4 hex digits>`
  *     +-----+---------+----------------------+---------+
- *     | 2 1 | basis 4 | built at, Unix ms 8  | trees v |   then for each tree, one for each number of copies:
+ *     | 2 1 | basis 4 | built at, Unix ms 8  | trees v |   then for each tree, one for each replication factor:
  *     +-----+---------+----------------------+---------+
  *     +----------+----------+   then for each leaf that is not 0, in order:   +-------+-------+--------+
  *     | copies v | leaves v |                                                 | gap v | low 4 | high 4 |
@@ -11,15 +11,15 @@
  *
  *   behind   system key `merkle/behind/<partition, 4 hex digits>`             value   u8 1
  *
- * v is a varint; a gap is the number of leaves that are 0 since the one before. `basis` stands for what the hashes and
- * their places depend on: secret, leaf count, copies of buckets. Another basis, another version, or bytes that do not
- * decode: as if nothing were saved.
+ * v is a varint, and a gap is the number of zero leaves since the previous one. `basis` is a fingerprint of everything
+ * that determines the hashes and their leaves: secret, leaf count and replication factors. An entry with another basis
+ * or version, or that does not decode, is ignored.
  *
  * A saved tree contains exactly the changes up to the sequence of its entry; the later ones are in the journal
  * (`merkle-journal.ts`). The mark `behind` says that the two do not add up to the partition, which has to be read
  * again: after damage, for example. A save removes the mark in its own batch.
  *
- * Version 1 had the same bytes and no journal. A program of either version marks and rebuilds the trees of the other.
+ * Version 1 had the same bytes and no journal. Each version marks and rebuilds the trees of the other.
  */
 import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -32,13 +32,13 @@ import { OwnTable, partitionName, partitionNamed } from "../keyspace/own-table.t
 import type { LeafChange, MerkleJournal } from "./merkle-journal.ts";
 
 const VERSION = 2;
-/** All that is written in this file. */
+/** All keys that this file writes. */
 export const MERKLE = new OwnTable("merkle/");
 const TREES = new OwnTable("merkle/tree/");
 const MARKS = new OwnTable("merkle/behind/");
 /**
- * Of one partition; a tree in memory takes a thousand times the bytes of its shortest entry. There is one for each
- * number of copies that a bucket has.
+ * Per partition, one for each replication factor in use. A tree in memory takes a thousand times the bytes of its
+ * shortest encoding.
  */
 const TREES_MAX = 256;
 const MARK = Uint8Array.of(1);
@@ -50,20 +50,20 @@ export interface SavedForest {
 
 /** A saved forest with the journal replayed onto it. */
 export interface LoadedForest extends SavedForest {
-  /** Of the entry that it was saved in. */
+  /** The sequence number of the entry that it was saved in. */
   readonly sequence: number;
   /** The journal had changes for it. */
   isChanged: boolean;
 }
 
 export interface LoadedForests {
-  /** By partition: what is as the store is. */
+  /** The forests that match the store, by partition. */
   readonly forests: ReadonlyMap<number, LoadedForest>;
-  /** Partitions whose mark says that what is saved is behind. */
+  /** Partitions whose saved trees are marked as stale. */
   readonly behind: ReadonlySet<number>;
-  /** Partitions with something saved that must not be used, and has no mark that says so. */
+  /** Partitions whose saved trees must not be used, but are not marked. */
   readonly unusable: ReadonlySet<number>;
-  /** Marks or changes may have been lost, so nothing saved was believed. */
+  /** Marks or changes may have been lost, so no saved tree was loaded. */
   readonly isDamaged: boolean;
 }
 
@@ -101,13 +101,13 @@ export async function forgetForests(store: Store): Promise<void> {
   if (batch.count > 0) await store.apply(batch);
 }
 
-/** Is the mark there for good? Not while its batch can still be taken back. */
+/** Is the mark durable, so that its batch cannot be rolled back? */
 export function isMarkDurable(store: Store, partition: number): boolean {
   const stored = attempt(CorruptionError, () => store.get(markKey(partition)));
   return stored !== undefined && store.whenDurable(stored.sequence) === undefined;
 }
 
-/** Does the range hold something of the partition? */
+/** Does the range overlap the partition? */
 export function touchesPartition({ start, end }: LostRange, partition: number): boolean {
   const lower = new Uint8Array([partition >>> 8, partition]);
   const upper = prefixSuccessor(lower);
@@ -187,7 +187,7 @@ function writeTree(writer: ByteWriter, tree: MerkleTree): void {
   });
 }
 
-/** `undefined` for what has another version or basis, or does not decode. */
+/** Returns `undefined` for another version or basis, and for bytes that do not decode. */
 export function decodeForest(
   bytes: Uint8Array,
   leafCount: number,

@@ -1,16 +1,16 @@
 /**
- * Key by key: the driving side of `compare` and `store`, over a range of one tree, page after page in key order. One
- * scan of the range on each side, however many keys differ.
+ * The initiator's side of `compare` and `store`: compares a range of one tree key by key, page by page. Each side scans
+ * the range once, however many keys differ.
  *
  *   we list the hashes of our entries from the cursor on     at most `HASHES_MAX`, from at most `VISITS_MAX` entries
  *   the peer answers                                       which of them it lacks, what we lack, and how far it got
  *   we send what it lacks, merge what it sent                  whole records, so siblings move together
- *   the cursor goes to where the peer got                      and, once that is done, is noted: an exchange that
- *                                                              breaks off goes on from there
+ *   the cursor goes to where the peer got                      and is saved after the transfer, so an interrupted
+ *                                                              exchange resumes from there
  *
- * While one page is moved the next one is looked at, no further. A key whose records differ goes both ways; each side
- * merges, and both come to the same. Where the peer holds nothing, `stream` sends everything unasked. What cannot be
- * read, sent or merged is counted and does not stop the rest.
+ * While one page is transferred, the next one is compared, but no more. A key whose records differ is sent both ways,
+ * and both sides merge to the same state. If the peer holds nothing, `stream` sends everything without comparing. A
+ * record that cannot be read, sent or merged is counted and does not stop the rest.
  */
 import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
 import { CorruptionError } from "../../base/errors.ts";
@@ -35,7 +35,7 @@ import { ManyMerge } from "./merge-many.ts";
 import { Slices } from "../pacing/slices.ts";
 import { TreeScan } from "./tree-scan.ts";
 
-/** How long the merge of what one answer brought may take. */
+/** The time limit for merging the records of one response. */
 const MERGE_MS_MAX = 60_000;
 
 export interface RangeJob extends ExchangeOptions {
@@ -60,7 +60,7 @@ export class RangeCompare {
   private readonly calls: ExchangeCalls;
   private readonly job: RangeJob;
   private readonly slices: Slices;
-  /** What is moved of the page before. */
+  /** The transfer of the previous page. */
   private aside: Promise<void> = Promise.resolve();
 
   constructor(side: ExchangeSide, calls: ExchangeCalls, job: RangeJob) {
@@ -70,17 +70,17 @@ export class RangeCompare {
     this.slices = new Slices(side.node.clock, side.node.pace);
   }
 
-  /** Throws where the peer cannot be asked; what was moved until then is moved. */
+  /** Throws if the peer cannot be reached. Records that were already transferred stay. */
   compare(): Promise<void> {
     return this.pageByPage((cursor) => this.compareFrom(cursor));
   }
 
-  /** Sends everything in the range: the peer holds nothing of it. Throws likewise. */
+  /** Sends the whole range to a peer that holds none of it. Throws as `compare` does. */
   stream(): Promise<void> {
     return this.pageByPage((cursor) => this.streamFrom(cursor));
   }
 
-  /** @param pageFrom answers where the next page begins, `undefined` for the end */
+  /** @param pageFrom returns the start of the next page, or `undefined` at the end */
   private async pageByPage(
     pageFrom: (cursor: Uint8Array) => Promise<Uint8Array | undefined>,
   ): Promise<void> {
@@ -106,11 +106,11 @@ export class RangeCompare {
     return isLast ? undefined : next;
   }
 
-  /** One page may be moved while the next one is looked at: one side's disk, the other's scan. */
+  /** Overlaps the transfer of one page with the scan of the next: one side's disk works while the other scans. */
   private async goOnBeside(work: () => Promise<void>): Promise<void> {
     await this.aside;
     this.aside = work();
-    // The next one that waits for it hears of it.
+    // The next `await` of it reports the failure.
     this.aside.catch(() => undefined);
   }
 
@@ -133,7 +133,7 @@ export class RangeCompare {
     });
   }
 
-  /** Reads what is in the range from `lower` on; damage is reported. */
+  /** Scans the range from `lower` on. Corruption is reported. */
   private async scan<Found>(
     lower: Uint8Array,
     read: (scan: TreeScan) => Promise<Found>,
@@ -141,7 +141,7 @@ export class RangeCompare {
     const { tree, leaves, range, heal } = this.job;
     try {
       using scan = new TreeScan(this.side, tree, leaves, { lower, upper: range.upper });
-      // What heals a range knows that it has holes.
+      // A healing exchange expects the range to have holes.
       if (scan.isIncomplete && heal === undefined) this.calls.result.hasLosses = true;
       return await read(scan);
     } catch (thrown) {
@@ -163,7 +163,7 @@ export class RangeCompare {
     return reply;
   }
 
-  /** Only as far as the peer has looked. */
+  /** Covers only the keys that the peer has scanned. */
   private async sendLacking({ keys }: OwnPage, { lacking, reached }: CompareReply): Promise<void> {
     const slices = new Slices(this.side.node.clock, this.side.node.pace);
     let page = new RecordPage();
@@ -183,7 +183,10 @@ export class RangeCompare {
     await this.sendPage(page);
   }
 
-  /** A copy; `undefined` for a key that has gone meanwhile, or cannot be read. Rejects where the disk refuses it. */
+  /**
+   * A copy of the record, or `undefined` if the key is gone or unreadable. Rejects if the record fails to become
+   * durable.
+   */
   private async readOwn(key: Uint8Array): Promise<Uint8Array | undefined> {
     const { store } = this.side.node;
     try {
@@ -212,12 +215,12 @@ export class RangeCompare {
     for (const position of reply.suspects) await this.refused(records[position]!.key); // below their count
   }
 
-  /** Perhaps it is not to be here either. */
+  /** The peer has rejected the record as suspect, so this node may have to withdraw it too. */
   private async refused(internalKey: Uint8Array): Promise<void> {
     try {
       await this.side.suspects.review(internalKey);
     } catch (thrown) {
-      // Not decided now; the next exchange meets it again.
+      // Undecided for now. The next exchange will find the record again.
       if (!isExpected(thrown)) throw thrown;
     }
   }

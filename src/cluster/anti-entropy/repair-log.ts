@@ -1,5 +1,5 @@
 /**
- * What anti-entropy has found and done: totals for the metrics, and for each partition when and with whom it was last
+ * The results of anti-entropy: totals for the metrics, and for each partition when and with which peer it was last
  * found or made equal.
  */
 import type { NodeId } from "../../gossip/member.ts";
@@ -7,13 +7,13 @@ import { type PartitionRepair, RepairTotals } from "../../quorum/administration.
 import type { TreeId } from "./exchange-codec.ts";
 import type { ExchangeResult } from "./exchange-calls.ts";
 
-/** A round over all pairs of this node, under way or done. Counts are of trees. */
+/** A round over all peers of this node, running or finished. The counts are of trees. */
 export interface RepairRound {
   readonly startedMs: number;
   total: number;
   done: number;
   differing: number;
-  /** Peers that could not be asked, and trees whose exchange did not come to its end. */
+  /** Unreachable peers, and trees whose exchange did not complete. */
   failed: number;
   isFinished: boolean;
 }
@@ -27,7 +27,7 @@ export interface RepairReport {
 export class RepairLog {
   readonly totals = new RepairTotals();
   private readonly wallMs: () => number;
-  /** When a round last came to its end, or when this node began to look; Unix ms. */
+  /** When the last round finished, or else when this node started; Unix ms. */
   lastRoundMs: number;
   /** At most one for each partition of the cluster. */
   private readonly partitions = new Map<number, PartitionRepair>();
@@ -42,7 +42,7 @@ export class RepairLog {
     this.lastRoundMs = this.wallMs();
   }
 
-  /** When the partition that was verified longest ago was; Unix ms, 0 for none so far. */
+  /** The oldest verification time of any partition, in Unix ms; 0 for none so far. */
   get oldestVerifiedMs(): number {
     let oldestMs = Infinity;
     for (const { lastVerifiedMs } of this.partitions.values())
@@ -66,7 +66,7 @@ export class RepairLog {
     else this.note(tree, peer, result.keysSent + result.keysReceived > 0);
   }
 
-  /** Equal, as the roots say. */
+  /** Records that the roots were equal. */
   verified(tree: TreeId, peer: NodeId): void {
     this.totals.treesEqual++;
     this.note(tree, peer, false);

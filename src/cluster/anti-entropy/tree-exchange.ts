@@ -1,11 +1,11 @@
 /**
- * One exchange of one tree with one peer, driven from this side: carries out what `merkle/merkle-exchange.ts` decides.
- * It never rejects for what the peer, the network or a record does: the result says what was moved and whether it is
- * complete.
+ * The initiator's side of one exchange of one tree with one peer. It executes the decisions of
+ * `merkle/merkle-exchange.ts`. A failure of the peer, the network or a record never causes a rejection: the result says
+ * what was transferred and whether that is complete.
  *
- * An exchange of everything remembers how far it came, so that the next one with the same life of the peer goes on from
- * there; all others find what is left by the tree itself. Restarting costs what the tree costs, never the data that is
- * equal.
+ * A full exchange saves its position, so that the next one with the same incarnation of the peer resumes from there.
+ * All other exchanges find the remaining differences through the tree. A restart costs a comparison of trees, never a
+ * transfer of equal data.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -62,7 +62,7 @@ export class TreeExchange implements TreePair {
   async roots(): Promise<RootAnswer> {
     const { side, tree } = this;
     const body = await this.calls.ask("roots", ROOTS.encode([side.rootEntry(tree)]));
-    const { reply, gcFloor } = rootVerdicts(1).decode(body)[0]!; // as many as were asked about
+    const { reply, gcFloor } = rootVerdicts(1).decode(body)[0]!; // one verdict per tree
     if (reply === "not-held")
       throw new HutchError("not-owner", "Cannot compare: the peer does not hold the partition");
     side.facts.learnFloor(tree.partition, gcFloor);
@@ -72,7 +72,7 @@ export class TreeExchange implements TreePair {
   async branches(): Promise<[Uint32Array, Uint32Array]> {
     const { partition, n } = this.tree;
     const body = await this.askHashes([]);
-    // Read when the answer is here: nearer to the moment in which the peer read its own.
+    // Read after the response has arrived, which is closer in time to the peer's own read.
     return [this.side.trees.tree(partition, n).branches(), decodeHashes(body, 1, BRANCH_COUNT)[0]!];
   }
 
@@ -95,7 +95,7 @@ export class TreeExchange implements TreePair {
   async compare(leaves: Leaves, emptySide: EmptySide): Promise<void> {
     if (emptySide === "here" && this.options.direction === "push") return;
     const isAll = leaves === undefined && this.options.heal === undefined;
-    // To a peer that has nothing goes everything.
+    // A peer that has nothing is sent everything.
     const job = this.job(leaves, isAll && emptySide !== "there");
     const work = new RangeCompare(this.side, this.calls, job);
     if (emptySide === "there") await work.stream();
@@ -113,7 +113,7 @@ export class TreeExchange implements TreePair {
       leaves,
       range: options.heal ?? { lower, upper: undefined },
       onPage: (cursor) => {
-        // What was left behind must be met again.
+        // The cursor must not pass records that were skipped.
         const { unsettled, hasLosses } = this.calls.result;
         const isClean = unsettled === 0 && !hasLosses;
         if (isClean && leaves === undefined && options.heal === undefined)
@@ -123,7 +123,7 @@ export class TreeExchange implements TreePair {
     };
   }
 
-  /** Another life of the peer may have lost what this one has taken. */
+  /** Includes the peer's incarnation, because a restarted peer may have lost records that it had received. */
   private get cursorName(): string {
     const { peer } = this.calls;
     const { partition, n } = this.tree;

@@ -1,7 +1,7 @@
 /**
- * The entries of one tree in key order: what a partition holds of the buckets with `n` copies, all of it or only what
- * falls into some leaves, from one snapshot. Whole buckets with another number of copies are jumped over, and so
- * are blocks without a key of the leaves.
+ * Scans the entries of one tree in key order, from one snapshot: a partition's buckets with replication factor `n`,
+ * optionally limited to some leaves. It skips whole buckets with another replication factor, and blocks without a key
+ * of those leaves.
  */
 import { EMPTY_BYTES, prefixSuccessor, startsWith } from "../../base/bytes.ts";
 import type { Leaves } from "../../merkle/merkle-exchange.ts";
@@ -12,14 +12,14 @@ import type { KeyRange } from "../keyspace/key-scan.ts";
 import { PartitionScan } from "../keyspace/partition-scan.ts";
 import type { ExchangeSide } from "./exchange-side.ts";
 
-/** The partition before a bucket's name, and the 0x00 behind it. */
+/** The partition before a bucket's name, and the 0x00 after it. */
 const AROUND_NAME_BYTES = 3;
 
 export class TreeScan extends PartitionScan {
   private readonly side: ExchangeSide;
   private readonly tree: TreeId;
   private readonly leaves: ReadonlySet<number> | undefined;
-  /** Of the bucket that the scan is in. */
+  /** The key prefix of the current bucket. */
   private prefix: Uint8Array = EMPTY_BYTES;
   private isBucketInTree = false;
 
@@ -32,12 +32,14 @@ export class TreeScan extends PartitionScan {
     this.leaves = wanted;
   }
 
-  /** Does the entry fall into one of the leaves? Another one may be outdated, and says only how far the scan is. */
+  /**
+   * Does the entry fall into one of the leaves? Any other entry may be outdated, and only marks the scan's position.
+   */
   get isWanted(): boolean {
     return this.leaves === undefined || this.leaves.has(this.side.trees.leafOf(this.key));
   }
 
-  /** Comes to an entry of a bucket of this tree; the value of one that is wanted can then be read at once. */
+  /** Advances to an entry of a bucket of this tree. If it is wanted, its value can then be read without blocking. */
   override hasEntry(): boolean | Promise<boolean> {
     while (this.iterator.isValid && !this.isInTree()) this.skipTo(prefixSuccessor(this.prefix)!); // it ends with 0x00
     if (this.iterator.isPaused) return this.hasKey().then(() => this.hasEntry());

@@ -1,19 +1,19 @@
 /**
- * Gives partitions to their new owners while the ring changes, and lets go of them afterwards (write to both layouts,
- * hand over from a quorum).
+ * Rebalancing: hands partitions over to their new replicas during a layout change, and drops them afterwards (write to
+ * both layouts, hand over from a quorum).
  *
- *   run           for each partition that this node holds, and each node that owns it in the newest layout and not yet
- *                 in the one that reads use (each that goes on owning it, where owners become fewer: a quorum of them
+ *   run           Pushes the missing records of each local partition to each node that replicates it in the newest
+ *                 layout but not in the read layout. If the replica set shrinks, it pushes to each remaining replica,
  *                 may have been the others): push what that node lacks. Every old owner does so, so what arrives is
- *                 what all of them have, not what one has. First those partitions of which this node is the first owner
- *                 that is up, then the rest: by then others have moved most of it
- *   dropForeign   what lies in partitions that this node owns in no active layout is deleted, in chunks, and so are
+ *                 the union of their data. A node begins with the partitions of which it is the first live replica. By
+ *                 the time it gets to the rest, other nodes have moved most of that data.
+ *   dropForeign   Deletes, in chunks, the partitions that this node replicates in no active layout, and likewise single
  *                 buckets with fewer copies than their partition. Until that is done nothing is stored there: what was
- *                 left over must not meet what comes when it comes back
+ *                 never mix with new data if the partition returns.
  *
- * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with an exchange of Merkle trees, which alone
- * decides that it is complete. One that was interrupted goes on where it was, also after a restart. It
- * begins only when this node keeps no hint for anybody: a hint is data, too, and its target may be about to go.
+ * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with a Merkle exchange, which alone decides
+ * that it is complete. An interrupted push resumes, even after a restart. A push begins only when this node has
+ * delivered its hints, because a hint is data too, and its target may be about to leave.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -33,9 +33,9 @@ import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
 import { ShipSender } from "./ship-sender.ts";
 
-/** Pushes at once: most of a push is waiting for a disk elsewhere. */
+/** Concurrent pushes. A push spends most of its time waiting for a remote disk. */
 const PUSHES_MAX = 12;
-/** Of them, those that ship: each keeps a scan and the link busy, and a receiver takes no more. */
+/** Concurrent pushes that ship. Each keeps a scan and the connection busy, and a receiver accepts no more. */
 const SHIPMENTS_MAX = 3;
 const DROP_KEYS = 256;
 const DROP_BYTES = 1024 * 1024;
@@ -44,22 +44,22 @@ const EVERYTHING: KeyRange = { lower: EMPTY_BYTES, upper: undefined };
 interface Push {
   readonly partition: number;
   readonly target: NodeId;
-  /** This node is the first of its holders that is up. */
+  /** This node is the first live replica of the partition. */
   readonly isFirst: boolean;
 }
 
 export class Handover {
-  /** Of the change that is under way. */
+  /** The progress of the current layout change. */
   done = 0;
   total = 0;
   bytesSent = 0;
-  /** Of all changes. */
+  /** The total over all layout changes. */
   bytesSentEver = 0;
   private readonly node: LocalNode;
   private readonly antiEntropy: AntiEntropy;
   private readonly shipments = new Semaphore(SHIPMENTS_MAX);
   private hasDropped = false;
-  /** Which hints have to be delivered before a version can be handed over to. */
+  /** The hints that must be delivered before the handover for a layout version. */
   private awaited = { version: 0, hintsUpToMs: 0 };
   private isStopped = false;
 
@@ -72,7 +72,7 @@ export class Handover {
     this.isStopped = true;
   }
 
-  /** True when all is with its new owners. False where it has to be tried again, or is not wanted any more. */
+  /** Returns true when the new replicas have all data, and false if the handover must be retried or is obsolete. */
   async run(version: number, isWanted: () => boolean): Promise<boolean> {
     if (!this.node.amnesia.hasCaughtUp || !(await this.areHintsDelivered(version))) return false;
     const pushes = this.plan();
@@ -88,8 +88,8 @@ export class Handover {
   }
 
   /**
-   * Those that were kept when this was first asked. Writes that left later ones have their quorum among the new owners,
-   * too: all nodes had acknowledged them.
+   * Covers the hints that existed at the first call for this version. Later writes also have a quorum among the new
+   * replicas, because all nodes had acknowledged the layout.
    */
   private async areHintsDelivered(version: number): Promise<boolean> {
     const { hints } = this.node;
@@ -139,7 +139,7 @@ export class Handover {
     }
   }
 
-  /** The trees of which `target` is a new replica. False where that has to be tried again. */
+  /** Ships the trees of which `target` is a new replica. Returns false if that must be retried. */
   private async ship(partition: number, target: NodeId, mayGoOn: () => boolean): Promise<boolean> {
     const { view, copies } = this.node;
     for (const n of copies.all()) {
@@ -162,16 +162,16 @@ export class Handover {
     return true;
   }
 
-  /** Deletes what is this node's in no active layout. */
+  /** Deletes the data that this node replicates in no active layout. */
   dropForeign(): Promise<void> {
     const { view, id } = this.node;
     return this.dropAll((partition, n) => !view.holders(partition, n).includes(id));
   }
 
   /**
-   * Deletes what lies where layouts that this node has not acknowledged yet make it an owner; there may be several,
-   * after a full disk or an absence. To be called before the newest is acknowledged: what writers have stored there
-   * meanwhile has its quorum among the old owners as well, who hand it over later.
+   * Deletes leftover data in partitions that this node gains in layouts which it has not acknowledged yet. There may be
+   * several such layouts after a full disk or downtime. Call this before acknowledging the newest: writes stored there
+   * meanwhile also have a quorum among the old replicas, which hand them over later.
    *
    * @param acknowledged the version up to which this has been done
    */
@@ -187,7 +187,7 @@ export class Handover {
 
   private async dropAll(isForeign: (partition: number, n: ReplicaCount) => boolean): Promise<void> {
     const { copies, identity, replica, store } = this.node;
-    // A shipped table that appeared behind the drop would stay.
+    // A shipped SSTable that became visible after the drop would survive it.
     const installing = store.ingestion.whenVisible(store.lastSequence);
     if (installing !== undefined) await installing;
     for (let partition = 0; partition < identity.q && !this.isStopped; partition++) {
@@ -196,7 +196,7 @@ export class Handover {
       if (foreign.length === copies.all().length) await this.dropPartition(partition);
       else await this.dropBuckets(partition, (bucket) => foreign.includes(copies.copiesOf(bucket)));
     }
-    // What comes back of it and is minted on needs another name.
+    // If dropped keys return, writes to them need a new actor.
     if (this.hasDropped) replica.name.renew();
     this.hasDropped = false;
   }
@@ -212,7 +212,7 @@ export class Handover {
     });
   }
 
-  /** Buckets follow each other in a partition; each is looked at once. */
+  /** A bucket's keys are contiguous in a partition, so each bucket is visited once. */
   private async dropBuckets(
     partition: number,
     isForeign: (bucket: string) => boolean,
@@ -249,7 +249,7 @@ export class Handover {
   ): Promise<void> {
     const { store, clock, pace, leftOver } = this.node;
     leftOver.begin(partition, bucket);
-    // Each page begins where the last one ended, and not before all the deletions so far.
+    // Each page resumes where the last one ended, so that it does not rescan the entries deleted so far.
     for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
       const rest = { lower, upper: range.upper };
       await whenPageCached(store, partition, rest, DROP_KEYS, DROP_BYTES);
@@ -258,12 +258,12 @@ export class Handover {
       const page = this.read(partition, rest);
       const { records } = page;
       lower = page.next;
-      // What is left after a stop waits for the next life.
+      // After a stop, the rest is dropped at the next start.
       if (records.length === 0 && lower === undefined) break;
       if (this.isStopped) return;
       this.hasDropped ||= records.length > 0;
       const durable = records.length > 0 ? drop(records) : undefined;
-      // The page and its batch; what the disk takes is nobody's time.
+      // Counts the work on the page and its batch, but not the wait for the disk.
       const workMs = clock.monoMs() - startMs;
       await durable;
       await pace.rest(workMs, page.bytes);
@@ -271,7 +271,7 @@ export class Handover {
     leftOver.end(partition, bucket);
   }
 
-  /** A page of what is there. Nothing is stored there meanwhile. */
+  /** Reads one page of the range, to which nothing is written meanwhile. */
   private read(partition: number, range: KeyRange): DropPage {
     const records: ScannedEntry[] = [];
     using scan = new PartitionScan(this.node.store, [partition], range, false);
@@ -284,7 +284,7 @@ export class Handover {
   }
 }
 
-/** Deletes records that are not this node's any more, in the turn in which they were read. */
+/** Deletes records that this node no longer replicates. Call it in the turn in which they were read. */
 export function dropRecords(node: LocalNode, records: readonly ScannedEntry[]): Promise<void> {
   const { writer } = node.replica;
   const batch = new WriteBatch();

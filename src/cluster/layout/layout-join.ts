@@ -1,10 +1,10 @@
 /**
- * How a node becomes a member of a cluster that is running.
+ * How a node joins a running cluster.
  *
- *   the node     asks one member after the other to be staged, again and again, until a layout names it
- *   the member   checks that nobody else has the name, stages the join, and, where that is wanted, applies it a little
- *                later: nodes that come together are one layout version. While another change is under way it waits,
- *                unless somebody takes the place of a lost node
+ *   the node     asks members in turn to stage its join, until a layout includes it
+ *   the member   checks that the name is free, stages the join and, if configured, applies it after a short delay, so
+ *                that nodes which join together share one layout version. It waits for a running layout change to end,
+ *                unless the join replaces a lost node
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -23,22 +23,19 @@ import {
 } from "../../base/message-table.ts";
 
 const FORMAT = 1;
-/**
- * From a join that is staged to the layout with it, in gossip intervals: nodes that come within this time are in the
- * same version.
- */
+/** The delay from staging a join to applying it, in gossip intervals. Nodes that join within it share one version. */
 const SETTLE_INTERVALS = 5;
 const ASK_EVERY_MS = 1000;
 const ASK_TIMEOUT_MS = 3000;
 const TAKEN = new Uint8Array([1]);
 
-/** What a node says of itself that wants to be let in. */
+/** A joining node's description of itself. */
 export const newcomer = {
   member: MEMBER,
-  /** The name of the member whose place it takes, or "". */
+  /** The name of the member that it replaces, or "". */
   replaces: text(MEMBER_TEXT_BYTES_MAX),
 };
-/** `isApplied`: not only staged. */
+/** `isApplied`: the join is to be applied, not only staged. */
 const QUESTION = struct({ isApplied: flag, ...newcomer });
 export const JOIN: Message<ValueOf<typeof QUESTION>> = message(QUESTION, FORMAT);
 
@@ -54,7 +51,7 @@ export class LayoutJoin {
     this.layouts = layouts;
   }
 
-  /** Asks to be let in, if no layout names this node. */
+  /** Asks to join, if no layout includes this node. */
   start(): void {
     if (!this.node.view.isMember) void this.ask();
     // A change that was staged when the node stopped is still wanted.
@@ -69,7 +66,7 @@ export class LayoutJoin {
 
   private async ask(): Promise<void> {
     const { clock, logger, random, view, events, id } = this.node;
-    // A node on its way out does not ask to be let in again.
+    // A removed node does not ask to join again.
     if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
     const node = view.others[random.u32() % Math.max(1, view.others.length)];
     try {
@@ -91,7 +88,7 @@ export class LayoutJoin {
     await ask(peers, node, { topic: "join", body }, ASK_TIMEOUT_MS, "client");
   }
 
-  /** A node asks to be let in. Throws `duplicate-node-id`, `node-alive`, `layout-conflict`, `DecodeError`. */
+  /** Handles a join request. Throws `duplicate-node-id`, `node-alive`, `layout-conflict`, `DecodeError`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const { member, isApplied, replaces } = JOIN.decode(body);
     const { layouts } = this;
@@ -139,7 +136,7 @@ export class LayoutJoin {
     });
   }
 
-  /** Joins only: what else people stage they apply themselves. */
+  /** Applies only joins. Operators apply other staged changes themselves. */
   private async applyStaged(): Promise<void> {
     const { layouts } = this;
     const { logger, config } = this.node;
@@ -147,7 +144,7 @@ export class LayoutJoin {
     const changes = [...staged.values()];
     const areJoins = changes.length > 0 && changes.every(({ kind }) => kind === "join");
     if (!areJoins || !config.areJoinsApplied) return;
-    // The change under way may wait for the very node whose place is taken.
+    // The running layout change may be waiting for the very node that is being replaced.
     const isUrgent = changes.some(
       (change) => change.kind === "join" && change.replaces !== undefined,
     );
@@ -168,5 +165,5 @@ export function nameTaken(name: string): HutchError {
   );
 }
 
-/** What asking again does not change. */
+/** Errors that a retry cannot fix. */
 const REFUSALS: ReadonlySet<string> = new Set(["duplicate-node-id", "bad-request"]);

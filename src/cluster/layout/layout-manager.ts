@@ -1,17 +1,16 @@
 /**
- * This node's part in a change of the ring: keeps what is known of layouts, takes the steps that are its own, and tells
- * the others.
+ * This node's part in a layout change: it stores the layout state, takes its own steps, and informs the other nodes.
  *
- *   a newer version is met   swap the view: writes go to its owners as well
- *                  ack       when it is on disk and the writes that began before have ended
- *   all have acknowledged    hand over what its new owners lack (`handover.ts`)
- *                  sync      when all of it is there
+ *   a newer version arrives  swap the view: writes go to its replicas as well
+ *                  ack       when it is durable and all earlier writes have ended
+ *   all have acknowledged    hand over the data that its new replicas lack (`handover.ts`)
+ *                  sync      when the handover is complete
  *   all have synced          reads use it from now on
- *                  syncAck   when what it says of a bucket is written down
- *   all know that            older versions retire; what is nobody's business here any more is dropped
+ *                  syncAck   when its change of a replication factor is stored
+ *   all know that            older versions retire; data that this node no longer replicates is dropped
  *
- * Each step is on disk before it is told, and follows from the state alone: a node that crashed at any point takes up
- * where it was. What is told spreads at once to all that are up, and by gossip to the rest.
+ * Each step is durable before it is announced, and follows from the state alone, so a node resumes after a crash at any
+ * point. An announcement goes at once to all nodes that are up, and by gossip to the rest.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -30,13 +29,13 @@ import { LayoutSpread } from "./layout-spread.ts";
 import { saveLayouts } from "./layout-store.ts";
 import { LayoutVotes, type Proposal } from "./layout-vote.ts";
 
-/** How often it looks whether there is a step to take; every news is a reason to look as well. */
+/** The interval between checks for a due step. Every state change also triggers a check. */
 const LOOK_EVERY_MS = 500;
-/** How often one of those that seem to be down is asked whether that is so. */
+/** The interval at which one of the nodes that seem down is contacted. */
 const ASK_EVERY_MS = 2000;
-/** From when a node is leaving to when it may be gone: two looks of a load balancer. */
+/** The minimum time from leaving to gone: two health checks of a load balancer. */
 const LINGER_MS = 2000;
-/** After a step that failed. */
+/** The pause after a failed step. */
 const AGAIN_MS = 1000;
 
 export class LayoutManager {
@@ -45,7 +44,7 @@ export class LayoutManager {
   private readonly handover: Handover;
   private readonly buckets: BucketExchange;
   private readonly spreading: LayoutSpread;
-  /** What the disk has. */
+  /** The state on disk. */
   private saved: LayoutState;
   private readonly saving = new OneByOne();
   /** The version for which foreign partitions have been dropped. */
@@ -53,7 +52,7 @@ export class LayoutManager {
   private leavingSinceMs = Infinity;
   private isStepping = false;
   private isGone = false;
-  /** Somebody else knows that this node left the cluster. */
+  /** Another node knows that this one has left the cluster. */
   private isKnownGone = false;
   private isStopped = false;
   private timer: Timer | undefined;
@@ -69,17 +68,17 @@ export class LayoutManager {
     this.asking = new Routine(node.clock, ASK_EVERY_MS, () => void this.spreading.askOneDown());
   }
 
-  /** Gossip has seen that `other` knows something else of layouts. */
+  /** Gossip has detected that `other` has a different layout state. */
   differs(other: NodeId): void {
     void this.spreading.differs(other);
   }
 
-  /** Nothing is believed that it says: it left the cluster. */
+  /** The node has left the cluster, so its messages are ignored. */
   isRemoved(node: NodeId): boolean {
     return this.current.removed.has(node);
   }
 
-  /** What another node has answered to an exchange of layouts. Throws `DecodeError`. */
+  /** Merges the layout state that another node has sent. Throws `DecodeError`. */
   async learn(body: Uint8Array, from: NodeId): Promise<void> {
     if (this.isRemoved(from)) return;
     const theirs = LayoutState.decode(body.slice());
@@ -106,9 +105,9 @@ export class LayoutManager {
     this.handover.stop();
   }
 
-  /** Another node's state joins ours; settles when the result is on disk. */
+  /** Merges another node's state into the local one. Resolves when the result is durable. */
   async merge(theirs: LayoutState): Promise<void> {
-    // The node that says so knows it.
+    // The sender of that state knows of the removal.
     if (theirs.removed.has(this.node.id)) this.isKnownGone = true;
     const next = this.current.merge(theirs);
     if (next.hash === this.current.hash) return;
@@ -117,7 +116,7 @@ export class LayoutManager {
     await this.become(next);
   }
 
-  /** Settles when it is on disk here; the others learn of it by and by. */
+  /** Resolves when the changes are durable here. Other nodes learn of them asynchronously. */
   async stage(changes: readonly LayoutChange[]): Promise<void> {
     const stamp = { hlc: this.node.tick(), node: this.node.id };
     await this.become(this.current.stage(changes, stamp));
@@ -143,12 +142,12 @@ export class LayoutManager {
   }
 
   /**
-   * Settles a version with several contents by going on with the one before; else drops what is staged; with nothing
-   * staged and a change under way, goes back to the layout before it, as a new version.
+   * Resolves a conflicting version by continuing with the previous layout. Otherwise it drops the staged changes or, if
+   * there are none and a change is running, returns to the previous layout as a new version.
    */
   async revert(): Promise<void> {
     const { current } = this;
-    // Only force settles two contents of one version: neither counts, the layout before goes on.
+    // Only force resolves two layouts with one version: both are discarded, and the previous layout continues.
     if (current.conflicts.size > 0)
       return void (await this.adopt({ layout: current.nextAs(current.newest), lost: [] }, true));
     if (current.staged.size > 0) {
@@ -171,8 +170,8 @@ export class LayoutManager {
   }
 
   /**
-   * A bucket gets another number of copies, with a version that changes nothing else. Rejects with `layout-conflict`
-   * while anything is staged or under way, and where a majority of the members does not agree.
+   * Changes a bucket's replication factor, in a layout version that changes nothing else. Rejects with
+   * `layout-conflict` while another change is staged or running, or if a majority of the members does not agree.
    */
   async changeCopies(change: CopiesChange): Promise<void> {
     const { current } = this;
@@ -187,9 +186,9 @@ export class LayoutManager {
     await this.adopt({ layout: current.nextAs(newest, change), lost: [] }, false);
   }
 
-  /** By vote, because two contents of one version would be two rings. */
+  /** Takes a vote, because two layouts with one version would split the cluster. */
   private async adopt(wanted: Proposal, isForced: boolean): Promise<Layout> {
-    // Throws for what cannot be used: once it has won, it stands in the way of all other changes.
+    // Throws for an unusable layout, which would block all other changes once it had won.
     this.current.withLayout(wanted.layout, wanted.lost);
     const { layout, lost } = await this.elected(wanted, isForced);
     await this.become(this.current.withLayout(layout, lost));
@@ -205,8 +204,8 @@ export class LayoutManager {
   }
 
   /**
-   * Force overrules only a majority that cannot be had, and a winner that cannot be used. Else two forced changes at
-   * once are still one after the other.
+   * Force overrides only a missing majority and an unusable winner. Otherwise two concurrent forced changes are still
+   * serialised.
    */
   private async elected(wanted: Proposal, isForced: boolean): Promise<Proposal> {
     try {
@@ -222,7 +221,7 @@ export class LayoutManager {
     }
   }
 
-  /** A change of the ring that is being carried out; `undefined` where all is settled. */
+  /** The progress of the running layout change, or `undefined` if there is none. */
   progress(): ChangeSummary | undefined {
     const { layouts, newest, readLayout, trackers } = this.current;
     if (layouts.length === 1) return undefined;
@@ -245,7 +244,7 @@ export class LayoutManager {
     };
   }
 
-  /** In use at once; settles when it is on disk. */
+  /** The state takes effect at once. Resolves when it is durable. */
   private async become(next: LayoutState): Promise<void> {
     if (next.hash === this.current.hash) return;
     this.node.events.layoutsLearned.tell(next);
@@ -268,7 +267,7 @@ export class LayoutManager {
     this.timer = this.node.clock.after(afterMs, () => void this.step());
   }
 
-  /** Takes the steps that are due, one after the other; there is one walk at a time. */
+  /** Takes the due steps in order. Only one such loop runs at a time. */
   private async step(): Promise<void> {
     if (this.isStepping || this.isStopped) return;
     this.isStepping = true;
@@ -285,7 +284,7 @@ export class LayoutManager {
     this.look(pauseMs);
   }
 
-  /** False where there is nothing to do now. */
+  /** Returns false if there is nothing to do now. */
   private async stepOnce(): Promise<boolean> {
     const { id: self } = this.node;
     const { current } = this;
@@ -305,8 +304,8 @@ export class LayoutManager {
   }
 
   /**
-   * A node on its way out is not ready any more, and gives its clients the time to notice: with its last word it is
-   * gone.
+   * A leaving node reports that it is not ready, and gives clients time to notice, because its final acknowledgement
+   * removes it.
    */
   private isLingering(): boolean {
     const { clock, view } = this.node;
@@ -318,7 +317,9 @@ export class LayoutManager {
     return clock.monoMs() < this.leavingSinceMs + LINGER_MS;
   }
 
-  /** What versions say of buckets is to outlast them: a version retires only when all nodes have it written down. */
+  /**
+   * A replication factor must outlive the layout that set it, so a version retires only when all nodes have stored it.
+   */
   private async adoptCopies(version: number): Promise<void> {
     for (const { copies, version: since } of this.current.layouts)
       if (copies !== undefined && since <= version)
@@ -335,7 +336,8 @@ export class LayoutManager {
   private async dropForeign(): Promise<void> {
     const { version } = this.current.newest;
     if (this.droppedFor === version) return;
-    // A write that began under a retired layout still takes this node for an owner, and would store behind the drop.
+    // A write that began under a retired layout still treats this node as a replica, and would be stored after the
+    // drop.
     await this.node.writes.olderEnded();
     await this.handover.dropForeign();
     this.droppedFor = version;
@@ -343,16 +345,16 @@ export class LayoutManager {
 
   private async acknowledge(version: number, before: number): Promise<boolean> {
     await this.handover.dropLeftOver(before);
-    // Cut short by the stop: only a version that is not acknowledged is dropped for again.
+    // The stop has interrupted the drop, which is repeated only for a version that is not acknowledged.
     if (this.isStopped) return false;
-    // A node that has just come knows of none yet; in a cluster that begins there are none.
+    // A node that has just joined knows no buckets yet. A new cluster has none.
     if (this.current.layouts.length > 1) await this.buckets.learnFromOne();
     await this.node.writes.olderEnded();
     if (this.current.newest.version !== version) return true;
     return this.reach(this.current.report(this.node.id, { ack: version }));
   }
 
-  /** False where it has to be tried again later. */
+  /** Returns false if the handover must be retried later. */
   private async handOver(version: number): Promise<boolean> {
     const { handover } = this;
     const { id: self } = this.node;
@@ -361,11 +363,11 @@ export class LayoutManager {
     return this.reach(this.current.report(self, { sync: version }));
   }
 
-  /** Somebody else has to know what we know before nobody can ask us any more. */
+  /** Another node must have this node's state before it shuts down for good. */
   private async gone(): Promise<boolean> {
     if (this.isGone) return false;
     await this.save();
-    // The others may ignore it already, and it takes them for down.
+    // The other nodes may already ignore this one, which then considers them down.
     const isKnown =
       this.isKnownGone || (await this.spreading.tell()) || (await this.spreading.askOneDown());
     if (!isKnown) return false;

@@ -1,6 +1,6 @@
 /**
- * Tells the others what this node knows of layouts: at once to all that are up, in a large cluster to some, who tell
- * others by gossip. What they know better comes back with the answer.
+ * Spreads this node's layout state: at once to all nodes that are up or, in a large cluster, to some, which pass it on
+ * by gossip. Each response carries the peer's own state.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -11,13 +11,13 @@ import { ask } from "../peers/topics.ts";
 const TELL_TIMEOUT_MS = 2000;
 const TOLD_AT_ONCE_MAX = 32;
 
-/** What `node` knows of layouts; settles when it is on disk and in use. */
+/** Merges the layout state of `node`. Resolves when it is durable and in use. */
 export type LearnLayouts = (body: Uint8Array, node: NodeId) => Promise<void>;
 
 export class LayoutSpread {
   private readonly node: LocalNode;
   private readonly learn: LearnLayouts;
-  /** Nodes that gossip has told of, and that have not answered yet. */
+  /** Nodes that gossip has reported as different, and that have not responded yet. */
   private readonly asked = new Set<NodeId>();
   private underWay: Promise<boolean> | undefined;
   private isNews = false;
@@ -27,7 +27,7 @@ export class LayoutSpread {
     this.learn = learn;
   }
 
-  /** Gossip has seen that `other` knows something else. */
+  /** Gossip has detected that `other` has a different layout state. */
   async differs(other: NodeId): Promise<void> {
     if (this.asked.has(other)) return;
     this.asked.add(other);
@@ -35,14 +35,14 @@ export class LayoutSpread {
     this.asked.delete(other);
   }
 
-  /** True when somebody knows it, or there is nobody else. Never rejects. */
+  /** Returns true if another node has the state, or there is no other node. Never rejects. */
   tell(): Promise<boolean> {
     this.isNews = true;
     this.underWay ??= this.tellAll().finally(() => (this.underWay = undefined));
     return this.underWay;
   }
 
-  /** Gives members a state that this node does not use yet. Rejects with `layout-conflict` where none has taken it. */
+  /** Gives members a state that this node does not use yet. Rejects with `layout-conflict` if none has accepted it. */
   async entrust(state: LayoutState): Promise<void> {
     const answers = await Promise.all(this.targets().map((node) => this.tellOne(node, state)));
     if (answers.includes(true)) return;
@@ -54,14 +54,14 @@ export class LayoutSpread {
     );
   }
 
-  /** News that come up meanwhile are told in another round. */
+  /** Changes that happen meanwhile are sent in another round. */
   private async tellAll(): Promise<boolean> {
     let isKnown = false;
     while (this.isNews) {
       this.isNews = false;
       const targets = this.targets();
       const answers = await Promise.all(targets.map((node) => this.tellOne(node)));
-      // That nobody else is up proves nothing: it may be this node that is cut off.
+      // If no other node is up, this node may be the one behind a network partition, so that is no success.
       isKnown = this.node.view.others.length === 0 || answers.includes(true);
     }
     return isKnown;
@@ -76,9 +76,9 @@ export class LayoutSpread {
   }
 
   /**
-   * Exchanges with one of those that seem to be down. A node that was removed while it was up hears nothing of the
-   * others any more, takes them for down, and learns it in this way alone; one that has left has to be heard before it
-   * ends. True when there was an answer.
+   * Exchanges state with one of the nodes that seem down. A node that was removed while up is ignored by the others and
+   * considers them down, so this is its only way to learn of the removal. A node that has left must also be heard
+   * before it exits. Returns true if the node responded.
    */
   async askOneDown(): Promise<boolean> {
     const { view, random } = this.node;
@@ -94,7 +94,7 @@ export class LayoutSpread {
       await this.learn(await ask(peers, node, news, TELL_TIMEOUT_MS, "client"), node);
       return true;
     } catch {
-      // Gossip tells it, for as long as it does not know.
+      // Gossip triggers a retry for as long as the states differ.
       return false;
     }
   }

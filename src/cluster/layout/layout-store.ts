@@ -1,4 +1,4 @@
-/** What this node knows of layouts, on its own disk. */
+/** The layout state on this node's disk. */
 import { type Field, message } from "../../base/message-table.ts";
 import { LayoutState } from "../../ring/layout-state.ts";
 import { WriteBatch, type Store } from "../../storage/store.ts";
@@ -7,7 +7,7 @@ import { ownEntry } from "../keyspace/replica-store.ts";
 
 export const LAYOUT = new OwnTable("layout");
 
-/** All that is left of a message. */
+/** Takes the rest of the message. */
 export const layouts: Field<LayoutState> = {
   bytesMin: 1,
   write: (writer, state) => writer.raw(state.encode()),
@@ -20,7 +20,7 @@ export function storedLayouts(store: Store): LayoutState | undefined {
   return ownEntry(store, LAYOUT.start, FORMAT);
 }
 
-/** Settles when it is on disk. */
+/** Resolves when the state is durable. */
 export async function saveLayouts(store: Store, state: LayoutState): Promise<void> {
   await store.apply(new WriteBatch().put(LAYOUT.start, FORMAT.encode(state)));
 }

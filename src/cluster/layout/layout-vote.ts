@@ -1,23 +1,24 @@
 /**
- * So that a version has one content: the members of the newest layout agree on the next one, by single-decree Paxos for
- * each version number. Members that the change removes have a vote like all others, so the small side of a partition
- * cannot remove the large one.
+ * Ensures that each version has one layout: the members of the newest layout agree on the next one, by single-decree
+ * Paxos per version number. Members that the change removes vote like all others, so the minority side of a network
+ * partition cannot remove the majority.
  *
- *   prepare   a member promises to hear no lower ballot, and tells what it has accepted
- *   accept    it accepts the content unless it has promised a higher ballot since
+ *   prepare   a member promises to accept no lower ballot, and reports its accepted proposal
+ *   accept    it accepts the proposal unless it has promised a higher ballot since
  *   chosen    a majority has accepted: nothing else can be chosen for this version any more
  *
- * A proposer that meets a content which may have been chosen already finishes that one instead of its own. What a
- * member promises is on its disk before it answers. (Lamport, Paxos Made Simple, 2001.) Only a content that brings back
- * a node which has left meanwhile is passed over: nobody has used it, or that node would have stayed, and nobody can.
+ * A proposer that finds a proposal which may already be chosen completes that one instead of its own. A promise is
+ * durable before the member responds. (Lamport, Paxos Made Simple, 2001.) The only proposal that is skipped is one that
+ * would bring back a node which has left meanwhile: no node has used it, or that node would have stayed, and no node
+ * can.
  *
- * A member whose promise was lost to damage has no vote until it has asked what the others have promised and accepted,
- * when all ballots of that time are over. Then one of two things gives it back:
+ * A member whose promise was lost to corruption abstains. It waits until all ballots of that time are over, and then
+ * asks for the others' promises and accepted proposals. It regains its vote in one of two cases:
  *
- *   enough remember   each majority that it was part of has a member that tells what it has kept
- *   nobody has won    the members of all active layouts answer, twice, and none has a newer one. A layout that has won
- *                     is first used by one of them, at once, so the lost votes have decided nothing. Without this,
- *                     members that have lost their promises together would wait for each other for ever
+ *   enough remember   each majority that it was part of has a member that reports its stored vote
+ *   no winner         the members of all active layouts respond, twice, and none has a newer layout. One of them uses a
+ *                     winning layout at once, so the lost votes have decided nothing. Without this rule, members
+ *                     that lost their promises together would wait for each other for ever
  */
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import { OneByOne } from "../../base/one-by-one.ts";
@@ -58,7 +59,7 @@ const BALLOTS_MAX = 5;
 const PAUSE_MS = 100;
 /** Above every ballot. */
 const ABSTAINING = Number.MAX_SAFE_INTEGER;
-/** By then nobody counts votes any more that were given before. */
+/** After this time no proposer still counts earlier votes. */
 const RECOVER_AFTER_MS = 2.5 * VOTE_TIMEOUT_MS;
 
 const layout: Field<Layout> = {
@@ -67,7 +68,7 @@ const layout: Field<Layout> = {
   read: (reader) => decodeLayout(reader.view()),
 };
 
-/** A layout, and who is gone for good with it. */
+/** A layout, and the nodes that it declares permanently lost. */
 const PROPOSAL = struct({ layout, lost: list(nodeId, LAYOUT_MEMBERS_MAX) });
 export type Proposal = ValueOf<typeof PROPOSAL>;
 
@@ -77,13 +78,13 @@ export type Ballot = ValueOf<typeof BALLOT>;
 const ACCEPTED = struct({ ballot: BALLOT, proposal: PROPOSAL });
 export type Accepted = ValueOf<typeof ACCEPTED>;
 
-/** The newest layout as the asker knows it. */
+/** The newest layout that the proposer knows. */
 const base = { baseVersion: varint, baseHash: u32, ballot: BALLOT };
 const QUESTION = variants(
   {
     prepare: [1, struct(base)],
     accept: [2, struct({ ...base, proposal: PROPOSAL })],
-    /** Not a ballot: what has been promised and accepted? */
+    /** Not a ballot: asks for the member's promise and accepted proposal. */
     tell: [3, struct(base)],
   },
   "proposal",
@@ -99,7 +100,7 @@ const VOTE_FIELDS = struct({
 export type Vote = ValueOf<typeof VOTE_FIELDS>;
 export const VOTE: Message<Vote> = message(VOTE_FIELDS);
 
-/** What a member has promised for one version. */
+/** A member's stored vote for one version. */
 const KEPT = message(struct({ version: varint, vote: VOTE_FIELDS }), FORMAT);
 
 const NO_BALLOT: Ballot = { round: 0, node: "00".repeat(8) };
@@ -107,7 +108,7 @@ const NO_VOTE: Vote = { isGranted: false, promised: NO_BALLOT, accepted: undefin
 
 export class LayoutVotes {
   private readonly node: LocalNode;
-  /** What is promised is read, decided and written in turn. */
+  /** Serialises the reading, deciding and writing of promises. */
   private readonly turns = new OneByOne();
   private recovering: Timer | undefined;
   private isStopped = false;
@@ -117,8 +118,8 @@ export class LayoutVotes {
   }
 
   /**
-   * What has been chosen for the version of `wanted`: `wanted` itself, or what somebody else has proposed before.
-   * Rejects with `layout-conflict` where no majority can be had.
+   * Returns the proposal chosen for the version of `wanted`: `wanted` itself, or an earlier one of another node.
+   * Rejects with `layout-conflict` if there is no majority.
    */
   async elect(wanted: Proposal): Promise<Proposal> {
     const { clock, random, id: self } = this.node;
@@ -164,12 +165,12 @@ export class LayoutVotes {
       const question = { topic: "propose", body } as const;
       return VOTE.decode(await ask(peers, node, question, VOTE_TIMEOUT_MS, "client"));
     } catch {
-      // A member that does not answer has not voted.
+      // A member that does not respond has not voted.
       return NO_VOTE;
     }
   }
 
-  /** This node's vote. Throws `DecodeError` for a body that is no question. */
+  /** This node's vote. Throws `DecodeError` for a malformed request. */
   answer(body: Uint8Array): Promise<Uint8Array> {
     return this.turns.run(() => this.vote(PROPOSE.decode(body))).then(VOTE.encode);
   }
@@ -180,7 +181,7 @@ export class LayoutVotes {
     const isSameBase = baseVersion === newest.version && baseHash === layoutHash(newest);
     const { promised, accepted } = this.promised(nextVersion);
     if (question.kind === "tell") return { isGranted: isSameBase, promised, accepted };
-    // A promise that nobody can keep up with would stop the others.
+    // Reporting this promise, which no ballot can exceed, would block the other members.
     if (promised.round === ABSTAINING) return NO_VOTE;
     const refusal = { isGranted: false, promised, accepted };
     const isPrepared = question.kind === "accept" && order(ballot, promised) === 0;
@@ -196,7 +197,7 @@ export class LayoutVotes {
     return { isGranted: true, promised: ballot, accepted: undefined };
   }
 
-  /** Takes up where the last life of the node was. */
+  /** Resumes a recovery that a restart has interrupted. */
   start(): void {
     const { nextVersion } = this.node.view.state;
     if (this.isAbstaining(nextVersion)) this.recoverLater(nextVersion);
@@ -214,7 +215,7 @@ export class LayoutVotes {
     return known?.promised.round === ABSTAINING;
   }
 
-  /** What was promised for the next version is lost: this node has no vote on it. Settles when that is on disk. */
+  /** Abstains on the next version, because the promise for it is lost. Resolves when that is durable. */
   abstain(): Promise<void> {
     const highest = { round: ABSTAINING, node: NO_BALLOT.node };
     const { nextVersion } = this.node.view.state;
@@ -231,10 +232,10 @@ export class LayoutVotes {
   }
 
   /**
-   * Takes over what the others tell, or asks again later.
+   * Adopts the votes that the other members report, or retries later.
    *
-   * @param hadAllAnswered in the round before. One round is too few: a proposer that stood still may answer before it
-   *   counts its votes, and a winner may pass its layout on to a member that has answered already, and die
+   * @param hadAllAnswered in the previous round. One round is not enough: a paused proposer may respond before it
+   *   counts its votes, and a winner may pass its layout to a member that has already responded, and then crash
    */
   private async recover(version: number, hadAllAnswered: boolean): Promise<void> {
     if (!this.isAbstaining(version)) return;
@@ -248,7 +249,7 @@ export class LayoutVotes {
       ({ isGranted, promised }, at) =>
         isGranted && promised.round !== ABSTAINING && voters.includes(others[at]!),
     );
-    // The voters that have told nothing, this one among them, are no majority.
+    // The voters that reported nothing, including this one, are not a majority.
     const doEnoughRemember = voters.length - kept.length <= voters.length / 2;
     const haveAllAnswered = answers.every(({ isGranted }) => isGranted);
     const hasNobodyWon = hadAllAnswered && haveAllAnswered;
@@ -260,7 +261,7 @@ export class LayoutVotes {
     });
   }
 
-  /** Of an earlier version is of no interest any more. */
+  /** A vote for an earlier version is ignored. */
   private promised(version: number): Vote {
     const kept = ownEntry(this.node.store, PROMISE.start, KEPT);
     return kept?.version === version ? kept.vote : NO_VOTE;
@@ -280,7 +281,7 @@ function votersOf({ newest, removed }: LayoutState): NodeId[] {
   return newest.members.map(({ id }) => id).filter((id) => !removed.has(id));
 }
 
-/** Does it bring back a node that is gone for ever? */
+/** Would the proposal bring back a permanently removed node? */
 function isTooLate({ layout }: Proposal, { newest, removed }: LayoutState): boolean {
   const isMember = (node: NodeId): boolean => newest.members.some(({ id }) => id === node);
   return layout.members.some(({ id }) => removed.has(id) && !isMember(id));

@@ -1,6 +1,4 @@
-/**
- * Everything by which this node takes part in changes of the ring: what is known of layouts, votes, joins, handovers.
- */
+/** Wires up this node's part in layout changes: the layout state, votes, joins and handovers. */
 import type { Mechanism } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { Metrics } from "../../base/metrics.ts";
@@ -52,7 +50,7 @@ export class RingChange implements Mechanism {
     this.receiver.stop();
   }
 
-  /** A node that left the cluster may learn that, and nothing else. Throws `unavailable`. */
+  /** A node that has left the cluster may only exchange layouts, to learn that. Throws `unavailable`. */
   admit(request: PeerRequest, from: NodeId): void {
     const isAboutLayouts = request.kind === "exchange" && request.topic === "layout";
     if (isAboutLayouts || !this.layouts.isRemoved(from)) return;

@@ -18,9 +18,9 @@ import { TREE, records } from "../anti-entropy/exchange-codec.ts";
 
 const HEAD = struct({
   tree: TREE,
-  /** Of the layout that makes the receiver a replica. */
+  /** The version of the layout that makes the receiver a replica. */
   version: varint,
-  /** Since when the sender has held the partition without a gap, an HLC. */
+  /** The HLC since which the sender has held the partition continuously. */
   ownedSince: varint,
   /** The highest HLC of any tombstone that was collected in the partition. */
   gcFloor: varint,
@@ -73,7 +73,7 @@ export const SHIP: Message<ShipRequest> = {
 const PROGRESS = struct({
   /**
    * `more`: the receiver wants the page that begins at `cursor`. `busy`: the sender has to ask again later. `done`: the
-   * receiver wants no page. Frozen: positions travel.
+   * receiver wants no page. Frozen: the indexes are part of the wire format.
    */
   state: choice(["more", "busy", "done"] as const, "state of a shipment"),
   cursor: bytes,
@@ -82,5 +82,5 @@ export type ShipProgress = ValueOf<typeof PROGRESS>;
 export const SHIP_PROGRESS: Message<ShipProgress> = message(PROGRESS);
 
 const SAVED = struct({ version: varint, progress: PROGRESS });
-/** What the receiver stores of each tree: how far its tables have come, and for which layout. */
+/** The receiver's stored progress for each tree, and the layout version that it applies to. */
 export const SAVED_PROGRESS: Message<ValueOf<typeof SAVED>> = message(SAVED, 1);

@@ -24,7 +24,7 @@ export class ShipPages {
   private readonly pageBytes: number;
   private scan: PartitionScan | undefined;
   private scanBeganMs = 0;
-  /** What the keys of the last bucket of this tree begin with. */
+  /** The key prefix of the last bucket seen of this tree. */
   private bucketStart: Uint8Array | undefined;
   private buffer: Uint8Array = EMPTY_BYTES;
   private usedBytes = 0;
@@ -86,7 +86,7 @@ export class ShipPages {
     return (this.scan ??= new PartitionScan(store, [this.tree.partition], range, false));
   }
 
-  /** `undefined` for a key of this tree; else where its bucket, which has another replication factor, ends. */
+  /** Returns `undefined` for a key of this tree. For a bucket with another replication factor, returns its end. */
   private endOfOtherBucket(key: Uint8Array): Uint8Array | undefined {
     if (this.bucketStart !== undefined && startsWith(key, this.bucketStart)) return undefined;
     const name = bucketNameOf(key);

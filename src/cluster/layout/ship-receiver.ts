@@ -28,13 +28,13 @@ import {
 } from "./ship-messages.ts";
 import { ShippedTable } from "./shipped-table.ts";
 
-/** By partition and replication factor. Damage to it costs a shipment that begins anew. */
+/** By partition and replication factor. If an entry is corrupt, its shipment starts over. */
 const SHIPPED = new OwnTable("shipped/");
-/** A shipment whose sender is silent for so long is given up, with the records that are in no table yet. */
+/** A shipment whose sender is silent for this long is abandoned, with the records that are not in an SSTable yet. */
 const SILENCE_MS_MAX = 10_000;
 /** How long the merge of one page may take; the rest of it is left to the Merkle exchange. */
 const MERGE_MS_MAX = 60_000;
-/** The part of the sender's patience after which it is told to ask again, while the work goes on. */
+/** The fraction of the sender's timeout after which it is told to retry, while the work continues. */
 const BUDGET_SHARE = 0.5;
 
 const BUSY: ShipProgress = { state: "busy", cursor: EMPTY_BYTES };
@@ -50,7 +50,7 @@ interface Shipment {
   /** Where the next page begins. */
   cursor: Uint8Array;
   isWorking: boolean;
-  /** Of work whose sender was told to ask again. */
+  /** The error of work that failed after its sender was told to retry. */
   failure: unknown;
   silence: Timer | undefined;
 }
@@ -176,7 +176,7 @@ export class ShipReceiver {
     if (!shipment.table.isEmpty && !shipment.table.hasRoomFor(records)) {
       await this.install(shipment, request, moreFrom(lower));
       shipment.table.close();
-      shipment.table = ShippedTable.begin(this.side, shipment.tree)!; // in the place of the closed one
+      shipment.table = ShippedTable.begin(this.side, shipment.tree)!; // replaces the closed one
     }
     await this.merge(shipment, request, records, shipment.table);
     shipment.cursor = upper.slice();
@@ -203,7 +203,7 @@ export class ShipReceiver {
     await store.apply(new WriteBatch().put(key, saved));
   }
 
-  /** Records that stay unsettled are met again by the Merkle exchange. */
+  /** The Merkle exchange will find the records that stay unsettled. */
   private async merge(
     { from }: Shipment,
     { ownedSince }: ShipRequest,

@@ -2,8 +2,8 @@
  * Sends the records of one tree to a new replica, page after page in key order, for it to write into SSTables
  * (`ship-receiver.ts`). The next page is read while one is under way.
  *
- * Shipping promises nothing. The Merkle exchange that follows finds whatever it has not brought, so a receiver that
- * refuses it, as a node of an older version does with `not-implemented`, gets everything by that exchange.
+ * Shipping promises nothing. The Merkle exchange that follows finds every record that was not shipped, so a receiver
+ * that refuses it, as a node of an older version does with `not-implemented`, gets everything by that exchange.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -31,7 +31,7 @@ export class ShipSender {
   private readonly version: number;
   private readonly mayGoOn: () => boolean;
 
-  /** @param version of the layout that makes the peer of `calls` a replica */
+  /** @param version the layout version that makes the peer of `calls` a replica */
   constructor(
     side: ExchangeSide,
     calls: ExchangeCalls,
@@ -47,8 +47,8 @@ export class ShipSender {
   }
 
   /**
-   * False where it is worth another attempt before the slower exchange begins. Never rejects for what the peer, the
-   * network or the disk does.
+   * Returns false if a retry is worthwhile before the slower exchange begins. A failure of the peer, the network or the
+   * disk never causes a rejection.
    */
   async run(): Promise<boolean> {
     const { store, logger, pace } = this.side.node;
@@ -114,7 +114,7 @@ export class ShipSender {
   }
 }
 
-/** Failures that pass, and that the Merkle exchange would meet as well. */
+/** Transient failures that would also stop the Merkle exchange. */
 function wouldStopExchange(thrown: unknown): boolean {
   if (thrown instanceof PeerError) return true;
   const codes = ["disk-full", "overloaded", "shutting-down", "not-owner"];

@@ -1,5 +1,5 @@
 /**
- * Shipped records of one tree on their way into one SSTable, and what `RecordWriter` would have done for each of them.
+ * Collects shipped records of one tree into one SSTable, and does the bookkeeping of `RecordWriter` for them.
  *
  *   before the table, in the batch that gives it its sequence   bucket names, the clock's ceiling, the tree's mark
  *   in the turn in which it becomes visible                     Merkle tree, collection time, watches, write stamps
@@ -26,7 +26,7 @@ export class ShippedTable implements Installer {
   /** The layout and the replication factors by which the records were accepted. */
   private readonly layoutVersion: number;
   private readonly copiesVersion: number;
-  /** What the records add to their Merkle tree. */
+  /** The records' contribution to their Merkle tree. */
   private readonly hashes: MerkleTree;
   /** One key of each bucket. */
   private readonly places: KeyPlace[] = [];
@@ -35,7 +35,7 @@ export class ShippedTable implements Installer {
   /** Goes into the batch before the table, which needs an entry. */
   private note: ScannedEntry | undefined;
 
-  /** `undefined` while the store takes no further table, or has a pending one of the partition. */
+  /** `undefined` while the store accepts no more SSTables, or has a pending one of the partition. */
   static begin(side: ExchangeSide, tree: TreeId): ShippedTable | undefined {
     const lower = internalKeyOf(tree.partition, EMPTY_BYTES, EMPTY_BYTES);
     const upper = prefixSuccessor(lower) ?? new Uint8Array([0xff, 0xff, 0xff]);
@@ -66,7 +66,7 @@ export class ShippedTable implements Installer {
     return this.pending.entries.hasRoomFor(records.length, bytes);
   }
 
-  /** False where the record has to go into a batch. */
+  /** Returns false if the record has to go into a batch. */
   take(place: KeyPlace, record: Uint8Array): boolean {
     if (this.side.node.view.copiesOf(place.bucket) !== this.tree.n) return false;
     if (!this.pending.add(place.internalKey, record)) return false;
@@ -82,7 +82,7 @@ export class ShippedTable implements Installer {
     this.hashes.toggle(trees.leafOf(key), low, high);
   }
 
-  /** Rejects with nothing stored where the disk is full, or the records are not this node's any more. */
+  /** Rejects, and stores nothing, if the disk is full or this node no longer replicates the records. */
   async install(note: ScannedEntry): Promise<void> {
     this.note = note;
     try {

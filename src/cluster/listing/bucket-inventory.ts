@@ -4,11 +4,11 @@
  * One node's bucket table is not enough: it may lag behind, it has a size limit, and damage can take entries.
  *
  *   1. Every serving node sends its bucket entries and the buckets of its stored keys (`bucket-skip-scan.ts`).
- *   2. A majority of the owners of every partition must have answered without damage. Each acknowledged write is then
- *      on a node that has answered. Otherwise the list fails.
+ *   2. A majority of the replicas of every partition must have responded without damage. Each acknowledged write is
+ *      then on a node that has responded. Otherwise the list fails.
  *   3. The entries are joined. A bucket without an entry gets the properties that its keys reveal.
  *
- * The majority is counted for the default number of copies. A bucket with another number has an entry on every node.
+ * The majority is counted for the default replication factor. A bucket with another one has an entry on every node.
  */
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -45,7 +45,7 @@ const PAGE_TIMEOUT_MS = 5000;
 /** An error message explains this many nodes, and counts the others. */
 const NAMED_NODES_MAX = 5;
 
-/** The answers of all nodes so far. Pages of a node that fails later stay in it: they can only add buckets. */
+/** The responses of all nodes so far. Pages of a node that fails later stay in it: they can only add buckets. */
 class Survey {
   readonly entries = new Map<string, BucketEntry>();
   readonly evidence = new Map<string, BucketEvidence>();
@@ -69,7 +69,7 @@ class Survey {
     return !this.failures.has(id) && this.lostPartitions.get(id)?.has(partition) !== true;
   }
 
-  /** Says for each node that does not count in full why that is so. */
+  /** The reason for each node that does not count in full. */
   reasons(view: ClusterView): readonly string[] {
     const reasons = new Map<NodeId, string>();
     for (const [id, { size }] of this.lostPartitions)
@@ -91,7 +91,7 @@ export class BucketInventory {
   /**
    * Returns every bucket that holds a key or has properties, sorted by name.
    *
-   * @throws HutchError `unavailable` if too few owners answer, `data-corrupt` for damage on a lone node, and
+   * @throws HutchError `unavailable` if too few replicas respond, `data-corrupt` for damage on a lone node, and
    * `not-implemented` if a serving node runs an older version
    */
   async all(): Promise<readonly InventoryBucket[]> {
@@ -99,7 +99,7 @@ export class BucketInventory {
     const survey = new Survey();
     await Promise.all([...view.planned.keys()].map((id) => this.surveyNode(id, view, survey)));
     expectQuorums(view, survey);
-    // Former owners drop their keys once reads have moved to a new layout.
+    // Former replicas drop their keys once reads have moved to a new layout.
     if (this.node.view.readLayout.version !== view.readLayout.version)
       throw new HutchError("unavailable", "Cannot list all buckets: the layout has just changed");
     const listed: InventoryBucket[] = [];
@@ -110,7 +110,7 @@ export class BucketInventory {
     return listed;
   }
 
-  /** Answers another node's question with one page. */
+  /** Responds to another node's request with one page. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
     return INVENTORY_PAGE.encode(await this.ownPage(INVENTORY_QUESTION.decode(body)));
   }

@@ -1,10 +1,10 @@
 /**
- * All keys of one bucket in the own store in byte order, although they lie in Q partitions: a k-way merge over one
- * iterator per partition that holds any, all of one snapshot. A binary heap with the next key on top.
+ * Scans all keys of one bucket in the local store in byte order, across its Q partitions: a k-way merge over one
+ * iterator per non-empty partition, all from one snapshot, with a binary heap.
  *
- * Opening costs about one seek per partition, and goes in turns of the event loop. Each partition holds its next
- * record, up to `HELD_BYTES_MAX` together: beyond, only the key, and the record is read again when its turn comes.
- * Deleted and expired keys are still there: the reader decides what to show.
+ * Opening costs about one seek per partition, and yields to the event loop. Each partition holds its next record, up to
+ * `HELD_BYTES_MAX` in total. Beyond that it holds only the key, and the record is read again when it is needed. Deleted
+ * and expired keys are included, and the caller filters them.
  */
 import { assert } from "../../base/assert.ts";
 import {
@@ -23,27 +23,27 @@ import { type KeyRange, type KeyScan, ScanTurn } from "../keyspace/key-scan.ts";
 import type { PartitionSet } from "../keyspace/partition-set.ts";
 
 const ZERO = new Uint8Array([0]);
-/** Hundreds of partitions may have large records: more than a node has memory for. */
+/** Hundreds of partitions with large records could exhaust a node's memory. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
-/** Seeks that wait for the disk at the same time while a scan opens; the others come after them. */
+/** The maximum number of seeks that wait for the disk concurrently while a scan opens. */
 const PAUSED_SEEKS_MAX = 64;
 
 /** A partition, at its next key. */
 class Run {
   readonly partition: number;
-  /** On that key; `undefined` where only a copy of the key is held. */
+  /** Positioned on that key; `undefined` if only a copy of the key is held. */
   iterator: ScanIterator | undefined = undefined;
   keyBytes: Uint8Array = EMPTY_BYTES;
   keyStart = 0;
   keyEnd = 0;
-  /** Of the record under the iterator. */
+  /** The size of the record under the iterator. */
   heldBytes = 0;
 
   constructor(partition: number) {
     this.partition = partition;
   }
 
-  /** The iterator has come to another key. */
+  /** The iterator has moved to another key. */
   stand(iterator: ScanIterator): void {
     this.iterator = iterator;
     this.keyBytes = iterator.keyBytes;
@@ -52,7 +52,7 @@ class Run {
     this.heldBytes = iterator.valueEnd - iterator.valueStart;
   }
 
-  /** Gives the iterator away, and with it the record. */
+  /** Releases the iterator, and with it the record. */
   leave(): ScanIterator | undefined {
     const { iterator } = this;
     this.keyBytes = this.keyBytes.slice(this.keyStart, this.keyEnd);
@@ -75,15 +75,15 @@ export class BucketScan implements KeyScan {
   private readonly partitions: PartitionSet | undefined;
   private readonly heap: Run[] = [];
   private readonly clock: Clock;
-  /** One that no run needs. */
+  /** An iterator that no run is using. */
   private spare: ScanIterator | undefined = undefined;
-  /** That of the first run, from its move until the heap is in order again. */
+  /** The iterator of the first run, from its move until the heap order is restored. */
   private moved: ScanIterator | undefined = undefined;
-  /** The group that `skip` is passing over, and the first key behind it. */
+  /** The group that `skip` is passing over, and the first key after it. */
   private skipped: { readonly group: Uint8Array; readonly behind: Uint8Array } | undefined;
   private hasBegun = false;
   private readonly heldBytesMax: number;
-  /** Of all runs. */
+  /** The total over all runs. */
   private heldBytes = 0;
 
   /** @param partitions only these, or `undefined` for all */
@@ -127,7 +127,7 @@ export class BucketScan implements KeyScan {
     return this.settle()?.then(() => this.isValid) ?? this.isValid;
   }
 
-  /** Blocks where the last move has not been settled. */
+  /** Blocks if `settle` was not awaited after the last move. */
   get isValid(): boolean {
     for (let paused = this.proceed(); paused !== undefined; paused = this.proceed())
       paused.finish();
@@ -146,7 +146,7 @@ export class BucketScan implements KeyScan {
     return valueBytes.subarray(valueStart, valueEnd);
   }
 
-  /** Without reading it: it may be large. */
+  /** Does not read the value, which may be large. */
   get valueLength(): number {
     const { valueStart, valueEnd } = this.first();
     return valueEnd - valueStart;
@@ -160,7 +160,7 @@ export class BucketScan implements KeyScan {
     return this.snapshot.whenDurable(sequence);
   }
 
-  /** May something of the range be missing because its table was lost? */
+  /** May keys of the range be missing because an SSTable was lost? */
   get isIncomplete(): boolean {
     return this.snapshot.lostRanges.some(({ start, end }) => this.touches(start, end));
   }
@@ -209,7 +209,7 @@ export class BucketScan implements KeyScan {
     return this.heap[0]!.iterator!; // `reloadTop` has given it one
   }
 
-  /** Reads the current record again where only its key was held. Returns the iterator where that has paused. */
+  /** Rereads the current record if only its key was held. Returns the iterator if it has paused. */
   private reloadTop(): ScanIterator | undefined {
     const run = this.heap[0];
     if (run === undefined || run.iterator !== undefined) return undefined;
@@ -218,7 +218,7 @@ export class BucketScan implements KeyScan {
     return this.proceed();
   }
 
-  /** Completes the last move as far as that goes at once. Returns the iterator where one has paused. */
+  /** Completes the last move as far as possible without waiting. Returns the iterator if one has paused. */
   private proceed(): ScanIterator | undefined {
     for (;;) {
       if (this.moved?.isPaused === true) return this.moved;
@@ -234,7 +234,7 @@ export class BucketScan implements KeyScan {
     return undefined;
   }
 
-  /** In the direction of the scan, and no further than the range goes in `partition`. */
+  /** Seeks in the direction of the scan, limited to the range within `partition`. */
   private seek(iterator: ScanIterator, partition: number, key: Uint8Array): ScanIterator {
     iterator.limit = this.isReverse ? this.lowerOf(partition) : this.upperOf(partition);
     if (this.isReverse) iterator.seekBefore(key);
@@ -248,7 +248,7 @@ export class BucketScan implements KeyScan {
     this.heldBytes += run.heldBytes;
   }
 
-  /** Of a run whose turn has not come. */
+  /** Releases the record of a waiting run if the scan holds too many bytes. */
   private letGoOfMuch(run: Run): void {
     if (this.heldBytes <= this.heldBytesMax) return;
     this.heldBytes -= run.heldBytes;
@@ -261,7 +261,7 @@ export class BucketScan implements KeyScan {
     return iterator;
   }
 
-  /** Past every key that starts with `group`; the current one does. */
+  /** Moves past every key that starts with `group`. The current key must start with it. */
   skip(group: Uint8Array): void {
     const behind = this.isReverse ? group : prefixSuccessor(group);
     if (behind === undefined) {
@@ -272,7 +272,7 @@ export class BucketScan implements KeyScan {
     this.proceed();
   }
 
-  /** Partitions whose seek has to wait for the disk do so side by side. */
+  /** Seeks that have to wait for the disk do so concurrently. */
   private async open(): Promise<void> {
     const { partitionCount, isReverse } = this;
     const step = isReverse ? -1 : 1;
@@ -305,7 +305,7 @@ export class BucketScan implements KeyScan {
     paused.clear();
   }
 
-  /** Where the seek has found nothing, its iterator is free again. */
+  /** If the seek has found nothing, its iterator is free again. */
   private addRun(partition: number, iterator: ScanIterator): void {
     if (!iterator.isValid) return void (this.spare = iterator);
     const run = new Run(partition);
@@ -314,7 +314,7 @@ export class BucketScan implements KeyScan {
     this.push(run);
   }
 
-  /** @param iterator that of the first run, which it has moved on with */
+  /** @param iterator the iterator of the first run, which has just moved */
   private settleTop(iterator: ScanIterator): void {
     const run = this.heap[0]!;
     if (iterator.isValid) {

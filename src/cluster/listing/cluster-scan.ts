@@ -1,16 +1,16 @@
 /**
- * All keys of one bucket in byte order, although they lie on many nodes: a coverage scatter. Every partition is read
- * from a quorum of its owners (`partition-coverage.ts`), each node gives its records in key order (`scan-source.ts`),
- * and a k-way merge joins what they say of one key.
+ * Scans all keys of one bucket in byte order across the cluster, by scatter-gather. Every partition is read from a
+ * quorum of its replicas (`partition-coverage.ts`), each node returns its records in key order (`scan-source.ts`), and
+ * a k-way merge joins their states of each key.
  *
- * - A key is given only when every source has reached it: so it is the join of a quorum's states, and a key that no
- *   source lists is on none of them.
- * - A source that fails or has lost something is stood in for, from where it stopped, by another serving owner of each
- *   partition. What nobody can stand in for is a *gap*, and the reader is told.
- * - Pages come from different moments: a key shows as it was at some moment during the scan, and one written meanwhile
- *   may show or not.
+ * - A key is returned only when every source has reached it. So its state is the join of a quorum's states, and a key
+ *   that no source lists is on none of them.
+ * - A source that fails or has lost data is replaced, from where it stopped, by another serving replica of each
+ *   partition. A partition without a replacement is a *gap*, which is reported to the caller.
+ * - Pages are read at different times: a key appears as it was at some moment during the scan, and a key written
+ *   meanwhile may or may not appear.
  *
- * Memory: at most two pages a source, all together about `BUFFERED_BYTES_MAX`.
+ * Memory: at most two pages per source, about `BUFFERED_BYTES_MAX` in total.
  */
 import { EMPTY_BYTES, compareBytes, equalBytes, prefixSuccessor } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -24,19 +24,19 @@ import { type ScanPlan, ScanSource, isEmptyRange } from "./scan-source.ts";
 
 const BUFFERED_BYTES_MAX = 32 * 1024 * 1024;
 const PAGE_BYTES_MIN = 4096;
-/** A source's first page: its share of what is wanted, and this much for luck and for keys that do not show. */
+/** A source's first page has its share of the wanted keys, plus this many for variance and for deleted keys. */
 const SPARE_KEYS = 16;
 const FIRST_PAGE_KEYS_MAX = 1024;
 
 export class ClusterScan implements KeyScan {
   key: Uint8Array = EMPTY_BYTES;
   value: Uint8Array = EMPTY_BYTES;
-  /** Nodes answer with what is durable. */
+  /** Nodes return only durable records. */
   readonly sequence = 0;
   isValid = false;
   private readonly plan: ScanPlan;
   private readonly view: ClusterView;
-  /** Those that stand in come behind those that failed. At most one per node and partition. */
+  /** Replacements follow the sources that failed. There is at most one per node and partition. */
   private readonly sources: ScanSource[] = [];
   /** Sources that hold the current key. */
   private holders: ScanSource[] = [];
@@ -73,7 +73,7 @@ export class ClusterScan implements KeyScan {
     return undefined;
   }
 
-  /** Ends because a node fails once at most and a source is stood in for once. */
+  /** Terminates because a node fails at most once, and a source is replaced only once. */
   private async fill(): Promise<void> {
     for (;;) {
       const dry = this.sources.filter((source) => source.isDry);
@@ -104,8 +104,8 @@ export class ClusterScan implements KeyScan {
   }
 
   /**
-   * A source's own pages are in order, so the first of the heads is the first of all. One pass: sources are few, or
-   * each gives few keys.
+   * Each source is sorted, so the smallest head is the next key. A linear pass suffices: either sources are few, or
+   * each returns few keys.
    */
   private choose(): void {
     this.isSettled = true;
@@ -127,7 +127,7 @@ export class ClusterScan implements KeyScan {
     return this.plan.isReverse ? -order : order;
   }
 
-  /** Equal states have equal bytes, so copies that agree, nearly all, are not decoded here. */
+  /** Equal states have equal bytes, so replicas that agree, as nearly all do, are not decoded here. */
   private joined(): Uint8Array {
     const first = this.holders[0]!.head!.record;
     let joined = first;
@@ -137,7 +137,10 @@ export class ClusterScan implements KeyScan {
     return joined;
   }
 
-  /** For what it cannot answer: each of its partitions from one more owner, who has not been asked for it yet. */
+  /**
+   * Reads the range that `source` could not return from one more replica of each partition, which has not been asked
+   * yet.
+   */
   private standInFor(source: ScanSource): void {
     if (source.unanswered === undefined || this.stoodInFor.has(source)) return;
     this.stoodInFor.add(source);
@@ -173,7 +176,7 @@ export class ClusterScan implements KeyScan {
   }
 }
 
-/** Half for what is read, half for what is under way. */
+/** Half for the pages being read, half for those in flight. */
 function budgetBytes(sourceCount: number): number {
   return Math.floor(BUFFERED_BYTES_MAX / (2 * sourceCount));
 }

@@ -1,11 +1,11 @@
 /**
- * Where a listing goes on: the bound that the next page starts from, in base64url, opaque to clients.
+ * The cursor of a listing: the bound at which the next page starts, in base64url, opaque to clients.
  *
  *   u8 version 1 | u8 direction (0 forward, 1 reverse) | CRC-32 of the bucket name u32 | bound | CRC-32 of all that u32
  *
- * Forward, the bound is the first key not yet shown; reverse, keys below it are left. It is not a secret and not
- * sealed: somebody who makes one up starts somewhere else in a bucket that he may list anyway. The checksum catches
- * accidents.
+ * In a forward listing the bound is the first key not yet returned; in reverse, the keys below it remain. The cursor is
+ * neither secret nor signed: a forged one only starts elsewhere in a bucket that the client may list anyway. The
+ * checksum catches accidents.
  */
 import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";

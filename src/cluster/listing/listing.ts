@@ -1,16 +1,16 @@
 /**
- * Pages of a bucket's keys, and the export of all of them: from the own store where this node is the only one
- * (`bucket-scan.ts`), else from a quorum of every partition's owners (`cluster-scan.ts`). What could not be read is
- * said, never left out in silence.
+ * Lists a bucket's keys in pages, and exports all of them: from the local store on a single node (`bucket-scan.ts`),
+ * otherwise from a quorum of every partition's replicas (`cluster-scan.ts`). Unreadable parts are reported, never
+ * silently omitted.
  *
- * - Byte order; from one snapshot per page in the own store. Deleted and expired keys are skipped, groups that hold
- *   nothing live too.
- * - With a delimiter, everything up to its first occurrence behind the prefix is one entry of `prefixes`; the scan then
+ * - Keys are in byte order, and a page of the local store comes from one snapshot. Deleted and expired keys are
+ *   skipped, as are groups without a live key.
+ * - With a delimiter, everything up to its first occurrence after the prefix is one entry of `prefixes`; the scan then
  *   seeks past the group instead of walking through it.
- * - The loop belongs to others too: a scan goes on in turns of it (`ScanTurn`). After `SCANNED_KEYS_MAX` the page ends
- *   early with a cursor, so a bucket full of deletions costs many small pages and not one endless request. So it does
- *   once the values of a page take `PAGE_VALUE_BYTES_MAX`: 10,000 of them could be more than a node has memory for.
- * - Nothing is answered before it is durable.
+ * - A scan yields to the event loop (`ScanTurn`). After `SCANNED_KEYS_MAX` keys the page ends early with a cursor, so a
+ *   bucket full of tombstones costs many small pages rather than one endless request. A page also ends when its values
+ *   reach `PAGE_VALUE_BYTES_MAX`, because 10,000 values could exhaust a node's memory.
+ * - Nothing is returned before it is durable.
  */
 import { EMPTY_BYTES, compareBytes, concatBytes, prefixSuccessor } from "../../base/bytes.ts";
 import { recordToJson } from "../../causality/record-json.ts";
@@ -34,7 +34,7 @@ import { decodeStored } from "../keyspace/replica-store.ts";
 import { sizeOf } from "../../quorum/whole-value.ts";
 
 export const SCANNED_KEYS_MAX = 100_000;
-/** As much as a batch may bring. A page takes one key at least. */
+/** The same as the limit of a batch. A page has at least one key. */
 export const PAGE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
 const GROUPED_KEYS = 256;
 
@@ -82,9 +82,9 @@ export class Listing {
   }
 
   /**
-   * Every key after `after`, deleted ones included. What is lost is said at the end, after everything that is there.
+   * Every key after `after`, including deleted ones. Lost data is reported at the end, after all readable keys.
    *
-   * @param isWhole a gap is reported at once: a reader that continues behind its last key would miss it otherwise
+   * @param isWhole a gap is reported at once: a reader that continues after its last key would miss it otherwise
    */
   async *export(bucket: Bucket, after: Uint8Array, isWhole = false): AsyncGenerator<ExportedKey> {
     const lower = after.length === 0 ? after : concatBytes(after, ZERO);
@@ -107,7 +107,7 @@ export class Listing {
     }
   }
 
-  /** Throws where none was found and a part of the bucket could not be read. */
+  /** Throws if no key was found and part of the bucket could not be read. */
   async firstKeyWhere(
     bucket: Bucket,
     isWanted: (record: Record) => boolean,
@@ -142,8 +142,8 @@ export class Listing {
 }
 
 /**
- * The last one says whether there is more. Groups are jumped over: of what lies behind the first few keys most would be
- * thrown away.
+ * One extra key shows whether there are more. With a delimiter, groups are skipped, so most keys after the first few
+ * would be discarded.
  */
 function wantedKeysOf({ limit, delimiter }: ListRequest): number {
   return delimiter.length === 0 ? limit + 1 : Math.min(limit + 1, GROUPED_KEYS);
@@ -200,12 +200,12 @@ class PageBuilder {
     );
   }
 
-  /** What is left out of a page says something too: both must be durable. */
+  /** An omitted key is information too, so its state must also be durable. */
   see(sequence: number): void {
     if (sequence > this.sequenceMax) this.sequenceMax = sequence;
   }
 
-  /** The live key under the scan, or the group that it stands for; moves the scan past it. */
+  /** Adds the current live key, or its group, and moves the scan past it. */
   add(answer: KeyAnswer): void {
     const { scan } = this;
     const group = groupOf(scan.key, this.request);
@@ -241,7 +241,7 @@ function groupOf(key: Uint8Array, { prefix, delimiter }: ListRequest): Uint8Arra
   return undefined;
 }
 
-/** `undefined` where there is no value. @param state the receiver's to keep, where values are wanted */
+/** Returns `undefined` if there is no value. @param state passed on to the caller, if values are wanted */
 export function listedKey(
   key: Uint8Array,
   { siblings, etag }: KeyState,

@@ -1,4 +1,7 @@
-/** What this node alone holds of a bucket, as a replica or as hints. A write at consistency ONE may be nowhere else. */
+/**
+ * Checks whether this node holds data of a bucket, as a replica or as hints. A write at consistency ONE may exist
+ * nowhere else.
+ */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { isLive } from "../../causality/restore-plan.ts";
@@ -11,12 +14,12 @@ import { decodeStored } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { BucketScan } from "./bucket-scan.ts";
 
-/** The first hint of a bucket decides as a rule. */
+/** The first hint of a bucket usually decides. */
 const HINTS_AHEAD = 16;
 
 type RecordTest = (record: Uint8Array) => boolean;
 
-/** Throws where damage may have taken a record. */
+/** Throws if a record may have been lost to corruption. */
 export async function holdsRecords(
   node: LocalNode,
   bucket: Bucket,

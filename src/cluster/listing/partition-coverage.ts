@@ -1,11 +1,13 @@
 /**
- * Whom a listing asks: for every partition enough of its owners that each acknowledged write is known to one of them.
+ * Chooses the nodes that a listing reads: for every partition, enough replicas that each acknowledged write is on one
+ * of them.
  *
- *   1. this node, for all that it owns
- *   2. the node that helps with the most partitions still short of a copy; again, until none is short or nobody helps
+ *   1. First this node, for all partitions that it replicates.
+ *   2. Then the node that covers the most partitions that still need a replica, until none does or no node helps.
  *
- * That is greedy set cover: few distinct nodes, not always the fewest. Only serving owners are chosen, because what a
- * copy does not list counts as absent. What stays short is named, and the listing says so.
+ * This is greedy set cover: few distinct nodes, but not always the fewest. Only serving replicas are chosen, because a
+ * key that a replica does not list counts as absent. Partitions without enough replicas are returned, and the listing
+ * reports them.
  */
 import type { NodeId } from "../../gossip/member.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -19,22 +21,22 @@ export interface CoveringNode {
 
 export interface Coverage {
   readonly nodes: readonly CoveringNode[];
-  /** Some copies were found, fewer than wanted. */
+  /** Some replicas were found, but fewer than wanted. */
   readonly partial: PartitionSet;
-  /** No copy was found. */
+  /** No replica was found. */
   readonly missing: PartitionSet;
 }
 
 export interface CoverageWanted {
-  /** The bucket's. */
+  /** The bucket's replication factor. */
   readonly n: ReplicaCount;
   readonly partitions: readonly number[];
   readonly copies: number;
-  /** Of owners that serve. */
+  /** Filters the serving replicas. */
   readonly mayAsk: (node: NodeId, partition: number) => boolean;
 }
 
-/** A majority of the owners of every partition. */
+/** A majority of the replicas of every partition. */
 export function coverByQuorum(
   view: ClusterView,
   n: ReplicaCount,
@@ -56,11 +58,11 @@ export function cover(view: ClusterView, wanted: CoverageWanted): Coverage {
 }
 
 class CoverSearch {
-  /** Partitions still short of a copy that a node not yet chosen could give. */
+  /** For each node not yet chosen, the number of its partitions that still need a replica. */
   readonly helps = new Map<NodeId, number>();
   private readonly partitionCount: number;
   private readonly copies: number;
-  /** Of each partition, those who may be asked. */
+  /** The eligible replicas of each partition. */
   private readonly owners = new Map<number, readonly NodeId[]>();
   private readonly shortOf = new Map<number, number>();
 
@@ -79,7 +81,7 @@ class CoverSearch {
     }
   }
 
-  /** The first of those that help with the most partitions; `undefined` where nobody helps. */
+  /** The first of the nodes that cover the most partitions, or `undefined` if none covers any. */
   mostHelpful(): NodeId | undefined {
     let best: NodeId | undefined;
     let most = 0;
@@ -91,7 +93,7 @@ class CoverSearch {
     return best;
   }
 
-  /** Takes `node` for every partition that it helps with. */
+  /** Chooses `node` for all of its partitions that still need a replica. */
   choose(node: NodeId): PartitionSet {
     this.helps.delete(node);
     const chosen = PartitionSet.none(this.partitionCount);
@@ -122,7 +124,9 @@ class CoverSearch {
   }
 }
 
-/** Straight from the layout where it has as many owners as the bucket wants; a longer list goes on along the ring. */
+/**
+ * Reads the replicas directly from the layout if it has enough for the bucket. A longer list continues along the ring.
+ */
 function ownersOf(view: ClusterView, n: ReplicaCount, partition: number): readonly NodeId[] {
   const layout = view.readLayout;
   const count = view.effectiveN(n);

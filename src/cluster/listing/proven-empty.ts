@@ -5,10 +5,7 @@ import type { Listing } from "./listing.ts";
 
 const FIRST_KEY: ListRequest = { ...FIRST_PAGE, limit: 1 };
 
-/**
- * Does the bucket hold no live key? Pages that end early for want of one are followed to the end; a gap counts as a
- * key.
- */
+/** Does the bucket hold no live key? Empty pages with a cursor are followed to the end, and a gap counts as a key. */
 export async function isProvenEmpty(listing: Listing, bucket: Bucket): Promise<boolean> {
   let page = await listing.page(bucket, FIRST_KEY);
   while (page.keys.length === 0 && page.cursor !== "")

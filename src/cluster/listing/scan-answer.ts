@@ -1,9 +1,8 @@
 /**
- * What this node's own store says to a scan: one page of records in key order, bounded in keys and bytes, durable when
- * it is answered.
+ * Responds to a scan from the local store: one page of durable records in key order, bounded in keys and bytes.
  *
- * The page is from one snapshot; the asker goes on behind its last key with another. Opening costs about a seek per
- * partition, so pages should not be small where many are wanted.
+ * The page comes from one snapshot, and the caller resumes after its last key with another. Opening costs about one
+ * seek per partition, so pages should not be small if many keys are wanted.
  */
 import { bucketPrefix } from "../../ring/partition.ts";
 import { BucketScan } from "./bucket-scan.ts";
@@ -13,15 +12,15 @@ import { PartitionSet } from "../keyspace/partition-set.ts";
 import type { ScanMessage, ScanReply, ScannedEntry } from "../peers/peer-messages.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
-/** Whatever is asked for, a page holds no more; beyond the bytes, one entry of any size. */
+/** The limits of a page, whatever the request says. A single entry may exceed the byte limit. */
 export const PAGE_KEYS_MAX = 4096;
 export const PAGE_BYTES_MAX = 1024 * 1024;
-/** A node that takes longer is stood in for, this one too when its disk does. */
+/** A node that takes longer is replaced by another replica. That includes this node if its disk is slow. */
 export const SCAN_TIMEOUT_MS = 2000;
 
 /**
- * Throws `CorruptionError` where an entry cannot be read; the table is then taken out of service, and what it lost is
- * told from then on.
+ * Throws `CorruptionError` if an entry is unreadable. The SSTable is then taken out of service, and later scans report
+ * its range as lost.
  */
 export async function answerScan(node: LocalNode, message: ScanMessage): Promise<ScanReply> {
   try {

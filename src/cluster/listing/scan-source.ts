@@ -1,11 +1,11 @@
 /**
- * One node's records of some partitions, as a queue that a merge takes from: filled page by page, at most one page
+ * One node's records of some partitions, as the input queue of a merge. It is filled page by page, at most one page
  * ahead.
  *
- *   dry --fill--> entries --advance, seek--> dry --fill--> ... --> ended, or failed: what it had given still stands
+ *   dry --fill--> entries --advance, seek--> dry --fill--> ... --> ended, or failed: earlier entries stay valid
  *
- * Pages start small and double, up to 4096 keys and 1 MiB. The next page is under way while one is read, unless the
- * reader has as much as it wants.
+ * Pages start small and double, up to 4096 keys and 1 MiB. The next page is prefetched, unless the reader already has
+ * as many keys as it wants.
  */
 import { EMPTY_BYTES, compareBytes, concatBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -24,23 +24,21 @@ import type { LocalNode } from "../node/local-node.ts";
 import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, answerScan } from "./scan-answer.ts";
 
 const FIRST_PAGE_BYTES = 256 * 1024;
-/** After a jump: enough to find small groups in one page, and little to throw away where they are large. */
+/** The page size after a seek: enough to find small groups in one page, and little to discard if they are large. */
 const SEEK_PAGE_KEYS = 256;
 const ZERO = new Uint8Array([0]);
 
-/** What all sources of one scan share. */
+/** The parameters that all sources of one scan share. */
 export interface ScanPlan {
-  /** Where the reader is. */
+  /** The node that runs the scan. */
   readonly local: LocalNode;
   readonly bucket: Bucket;
   readonly isReverse: boolean;
-  /**
-   * About as many as the reader will take, Infinity for all: after so many keys no page is asked for ahead of need.
-   */
+  /** About as many keys as the reader will take, or Infinity for all. Beyond them no page is prefetched. */
   readonly wantedKeys: number;
 }
 
-/** How much of a source is wanted at a time. */
+/** The page sizes of a source. */
 export interface PageSizes {
   readonly firstKeys: number;
   readonly bytesMax: number;
@@ -49,16 +47,16 @@ export interface PageSizes {
 export class ScanSource {
   readonly node: NodeId;
   readonly partitions: PartitionSet;
-  /** Does not answer any more. */
+  /** The node has stopped responding. */
   hasFailed = false;
   /**
-   * What the node cannot answer for, because it failed or has lost part of it: from where the reader stood when that
-   * became known.
+   * The range that the node cannot provide, because it failed or has lost data. It starts at the reader's position when
+   * that became known.
    */
   unanswered: KeyRange | undefined;
   private readonly plan: ScanPlan;
   private readonly sizes: PageSizes;
-  /** What has not arrived yet; entries outside of it are passed over. */
+  /** The range that has not arrived yet. Entries outside it are skipped. */
   private range: KeyRange;
   private entries: readonly ScannedEntry[] = [];
   private at = 0;
@@ -83,7 +81,7 @@ export class ScanSource {
     this.pageBytes = Math.min(sizes.bytesMax, FIRST_PAGE_BYTES);
   }
 
-  /** The entry that is next in order, `undefined` where it is dry or at its end. */
+  /** The next entry, or `undefined` if the queue is empty or the source has ended. */
   get head(): ScannedEntry | undefined {
     return this.entries[this.at];
   }
@@ -92,7 +90,7 @@ export class ScanSource {
     return this.at >= this.entries.length && this.hasMore;
   }
 
-  /** Ends with a head, at the end, or failed. */
+  /** Afterwards the source has a head, has ended, or has failed. */
   async fill(): Promise<void> {
     while (this.isDry) {
       this.inFlight ??= this.ask();
@@ -116,7 +114,7 @@ export class ScanSource {
     this.entries = reply.entries;
     this.at = 0;
     this.keysTaken += reply.entries.length;
-    // Where the reader jumped while the page was under way, the bound is ahead of it, and the page starts too early.
+    // If the reader has seeked while the page was in flight, the page starts before the bound.
     this.dropBefore(this.plan.isReverse ? this.range.upper : this.range.lower);
     this.hasMore = reply.hasMore;
     if (last === undefined) return;
@@ -142,7 +140,7 @@ export class ScanSource {
     return this.answerTo(message);
   }
 
-  /** `undefined` for no answer and for a refusal, which are the same to a scan: somebody else is asked. */
+  /** Returns `undefined` for no response and for a refusal. In both cases the scan asks another replica. */
   private async answerTo(message: ScanMessage): Promise<ScanReply | undefined> {
     const { local } = this.plan;
     try {
@@ -159,7 +157,7 @@ export class ScanSource {
     this.at++;
   }
 
-  /** Past everything on this side of `bound`: the first key from here on, in reverse the key above the next. */
+  /** Skips all entries before `bound`. Forward, it is the smallest next key; in reverse, it lies above the next key. */
   seek(bound: Uint8Array): void {
     this.dropBefore(bound);
     if (!this.isDry) return;
@@ -168,7 +166,7 @@ export class ScanSource {
     if (isEmptyRange(this.range)) this.hasMore = false;
   }
 
-  /** Nothing more is wanted of it. */
+  /** No more entries are needed. */
   end(): void {
     this.at = this.entries.length;
     this.hasMore = false;
@@ -184,7 +182,7 @@ export class ScanSource {
     while (this.head !== undefined && !this.isBehind(this.head.key, bound)) this.at++;
   }
 
-  /** Moves the bound of what has not arrived, never back. */
+  /** Advances the bound of the outstanding range, never backwards. */
   private pass(bound: Uint8Array): void {
     const { lower, upper } = this.range;
     if (!this.plan.isReverse) {

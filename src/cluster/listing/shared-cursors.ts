@@ -1,12 +1,12 @@
 /**
- * Where `SCAN` goes on for clients of a socket, whichever node they ask next: a pool of connections leads to several,
- * where one address stands for them. The number names the node that remembers the place, and the others ask that one.
+ * Lets a socket client continue a `SCAN` on any node, because a connection pool behind one address reaches several. The
+ * cursor number identifies the node that stores the position, and other nodes ask that one.
  *
- *   number     count * 2^20 + the first 20 bits of the node's id, below 2^53, which is what JavaScript can count to
- *   question   u8 1 | number, a string
- *   answer     u8 1 | the last key that was looked at; empty where it is not known
+ *   number     count * 2^20 + the first 20 bits of the node's id, below 2^53, the limit of exact integers in JavaScript
+ *   request    u8 1 | number, a string
+ *   answer     u8 1 | the last key scanned; empty if the cursor is unknown
  *
- * The count begins at random: a number of before a restart is none of now.
+ * The count starts at a random number, so that a cursor from before a restart is not valid after it.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { bytesUpTo, message, text } from "../../base/message-table.ts";
@@ -32,7 +32,7 @@ export class SharedCursors implements ScanCursors {
       CURSOR_ANSWER.encode(this.#own?.find(CURSOR_QUESTION.decode(body)) ?? EMPTY_BYTES),
   };
   readonly #node: LocalNode;
-  /** From the first scan on. */
+  /** Created at the first scan. */
   #own: NumberedCursors | undefined;
 
   constructor(node: LocalNode) {

@@ -1,29 +1,29 @@
 /**
- * May this node come back with its data (longest absence)? A node that was away for longer than `max-absence` while
- * others went on may hold what has been deleted and forgotten meanwhile. A cluster that was stopped as a whole starts
- * again as it was: what counts is how long others were alive without this node, by their own clocks. A node that nobody
- * answers starts: there is nobody to tell it more.
+ * Decides whether this node may rejoin with its data (longest absence). A node that was down for longer than
+ * `max-absence` while others ran may hold keys whose tombstones have been garbage-collected. A cluster that was stopped
+ * as a whole restarts normally: only the time that other nodes ran without this one counts, by their own clocks. If no
+ * other node responds, the node starts.
  *
- *   refuse     the default: it does not start, and says why
- *   rebuild    it starts as one who has forgotten: a new incarnation, ours since now, no serving before a quorum of the
- *              other owners has been compared with; its own data are candidates that others vouch for or that are set
- *              aside
+ *   refuse     the default: the node does not start, and says why
+ *   rebuild    the node starts as after data loss: it has a new incarnation, holds its partitions since now, and serves
+ *              only after a comparison with a quorum of the other replicas. Its own records are either vouched for by
+ *              them or quarantined
  *
- * It is the second line: while a node is an owner, no deletion is collected without its word. It stands for what a
- * layout took from the node meanwhile. So an hour that a clock is wrong does no harm: set back, an absence looks
- * shorter, and the first line holds; set forward, it looks longer, and at the worst a node is refused that would have
- * been safe, with the reason.
+ * This is the second line of defence. The first is that no tombstone is collected without the consent of every replica,
+ * so this check only matters for partitions that a layout took from the node meanwhile. A clock that is off by an hour
+ * is therefore harmless. If it is behind, the absence looks shorter and the first line holds. If it is ahead, at worst
+ * a safe node is refused, with the reason.
  *
- * A node without others has nobody who could have deleted anything behind its back.
+ * In a single-node cluster, no other node can have deleted anything.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { LifeTimes } from "./formation.ts";
 
 export interface Absence {
-  /** Unix ms; 0: cannot be read; `undefined`: nobody has ever said so. */
+  /** Unix ms; 0 if unreadable; `undefined` if it was never recorded. */
   readonly lastAliveMs: number | undefined;
   readonly nowMs: number;
-  /** How long the one of the others that was alive longest was so since `lastAliveMs`; 0 where nobody answers. */
+  /** The longest time that any other node has run since `lastAliveMs`; 0 if none responds. */
   readonly othersAliveMs: number;
   /** 0: as long as `gcDelayMs`. */
   readonly maxAbsenceMs: number;
@@ -33,7 +33,7 @@ export interface Absence {
   readonly isAlone: boolean;
 }
 
-/** True where the node has to rebuild before it serves. Throws `data-refused`. */
+/** Returns true if the node has to rebuild before it serves. Throws `data-refused`. */
 export function mustRebuild(absence: Absence): boolean {
   const { lastAliveMs, nowMs, othersAliveMs, rejoin, isAlone } = absence;
   if (isAlone || lastAliveMs === undefined) return false;
@@ -55,13 +55,13 @@ export function mustRebuild(absence: Absence): boolean {
   );
 }
 
-/** Only then the others have to be asked. */
+/** The other nodes have to be asked only if this is true. */
 export function wasAwayLong(absence: Omit<Absence, "othersAliveMs">): boolean {
   const { lastAliveMs, nowMs, isAlone } = absence;
   return !isAlone && lastAliveMs !== undefined && nowMs - lastAliveMs > limitOf(absence);
 }
 
-/** Longer away is too long. */
+/** The longest allowed absence. */
 export function limitOf({
   maxAbsenceMs,
   gcDelayMs,
@@ -69,7 +69,7 @@ export function limitOf({
   return maxAbsenceMs === 0 ? gcDelayMs : maxAbsenceMs;
 }
 
-/** How long another node was alive after `sinceMs`, in its present life and the one before. */
+/** How long another node has run after `sinceMs`, in its current process and the previous one. */
 export function aliveSince(sinceMs: number, { beforeMs, startedMs, nowMs }: LifeTimes): number {
   return Math.max(0, beforeMs - sinceMs) + Math.max(0, nowMs - Math.max(startedMs, sinceMs));
 }
@@ -81,7 +81,7 @@ const UNITS = [
   ["second", 1000],
 ] as const;
 
-/** In the two largest units, for people. */
+/** Formats a duration in its two largest units. */
 function durationText(ms: number): string {
   const parts: string[] = [];
   let left = ms;

@@ -1,7 +1,7 @@
 /**
- * Two processes under one node id: the later one goes on, the other ends. Gossip alone does not decide who is who; a
- * link does, because only a process that is there answers it. A process that knows that it runs on a copy does not get
- * this far while its original is running (`original-check.ts`).
+ * Resolves two processes with one node id: the later one continues, and the other exits. Gossip alone does not decide
+ * this. A connection does, because only a live process accepts it. A process that knows that it runs on a copy does not
+ * get this far while its original is running (`original-check.ts`).
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Doubt } from "../../gossip/effects.ts";
@@ -27,7 +27,7 @@ export class DuplicateNodeGuard {
     node.events.doubted.on((doubt) => void this.lookInto(doubt));
   }
 
-  /** Is another process with this id alive, of a later start? */
+  /** Is a later process with this id alive? */
   isDuplicate(node: NodeId, incarnation: number): boolean {
     const { view } = this.node;
     if (node === view.self) {
@@ -58,9 +58,9 @@ export class DuplicateNodeGuard {
       if (kind === "superseded") this.superseded();
       else this.gossip.markAlive(id, hello.incarnation);
     } catch (thrown) {
-      // A process that goes by our own id takes the question for one of a duplicate: that is the confirmation.
+      // A process with this node's id refuses the request as coming from a duplicate, which confirms the doubt.
       if (kind === "superseded" && isDuplicateRefusal(thrown)) return this.superseded();
-      // Nobody there who could confirm it; gossip will doubt again.
+      // No process confirmed the doubt. Gossip will raise it again.
       logger.debug("doubt_stays", { node: id, reason: messageOf(thrown) });
     }
   }

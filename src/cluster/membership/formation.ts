@@ -1,15 +1,15 @@
 /**
- * How nodes that know only addresses become a cluster.
+ * Cluster bootstrap: how nodes that know only seed addresses form a cluster.
  *
- *   fresh node     asks every seed to be let in (`peer-knock.ts`) until one says that the cluster is there: takes over
- *                  its id, its secret, its layouts, and asks to join (`layout-join.ts`)
- *   first seed     asks too; when every seed has answered and all are fresh, it founds: one layout of all seeds and of
- *                  all others that have asked by then
+ *   fresh node     asks every seed (`peer-knock.ts`) until one reports an existing cluster, adopts the cluster's id,
+ *                  secret and layouts, and asks to join (`layout-join.ts`)
+ *   first seed     asks too. When every seed has responded and all are fresh, it founds the cluster, with a layout of
+ *                  all seeds and all other nodes that have asked by then
  *
- * Only the first seed founds, and only when every seed has been heard, so there is one cluster however they are
- * started. A node knows a seed for itself by the id that answers there; it founds if that address means it to all
- * others as well (`isOnlyMine`). The founder's layout is on its disk before anybody hears of it. A founder whose disk
- * was lost finds the cluster it once founded, because the others say that it is there.
+ * Only the first seed founds a cluster, and only after every seed has responded, so any start order gives one cluster.
+ * A node recognises itself as a seed by the id in the response, and founds only if that address also leads all other
+ * nodes to it (`isOnlyMine`). The founder's layout is durable before it is announced. A founder that has lost its disk
+ * rejoins its old cluster, because the other seeds report it.
  */
 import { readSent } from "../../base/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -41,7 +41,7 @@ import { readRefusal, uncertified } from "../peers/peer-refusal.ts";
 
 const ASK_EVERY_MS = 200;
 const ASK_TIMEOUT_MS = 1000;
-/** How often a node that waits says so. */
+/** How often a waiting node logs that it waits. */
 const SAY_EVERY_ROUNDS = 50;
 const VERSION = 1;
 const ID_BYTES = 16;
@@ -51,19 +51,19 @@ const REQUEST = struct(newcomer);
 export const JOIN_REQUEST: Message<ValueOf<typeof REQUEST>> = message(REQUEST, VERSION);
 
 /**
- * When a node was alive: in the life before this one until, in this one since; 0 where it was not. Unix ms of its own
- * clock.
+ * A node's uptime: when its previous process was last alive (0 for never) and when the current one started. Unix ms by
+ * its own clock.
  */
 const LIFE = struct({ beforeMs: varint, startedMs: varint, nowMs: varint });
 export type LifeTimes = ValueOf<typeof LIFE>;
 
-/** Kept for longer than its message. */
+/** Copied, because it outlives its message. */
 const secret: Field<Uint8Array> = {
   ...raw(ID_BYTES),
   read: (reader) => reader.raw(ID_BYTES).slice(),
 };
 const FORMED = struct({ clusterId: secret, clusterSecret: secret, layouts });
-/** A version without forks cannot read this answer, so it never joins a fork. */
+/** A version without forks cannot read this response, so it never joins a fork. */
 const FORKED = struct({
   fork: struct({ name: text(FORK_NAME_BYTES_MAX), originId: secret }),
   clusterId: secret,
@@ -88,14 +88,14 @@ export class Formation {
   private readonly peers: PeerClient;
   private readonly beforeMs: number;
   private readonly startedMs: number;
-  /** This node, once it is of a cluster. */
+  /** This node, once it belongs to a cluster. */
   private local: LocalNode | undefined;
   /** Fresh nodes that have asked, by id. */
   private readonly waiting = new Map<string, LayoutMember>();
 
   /**
-   * @param directory has drawn an id, a secret and a number of partitions for a cluster that the node founds
-   * @param beforeMs until when this node was alive before this start; 0 for never
+   * @param directory has generated the id, secret and number of partitions for a cluster that this node founds
+   * @param beforeMs when this node was last alive before this start; 0 for never
    */
   constructor(config: NodeConfig, directory: NodeDirectory, peers: PeerClient, beforeMs: number) {
     this.config = config;
@@ -109,15 +109,15 @@ export class Formation {
     return Math.max(0, this.peers.options.clock.wallMs());
   }
 
-  /** From now on a node that asks is told of the cluster as it then is. Call when that is on disk. */
+  /** From now on, joining nodes are sent the current state of the cluster. Call this once that is durable. */
   formed(local: LocalNode): void {
     this.local = local;
     this.waiting.clear();
   }
 
   /**
-   * Answers a node that asks to be let in. Throws `duplicate-node-id` where another node has the name, `bad-request`
-   * for what is no such request.
+   * Responds to a joining node. Throws `duplicate-node-id` if the name is taken, and `bad-request` for a malformed
+   * request.
    */
   answer({ body }: KnockMessage): KnockReply {
     const { member, replaces } = readRequest(body);
@@ -141,10 +141,7 @@ export class Formation {
     return { kind: "knock", body: JOIN_ANSWER.encode({ life, of }) };
   }
 
-  /**
-   * Settles when this node is of a cluster: one that it has found, or one that it has founded. Rejects with
-   * `duplicate-node-id`.
-   */
+  /** Resolves when this node has discovered or founded a cluster. Rejects with `duplicate-node-id`. */
   async find(): Promise<FormedCluster> {
     const { clock, logger } = this.peers.options;
     const { seeds, self } = this.config;
@@ -170,8 +167,8 @@ export class Formation {
   }
 
   /**
-   * Does `seed`, at which this node has answered itself, lead all others here too? If not, each of them would found a
-   * cluster of its own: `localhost` is another node on every machine, and behind the name of a service may be several.
+   * Does `seed`, at which this node has reached itself, lead all other nodes here too? If not, each would found its own
+   * cluster: `localhost` is a different node on every machine, and a service name may resolve to several.
    */
   private async isOnlyMine(seed: PeerAddress): Promise<boolean> {
     const { transport, logger } = this.peers.options;
@@ -202,7 +199,7 @@ export class Formation {
     return { clusterId, clusterSecret, layouts: LayoutState.first(layout) };
   }
 
-  /** What the seed says, or why it says nothing. */
+  /** The seed's response, or the reason why there is none. */
   private async ask(address: PeerAddress): Promise<JoinAnswer["of"] | string> {
     const { config, peers } = this;
     const { self: member } = config;
@@ -214,8 +211,7 @@ export class Formation {
       return `${address}: ${reply.message}`;
     } catch (thrown) {
       if (thrown instanceof HutchError) throw thrown;
-      // Not there yet, of another cluster, or of another version: the log says which, and the next round may find it
-      // changed.
+      // The seed is not up yet, or of another cluster or version. The log says which, and the next round retries.
       const reason = `${address}: ${reasonOf(thrown)}`;
       peers.options.logger.debug("knock_failed", { reason });
       return reason;
@@ -227,12 +223,12 @@ export class Formation {
     return { kind: "knock", body: JOIN_REQUEST.encode({ member, replaces }) };
   }
 
-  /** When the other node of this cluster that is at `address` was alive; `undefined` where none answers. */
+  /** The uptime of the other member at `address`, or `undefined` if no member responds there. */
   async lifeAt(address: PeerAddress): Promise<LifeTimes | undefined> {
     const { config, directory, peers } = this;
     try {
       const { hello, reply } = await peers.knock(address, this.request(), ASK_TIMEOUT_MS);
-      // A node without a cluster answers anybody.
+      // A node without a cluster responds to any caller.
       const isMember =
         equalBytes(hello.clusterId, directory.identity.clusterId) &&
         hello.nodeId !== config.self.id;
@@ -255,11 +251,11 @@ export function readRequest(body: Uint8Array): ValueOf<typeof REQUEST> {
 }
 
 /**
- * The name of a node that asks to be let in is that of its certificate. No layout names the node yet, so nothing else
- * speaks for the name that it gives itself; members would refuse its links as soon as a layout had that name.
+ * Checks that a joining node's name is that of its certificate. No layout includes the node yet, so nothing else
+ * verifies its name, and members would refuse its connections as soon as a layout had a wrong one.
  *
- * @param certified names that the asker's certificate vouches for; undefined without TLS
- * @throws HutchError `forbidden` where they are those of another node
+ * @param certified names that the caller's certificate vouches for; undefined without TLS
+ * @throws HutchError `forbidden` if the certificate is for another node
  */
 export function checkNewcomer(
   request: PeerRequest,
@@ -275,7 +271,7 @@ export function checkNewcomer(
   );
 }
 
-/** `undefined` for a request by which nobody is let in. */
+/** `undefined` for a request that is not a join. */
 function nameOfNewcomer(request: PeerRequest): string | undefined {
   if (request.kind === "knock") return readRequest(request.body).member.name;
   const isJoin = request.kind === "exchange" && request.topic === "join";

@@ -5,7 +5,7 @@
  *   datagram in           --> receive -->         --> next view, then the listeners
  *   setSelf, setLayout    -->                     --> exchange over HTTP/2 where datagrams are not enough
  *
- * The view is swapped before anybody is told, and only here.
+ * The view is swapped only here, and before any listener is notified.
  */
 import { messageOf } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
@@ -25,9 +25,9 @@ import type { PauseGuard } from "./pause-guard.ts";
 import { SeedSearch } from "./seed-search.ts";
 
 const PULL_TIMEOUT_MS = 2000;
-/** At once; a further wish to pull is dropped, the difference will be noticed again. */
+/** Concurrent pulls. A further one is dropped, because the difference will be noticed again. */
 const PULLS_MAX = 2;
-/** Nodes that are asked for their table at the start, one after the other until one answers. */
+/** The number of nodes that are asked in turn for their member table at start, until one responds. */
 const FIRST_PULLS_MAX = 3;
 const FLOOD_ALARM_MS = 60_000;
 
@@ -36,11 +36,11 @@ export class GossipService {
   readonly #peers: PeerClient;
   readonly #datagrams: Datagrams;
   readonly #guard: PauseGuard;
-  /** As a value; nobody else calls what has effects. */
+  /** Exposed for reading. Only this class calls the methods that have effects. */
   readonly membership: Membership;
   readonly #pulls = new Set<NodeId>();
   readonly #search: SeedSearch;
-  /** Active when the others on this node last heard of it. */
+  /** The active layouts when the listeners were last notified. */
   #layouts: readonly Layout[];
   #timer: Timer | undefined = undefined;
   #armedMs = Infinity;
@@ -48,7 +48,7 @@ export class GossipService {
   #floodToldMs = -Infinity;
   #droppedTold = 0;
 
-  /** @param guard asked before each datagram whether this process stood still */
+  /** @param guard checks for a process pause before each datagram */
   constructor(node: LocalNode, peers: PeerClient, datagrams: Datagrams, guard: PauseGuard) {
     const { id, identity, config, clock, random, view, events } = node;
     const { state } = view;
@@ -82,15 +82,12 @@ export class GossipService {
     void this.#pullFirst();
   }
 
-  /** Changes what this node says of itself. */
+  /** Changes this node's own gossip record. */
   setSelf(changes: SelfChanges): void {
     this.#carryOut(this.membership.setSelf(changes, this.#nowMs()));
   }
 
-  /**
-   * What is known of layouts has grown: their members are the members now, and the others learn that this node holds
-   * it.
-   */
+  /** Adopts a newer layout state: its nodes become the members, and gossip announces that this node has it. */
   setLayouts(state: LayoutState): void {
     const named = this.membership.setNamed(this.#namedIn(state), this.#nowMs());
     this.#renewView(state);
@@ -98,12 +95,12 @@ export class GossipService {
     this.setSelf({ layoutVersion: state.newest.version, layoutHash: state.hash });
   }
 
-  /** The transport has spoken with `node`, which said that it is this incarnation. */
+  /** The transport has heard from this incarnation of `node`. */
   markAlive(node: NodeId, incarnation: number): void {
     this.#carryOut(this.membership.markAlive(node, incarnation, this.#nowMs()));
   }
 
-  /** Exchanges the tables of members with `node`; false where it did not answer, or two others are being asked. */
+  /** Exchanges member tables with `node`. Returns false if it did not respond, or two other pulls are running. */
   async pull(node: NodeId): Promise<boolean> {
     if (this.#pulls.has(node) || this.#pulls.size >= PULLS_MAX) return false;
     this.#pulls.add(node);
@@ -123,13 +120,13 @@ export class GossipService {
     }
   }
 
-  /** The body of the reply to an exchange of topic `members`. Throws `DecodeError` for a body that is none. */
+  /** The body of the reply to an exchange of topic `members`. Throws `DecodeError` for a malformed body. */
   answerExchange(body: Uint8Array, from: NodeId): Uint8Array {
     this.#learn(body, from);
     return MEMBERS.encode(this.membership.snapshot());
   }
 
-  /** For `PauseGuard`: nobody is convicted for what was not heard meanwhile. */
+  /** For `PauseGuard`: no member is suspected for its silence during the pause. */
   notePause(): void {
     this.membership.notePause(this.#nowMs());
     this.#arm();
@@ -139,7 +136,7 @@ export class GossipService {
     return this.membership.phiOf(node, this.#nowMs());
   }
 
-  /** Says `leaving` to some members and goes silent. */
+  /** Announces `leaving` to some members and stops gossiping. */
   stop(): void {
     if (this.#life === "running") this.setSelf({ phase: "leaving" });
     this.#life = "stopped";
@@ -183,7 +180,7 @@ export class GossipService {
     return isFork && view.others.some((id) => view.addressOf(id) === undefined);
   }
 
-  /** Its table says where all the others are; to a node that no layout names yet it tells that in no other way. */
+  /** Also pulls the member's table, the only way for a node that is in no layout yet to learn the other addresses. */
   #greet(node: NodeId, address: PeerAddress): void {
     this.#carryOut(this.membership.greet(node, address, this.#nowMs()));
     void this.pull(node);

@@ -1,9 +1,9 @@
 /**
- * Which lives of the other nodes this one has seen, on disk. A node whose disk was put back to an earlier state does
- * not know its last lives any more; the others tell it of them when it comes back (`syncing.ts`), also when all of them
- * have been restarted since.
+ * The generations (process starts) of other nodes that this node has seen, on disk. A node whose disk was rolled back
+ * does not know its latest generations. The other nodes report them when it returns (`syncing.ts`), even if all of them
+ * have restarted since.
  *
- * One entry for each member. One that is lost, or could not be written, is one witness less.
+ * There is one entry per member. A lost or unwritten entry only means one witness fewer.
  */
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Member, type NodeId, generationOf } from "../../gossip/member.ts";
@@ -16,7 +16,7 @@ import { type Message, type ValueOf, message, struct, u64 } from "../../base/mes
 
 /** By node id. */
 export const LIVES = new OwnTable("lives/");
-/** Generations of the last life and of the one before it; 0 for none. */
+/** The latest generation and the one before it; 0 for none. */
 const LIVES_FIELDS = struct({ last: u64, before: u64 });
 type Lives = ValueOf<typeof LIVES_FIELDS>;
 const ENTRY: Message<Lives> = message(LIVES_FIELDS, 1);
@@ -40,7 +40,7 @@ export class MemberLives {
     else if (member.record.incarnation > 0) this.saw(id, generationOf(member.record.incarnation));
   }
 
-  /** Generation of the node's life before its present one; 0 where none was seen. */
+  /** The node's generation before its current one; 0 if none was seen. */
   beforeLastOf(node: NodeId): number {
     return this.of(node).before;
   }
@@ -53,7 +53,7 @@ export class MemberLives {
     void this.save(new WriteBatch().put(LIVES.key(node), ENTRY.encode(lives)));
   }
 
-  /** It is no member any more. */
+  /** The node is no longer a member. */
   private forget(node: NodeId): void {
     const isStored = this.of(node) !== NONE;
     this.seen.delete(node);

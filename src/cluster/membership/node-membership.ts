@@ -1,9 +1,9 @@
 /**
- * This node as one among others: what it hears of them, when it may speak with authority, and what takes that from it.
+ * Wires up this node's membership: gossip, and the events that decide whether it may serve.
  *
- *   gossip says that nodes hold other state              exchange of buckets or layouts
- *   it was given up, stood still, or was alone           syncing
- *   somebody goes by its own name                        the earlier process ends
+ *   gossip reports nodes with different state            exchange of buckets or layouts
+ *   the node was declared down, paused or isolated       syncing
+ *   another process has this node's id                   the earlier process exits
  */
 import { defineCounters } from "../../base/counters.ts";
 import type { Mechanism } from "../node/mechanism.ts";
@@ -24,7 +24,7 @@ import { Syncing } from "./syncing.ts";
 import { OwnDelay } from "./own-delay.ts";
 import { SlowNodes } from "./slow-nodes.ts";
 
-/** Above it a node is silent beyond all doubt, and infinity is no number to draw. */
+/** The cap on the reported phi. Above it a node is certainly silent, and infinity cannot be plotted. */
 const PHI_SHOWN_MAX = 1000;
 const LIVENESSES = ["alive", "suspect", "down"] as const;
 
@@ -39,7 +39,7 @@ export class NodeMembership implements Mechanism {
   readonly delay: OwnDelay;
   readonly slowNodes: SlowNodes;
   readonly lives: MemberLives;
-  /** To be said before the start: this node was away for too long, and has to fetch what it lacks before it serves. */
+  /** Set before the start: this node was down for too long, and must fetch its missing data before it serves. */
   isRebuilding = false;
   private readonly node: LocalNode;
   private readonly peers: PeerClient;
@@ -73,7 +73,7 @@ export class NodeMembership implements Mechanism {
     events.bucketsChanged.on(() => this.tellBuckets());
   }
 
-  /** Begins to speak and to listen; syncing until the others have been asked. */
+  /** Starts gossip. The node is syncing until the other nodes have been asked. */
   start(): void {
     const hasForgotten = this.isRebuilding;
     this.tellBuckets();
@@ -103,7 +103,7 @@ export class NodeMembership implements Mechanism {
     defineMemberMetrics(metrics, this.node, gossip);
   }
 
-  /** The others learn that nothing should be asked of this node any more. */
+  /** Tells the other nodes to send no more requests to this one. */
   stop(): void {
     this.syncing.stop();
     this.gossip.stop();
@@ -122,7 +122,7 @@ export class NodeMembership implements Mechanism {
   }
 }
 
-/** Of the other members, by name; each family has as many series as the cluster has nodes. */
+/** Metrics of the other members, by name. Each family has one series per node. */
 function defineMemberMetrics(metrics: Metrics, node: LocalNode, gossip: GossipService): void {
   const perPeer = (read: (id: NodeId) => number) => (): Sample[] =>
     othersOf(node).map((id) => [[node.view.nameOf(id)], read(id)]);

@@ -31,7 +31,7 @@ const PAUSE_MS_MAX = 250;
 /** Node ids are random, so no member has this one and no member refuses it as a duplicate. */
 const ANONYMOUS: NodeId = "0000000000000000";
 
-/** What the process at one address says about the original. */
+/** The evidence about the original from the process at one address. */
 type Evidence = "is-original" | "sees-original" | "none";
 
 export class OriginalCheck {

@@ -2,7 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Store } from "../../storage/store.ts";
 
-/** Of the last seconds; one long pause, such as a garbage collection, is no slowness. */
+/** The window of seconds. A single long pause, such as a garbage collection, does not count as slowness. */
 const SECONDS_KEPT = 10;
 const RANK = 2;
 
@@ -11,7 +11,7 @@ export class OwnDelay {
   readonly #store: Pick<Store, "whenDurable" | "lastSequence">;
   /** The longest delay by second, the oldest first. */
   readonly #longestMs = new Map<number, number>();
-  /** Of the sync that is being timed. */
+  /** The start of the sync that is being timed. */
   #syncSinceMs: number | undefined;
 
   constructor(clock: Clock, store: Pick<Store, "whenDurable" | "lastSequence">) {
@@ -34,7 +34,7 @@ export class OwnDelay {
     return Math.max(this.ms, longestOf(second), longestOf(second - 1));
   }
 
-  /** To be called by a frequent timer, which was late by so much. */
+  /** Called by a frequent timer, with its lateness. */
   beat(lateMs: number): void {
     const nowMs = this.#clock.monoMs();
     this.#note(Math.max(lateMs, nowMs - (this.#syncSinceMs ?? nowMs)), nowMs);
@@ -42,7 +42,7 @@ export class OwnDelay {
     const durable = this.#store.whenDurable(this.#store.lastSequence);
     if (durable === undefined) return;
     this.#syncSinceMs = nowMs;
-    // The writers of that sync hear of its failure.
+    // A failed sync is reported to its writers.
     const ended = (): void => {
       const endMs = this.#clock.monoMs();
       this.#note(endMs - nowMs, endMs);

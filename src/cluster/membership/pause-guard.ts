@@ -1,16 +1,15 @@
 /**
- * Notices that this process stood still: SIGSTOP, a machine that was paused or asleep, a long synchronous piece of
- * work.
+ * Detects that this process was paused: by SIGSTOP, a suspended machine, or long synchronous work.
  *
- *   beat every 50 ms ----x                              x---- the timer comes at last
- *                        ^ lastBeat       ^ a message is looked at: check() finds the gap before anything is believed
+ *   beat every 50 ms ----x                              x---- the timer finally fires
+ *                        ^ lastBeat       ^ a message arrives: check() finds the gap before it is processed
  *
- * What has queued up meanwhile is old: links may carry requests whose askers have given up, and the others may have
- * taken this node for dead. So `check` comes before every inbound message, and the owner of the guard drops links and
- * goes `syncing` when it fires.
+ * Messages that queued up meanwhile are stale: their senders may have timed out, and other nodes may have declared this
+ * one down. So `check` runs before every inbound message, and when it fires, the guard's owner drops its connections
+ * and enters `syncing`.
  *
- * Every check is a beat, too. A node that works through a long queue has late timers, but it has not stood still, and
- * `peers/link-age.ts` drops the messages in that queue whose askers have given up.
+ * Every check is also a beat. A node that works through a long queue has late timers but is not paused, and
+ * `peers/link-age.ts` drops the queued messages whose senders have timed out.
  */
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -19,7 +18,7 @@ import { MachineSleep } from "../pacing/machine-sleep.ts";
 export const BEAT_MS = 50;
 /** A longer gap is a pause. */
 export const PAUSE_MS = 1000;
-/** So is a sleep of the machine from this length on: no deadline has counted it, so what has queued up looks young. */
+/** A machine suspend of at least this length is a pause too. No deadline counts it, so queued messages look fresh. */
 const NAP_MS = 50;
 
 export class PauseGuard {
@@ -32,7 +31,7 @@ export class PauseGuard {
 
   /**
    * @param onPause called synchronously, once for each pause
-   * @param onBeat hears how late each timer was
+   * @param onBeat receives the lateness of each timer
    */
   constructor(
     clock: Clock,
@@ -52,7 +51,7 @@ export class PauseGuard {
     this.#schedule();
   }
 
-  /** To be called before an inbound message is looked at. */
+  /** Call this before processing an inbound message. */
   check(): void {
     const nowMs = this.#clock.monoMs();
     const sleptMs = this.#sleep.since(this.#clock.wallMs(), nowMs);

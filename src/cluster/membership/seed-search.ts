@@ -1,13 +1,13 @@
 /**
- * How a node finds its cluster when nobody is where the layouts say: members have started at other addresses since. The
- * seeds say where somebody is now.
+ * Finds the cluster through the seeds when no member is at its address in the layouts, because the members have
+ * restarted at other addresses.
  *
- *   nobody heard since the start for a while --> ask at every seed who is there
+ *   no member heard for a while after start  --> knock at every seed
  *   --> the hello names a member --> greeting to it at that address
  *
- * The hello is believed for nothing but that a greeting may be worth a try: gossip does the rest. Rounds end for good
- * with the first word of any member, so they cost nothing where somebody is heard in time; there is no timer, gossip's
- * own ticks ask. A fork has no other way to find its members, so it asks at once and until it has found all of them.
+ * The hello only prompts a greeting, and gossip does the rest. The search ends for good at the first message from any
+ * member, so it costs nothing if one is heard in time. It has no timer: gossip's ticks drive it. A fork has no other
+ * way to find its members, so it searches at once and until it has found all of them.
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -17,13 +17,13 @@ import type { LocalNode } from "../node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 
-/** Nobody heard for so long, and for so many intervals: a node that is where it was has been heard by then. */
+/** The silence before a search, in ms and in gossip intervals. A member at its old address has been heard by then. */
 const SILENCE_MS_MIN = 5000;
 const SILENCE_INTERVALS = 10;
-/** Nobody looks for a node that no layout names: members that are where the layout says have answered it by then. */
+/** No member looks for a node that is in no layout. Members at their known addresses have responded to it by then. */
 const NEWCOMER_SILENCE_MS = 1000;
 const ASK_TIMEOUT_MS = 1000;
-/** Between the beginnings of two rounds; doubled with each. */
+/** The interval between the starts of two rounds, which doubles each time. */
 const PAUSE_MS_MIN = 2000;
 const PAUSE_MS_MAX = 30_000;
 
@@ -36,7 +36,7 @@ export class SeedSearch {
   #pauseMs = PAUSE_MS_MIN;
   #isAsking = false;
 
-  /** @param greet a node, of this cluster as it says, may be met at an address */
+  /** @param greet called with a node that claims to be of this cluster, and its address */
   constructor(
     node: LocalNode,
     peers: PeerClient,
@@ -48,13 +48,13 @@ export class SeedSearch {
     this.#greet = greet;
     this.#seeds = seeds.filter((seed) => seed !== self.peerAddress);
     const silenceMs = Math.max(SILENCE_MS_MIN, SILENCE_INTERVALS * gossipIntervalMs);
-    // Where a layout names this node the others look for it as well.
+    // If a layout includes this node, the other members look for it too.
     const isExpected = node.view.state.members.has(node.id);
     const waitMs = isExpected ? silenceMs : NEWCOMER_SILENCE_MS;
     this.#nextMs = node.clock.monoMs() + (node.identity.fork === undefined ? waitMs : 0);
   }
 
-  /** Nobody has been heard yet; begins a round if one is due. */
+  /** Call this while no member has been heard. Starts a round if one is due. */
   look(nowMs: number): void {
     if (nowMs < this.#nextMs || this.#isAsking || this.#seeds.length === 0) return;
     this.#nextMs = nowMs + this.#pauseMs;
@@ -62,7 +62,7 @@ export class SeedSearch {
     void this.#askAll();
   }
 
-  /** All, also when one has answered: two pairs that have found each other would look no further. */
+  /** Asks all seeds, even after one has responded. Otherwise two pairs that found each other would stay separate. */
   async #askAll(): Promise<void> {
     this.#isAsking = true;
     const answers = await Promise.all(this.#seeds.map((seed) => this.#ask(seed)));
@@ -71,17 +71,17 @@ export class SeedSearch {
     this.#node.logger.info("looked_for_members", { seeds: answers.length, answered });
   }
 
-  /** Is somebody else of this cluster there? */
+  /** Is another member of this cluster at the address? */
   async #ask(address: PeerAddress): Promise<boolean> {
     const { logger, id, identity } = this.#node;
     try {
       const { hello } = await this.#peers.knock(address, EMPTY_KNOCK, ASK_TIMEOUT_MS);
-      // A node without a cluster answers anybody.
+      // A node without a cluster responds to any caller.
       if (hello.nodeId === id || !equalBytes(hello.clusterId, identity.clusterId)) return false;
       this.#greet(hello.nodeId, address);
       return true;
     } catch (thrown) {
-      // Nobody there, another cluster, or this very node under another name: the next round may find it changed.
+      // No node, another cluster, or this very node under another name. The next round retries.
       logger.debug("knock_failed", { address, reason: messageOf(thrown) });
       return false;
     }

@@ -1,11 +1,12 @@
 /**
- * Asks a slow node to stand aside, and answers that question (docs/decisions/slow-nodes.md).
+ * Asks a slow node to stand aside, and handles that request (docs/decisions/slow-nodes.md).
  *
  *   a reply to a write is late     ask that node, with this node's own delay (`own-delay.ts`)
  *   its delay is much longer       it ends the writes that it is minting, and grants a lease (`peers/stand-aside.ts`)
- *   while it stays slow            the asker renews the lease
+ *   while it stays slow            the caller renews the lease
  *
- * Several nodes may stand aside. Where all owners of a key do, the first mints (`replicated/coordinate-put.ts`).
+ * Several nodes may stand aside. If all replicas of a key do, the first one coordinates
+ * (`replicated/coordinate-put.ts`).
  */
 import type { Metrics } from "../../base/metrics.ts";
 import { flag, message, struct, varint } from "../../base/message-table.ts";
@@ -17,20 +18,22 @@ import { type Topics, hear } from "../peers/topics.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../replica/idempotency.ts";
 import type { OwnDelay } from "./own-delay.ts";
 
-/** A node is slow with a delay of at least so much, and of so many times the asker's. */
+/** A node is slow if its delay is at least `SLOW_MS` and at least `SLOW_RATIO` times the caller's. */
 export const SLOW_MS = 20;
 const SLOW_RATIO = 4;
 const LEASE_MS = 15_000;
-/** Between two questions to one node. */
+/** The interval between two requests to one node. */
 const ASK_EVERY_MS = 1000;
 const ASK_TIMEOUT_MS = 3000;
-/** A very slow node often has its circuit breaker open. The question is then tried again, so often and so soon. */
+/**
+ * A very slow node often has its circuit breaker open. The request is then retried, this often and at this interval.
+ */
 const TRIES_MAX = 30;
 const AGAIN_MS = 100;
 /** Nodes that are being asked, or have been within `ASK_EVERY_MS`. A further one waits for its next late reply. */
 const ASKED_MAX = 16;
 const DRAIN_MS_MAX = 1000;
-/** The asker's lease is shorter by more than two clocks drift apart. */
+/** The caller shortens its lease by more than two clocks drift apart. */
 const MARGIN_MS = 50;
 const FORMAT = 1;
 
@@ -70,7 +73,7 @@ export class SlowNodes implements Mechanism {
     );
   }
 
-  /** A reply to a write has come late from that node, or not at all. */
+  /** The peer's reply to a write was late or missing. */
   wasLate(peer: NodeId): void {
     if (this.#isStopped || this.#asked.has(peer) || this.#asked.size >= ASKED_MAX) return;
     this.#asked.add(peer);
@@ -87,7 +90,7 @@ export class SlowNodes implements Mechanism {
     });
   }
 
-  /** Whether it stands aside. */
+  /** Returns whether the peer stands aside. */
   async #ask(peer: NodeId): Promise<boolean> {
     const { aside, clock, peers, view } = this.#node;
     for (let tries = 0; tries < TRIES_MAX && view.isUp(peer) && !this.#isStopped; tries++) {
@@ -113,7 +116,7 @@ export class SlowNodes implements Mechanism {
     return aside.has(peer);
   }
 
-  /** An asker that is not much faster is told what is left of the lease that another one has got. */
+  /** A caller that is not much faster gets the remainder of the lease that another node obtained. */
   async #answer(askersDelayMs: number): Promise<Uint8Array> {
     const { aside, clock, id } = this.#node;
     const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * askersDelayMs);

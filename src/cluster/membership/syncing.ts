@@ -1,16 +1,16 @@
 /**
- * When a node may speak with authority again: after every start, after the others had given it up, after a pause or a
- * time alone on its side of a partition it may have missed writes that are kept for it as hints. It is `syncing` then,
- * and the others count neither its absences nor its replies.
+ * Decides when a node may serve again. After a start, after being declared down, and after a pause or a time on the
+ * minority side of a network partition, it may have missed writes that other nodes keep as hints. It is then `syncing`,
+ * and the other nodes count neither its absent keys nor its replies.
  *
  *   ask every other node: do you hold hints for me?
  *     none                       done with this one
- *     some                       they are on their way; ask again
- *     some were dropped          fetch all that the other owners have of our partitions (`anti-entropy.ts`), then done
- *     nobody there               not up, so nothing to wait for; once it is there, its hints come by themselves
+ *     some                       they are being delivered; ask again
+ *     some were dropped          fetch the local partitions from the other replicas (`anti-entropy.ts`), then done
+ *     no response                the node is down, so do not wait; it delivers its hints when it returns
  *   all done                     `serving`
  *
- * A whole-cluster restart passes at once: nobody holds anything. A node that is the whole cluster has nobody to ask and
+ * After a restart of the whole cluster this passes at once, because no node holds hints. A single-node cluster has
  * missed nothing, so it serves without a break.
  */
 import { messageOf } from "../../base/errors.ts";
@@ -22,21 +22,21 @@ import type { HintsHeldMessage, HintsHeldReply } from "../peers/peer-messages.ts
 import type { GossipService } from "./gossip-service.ts";
 
 const ASK_TIMEOUT_MS = 1000;
-/** Between the first two rounds of questions; each further pause is twice as long, up to `intervalMs`. */
+/** The pause between the first two rounds. Each further pause doubles, up to `intervalMs`. */
 const FIRST_PAUSE_MS = 25;
 const LONGEST_PAUSE_MS = 500;
 /** The longest pause while hints are arriving: the node serves this soon after the last one. */
 const ARRIVING_PAUSE_MS = 50;
 
-/** One time of catching up. */
+/** One attempt to catch up. */
 class SyncSession {
-  /** Nodes from which nothing more is to come. */
+  /** Nodes that have no more hints for this one. */
   readonly done = new Set<NodeId>();
-  /** How many hints each node held when it answered last. */
+  /** The number of hints that each node reported last. */
   readonly held = new Map<NodeId, number>();
-  /** The last of this node's that others have told of. */
+  /** The latest generation of this node that other nodes have reported. */
   lastGeneration = 0;
-  /** Somebody had to drop hints for this node. */
+  /** A node had to drop hints for this one. */
   wereHintsLost = false;
   pauseMs = FIRST_PAUSE_MS;
   timer: Timer | undefined = undefined;
@@ -49,10 +49,11 @@ class SyncSession {
 }
 
 export class Syncing {
-  /** What this node has is not all that it had, and it has not served since. */
+  /** This node has lost data, and has not served since. */
   private hasForgotten = false;
   /**
-   * The last life of this node of which its disk has everything: those that others told of are repaired when it serves.
+   * The latest generation whose writes are all on this disk. Generations reported by others are repaired once it
+   * serves.
    */
   private knownGeneration: number;
   private readonly node: LocalNode;
@@ -77,10 +78,10 @@ export class Syncing {
   }
 
   /**
-   * From now on this node may have missed something. Begins anew where it is syncing already.
+   * Starts syncing, because this node may have missed writes. Starts over if it is already syncing.
    *
-   * @param hasForgotten what it has is not all that it had: whatever the others hold for it, it serves only after it
-   * has fetched what it lacks
+   * @param hasForgotten the node has lost data, so regardless of hints it serves only after anti-entropy has restored
+   * it
    */
   enter(reason: string, hasForgotten = false): void {
     if (this.isStopped) return;
@@ -105,13 +106,12 @@ export class Syncing {
     amnesia.hasCaughtUp = true;
     this.gossip.setSelf({ phase: "serving" });
     events.serving.tell();
-    // Last: the disk may refuse it, and then the next start compares everything once more.
+    // This comes last, because the write may fail. The next start then compares everything again.
     amnesia.settle();
   }
 
   /**
-   * A node that has seen fewer than half of the nodes was on the small side; when the others are back they may have
-   * gone on without it.
+   * A node that saw at most half of the nodes was on the minority side, and the others may have continued without it.
    */
   private viewChanged(): void {
     const { view } = this.node;
@@ -155,14 +155,14 @@ export class Syncing {
     else if (!session.isOver) this.leave(session.lastGeneration);
   }
 
-  /** True where there is nothing to wait for from this node. */
+  /** Returns true if there is nothing to wait for from this node. */
   private async ask(node: NodeId, session: SyncSession): Promise<boolean> {
     const { peers } = this.node;
     try {
       const reply = await peers.call(node, this.question(false), ASK_TIMEOUT_MS, "replica");
       return reply.kind === "hints-held" && this.heard(node, reply, session);
     } catch {
-      // No answer: either nobody is there, or the next round finds it.
+      // No response: either the node is down, or the next round reaches it.
       return !this.node.view.isUp(node) || peers.isConnectionRefused(node);
     }
   }
@@ -189,8 +189,8 @@ export class Syncing {
   }
 
   /**
-   * Others have seen a life that this disk does not know: what was minted then is forgotten. Where it throws they are
-   * asked again.
+   * Other nodes have seen a generation that this disk does not know, so the writes coordinated then are lost. If this
+   * throws, they are asked again.
    */
   private rolledBack(toldBy: NodeId, generation: number): void {
     const { directory, replica, logger } = this.node;
@@ -198,7 +198,7 @@ export class Syncing {
     directory.forget();
     this.node.forget();
     replica.name.renew();
-    // Also where the node that told is not there any more when it begins anew.
+    // This holds even if the reporting node is gone when syncing starts over.
     this.hasForgotten = true;
   }
 
@@ -214,7 +214,7 @@ export class Syncing {
     }
   }
 
-  /** Those that had to drop hints for us need not tell us again. */
+  /** Tells the nodes that dropped hints for this one that they need not report it again. */
   private async tellRepaired({ done }: SyncSession): Promise<void> {
     const { peers } = this.node;
     const message = this.question(true);

@@ -1,7 +1,7 @@
 /**
  * Applies a write to a key's state, as one pure function.
  *
- *   before --(drop what the write's context covers, and know it for superseded)--> kept --(append the new dot)--> after
+ *   before --(drop and mark as superseded the versions in the context)--> kept --(append the new dot)--> after
  *
  * The context is:
  *   lww bucket, command    all versions on the coordinator; the client's own context only moves the clock

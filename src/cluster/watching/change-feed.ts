@@ -1,15 +1,15 @@
 /**
- * What has changed in this node's own store since a position: its answer to the question `changes`.
+ * The changes in the local store since a position: this node's response to the request `changes`.
  *
- *   just now    from the notes: while somebody asks, each change of a record is written down in memory
- *   before      from the store, where every entry keeps its sequence; tables without anything newer are passed over
+ *   recent      from the notes: while there are watchers, each record change is logged in memory
+ *   older       from the store, where every entry keeps its sequence number; SSTables without newer entries are skipped
  *
- * An answer names keys, not values, and nothing that is not durable. It has a position, from which the next question
- * goes on: `sequence` for as long as this process lives, `ms` after that (`sequence-clock.ts`).
+ * A response names keys, not values, and only durable changes. It has a position at which the next request resumes:
+ * `sequence` within this process, and `ms` after a restart (`sequence-clock.ts`).
  *
- * States whose newest write is older than deletions are remembered are no news: a node that joins, or is rebuilt, does
- * not tell all that it receives. But what another cluster has written may have come only now, however old it is,
- * and so may the keys of a bucket that a restore or an import has recently begun to fill.
+ * A state whose newest write is older than gc-delay is not reported, so a node that joins or is rebuilt does not report
+ * everything that it receives. There are two exceptions, which may arrive at any age: writes of another cluster, and
+ * the keys of a bucket that a restore or an import has recently begun to fill.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -35,21 +35,21 @@ import {
 import { ChangeScan } from "./change-scan.ts";
 import { SequenceClock } from "./sequence-clock.ts";
 
-/** Beyond them the oldest notes go, and a watcher that is that far behind is answered from the store. */
+/** Beyond these limits the oldest notes are dropped, and a watcher that far behind is served from the store. */
 const NOTES_MAX = 16_384;
 const NOTED_BYTES_MAX = 4 * 1024 * 1024;
-/** Nobody has asked for so long: nothing is noted any more. */
+/** After this long without a request, changes are no longer noted. */
 const UNASKED_MS = 30_000;
-/** Of one answer; one batch of writes is never cut. */
+/** Keys per response. A batch of writes is never split. */
 const KEYS_MAX = 1024;
-/** A question may wait for so long, whatever it says. */
+/** The longest wait of a long poll, whatever the request says. */
 const WAIT_MS_MAX = 10_000;
-/** One look at the store, before somebody gives up on the answer. */
+/** The time limit of one scan of the store, so that the caller does not time out. */
 const SCAN_MS_MAX = 500;
 
 interface Note {
   readonly internalKey: Uint8Array;
-  /** The sequence of the change is greater than this; that of every change before it is not. */
+  /** The change's sequence number is greater than this, and that of every earlier change is not. */
   readonly above: number;
 }
 
@@ -63,7 +63,7 @@ export class ChangeFeed implements RecordObserver {
   readonly clock: SequenceClock;
   readonly #node: LocalNode;
   readonly #notes = new Notes();
-  /** One for each question under way; links bound them. */
+  /** One entry per pending request. The peer connections bound their number. */
   readonly #waiting = new Set<Waiting>();
   #askedMs = -Infinity;
   #idle: Timer | undefined;
@@ -75,7 +75,7 @@ export class ChangeFeed implements RecordObserver {
     node.replica.writer.observers.push(this);
   }
 
-  /** Every question that waits is answered. */
+  /** Responds to every pending request. */
   stop(): void {
     this.#isStopped = true;
     this.clock.ticks.stop();
@@ -83,7 +83,7 @@ export class ChangeFeed implements RecordObserver {
     for (const { wake } of this.#waiting) wake();
   }
 
-  /** A change that is taken back is passed over later: the store has nothing newer. */
+  /** A rolled-back change is skipped later, because the store has nothing newer for its key. */
   changing(_batch: WriteBatch, _partition: number, _n: number, internalKey: Uint8Array): void {
     if (!this.#notes.isOn) return;
     this.#notes.add(internalKey.slice(), this.#node.store.lastSequence);
@@ -91,7 +91,7 @@ export class ChangeFeed implements RecordObserver {
       if (isPrefixAt(internalKey, waiting.prefix)) waiting.wake();
   }
 
-  /** The notes lack the keys of the table, so the next question is answered from the store. */
+  /** The notes lack the keys of the SSTable, so the next request is served from the store. */
   installed(): void {
     if (!this.#notes.isOn) return;
     this.#notes.begin(this.#node.store.lastSequence);
@@ -105,7 +105,7 @@ export class ChangeFeed implements RecordObserver {
     return CHANGES.encode(await this.answer({ ...question, waitMs }));
   }
 
-  /** Throws `shutting-down`: an asker that was answered at once would ask again at once. */
+  /** Throws `shutting-down`, because a caller that got an immediate response would poll again immediately. */
   async answer(question: ChangesQuestion): Promise<Changes> {
     const { clock } = this.#node;
     if (this.#isStopped)
@@ -116,7 +116,7 @@ export class ChangeFeed implements RecordObserver {
     let since = this.#sequenceOf(question.since);
     for (;;) {
       const leftMs = endMs - clock.monoMs();
-      // From before the look: what comes meanwhile is not missed.
+      // Registered before the lookup, so that no change in between is missed.
       const next = this.#nextChange(question.prefix, leftMs);
       try {
         const changes = await this.#look(question, since);
@@ -146,7 +146,7 @@ export class ChangeFeed implements RecordObserver {
     else this.#notes.end();
   }
 
-  /** What is durable is never taken back: only up to there sequences mean the same for ever. */
+  /** Durable entries are never rolled back, so only their sequence numbers are stable. */
   async #here(): Promise<FeedPosition> {
     const { store, identity } = this.#node;
     const { generation } = identity;
@@ -162,7 +162,7 @@ export class ChangeFeed implements RecordObserver {
 
   async #look(question: ChangesQuestion, since: number): Promise<Changes> {
     const here = await this.#here();
-    // Not before: while the disk is waited for, notes may go.
+    // Checked only now, because notes may be dropped during the wait for the disk.
     const isNoted = question.after.length === 0 && this.#notes.reachTo(since);
     return isNoted
       ? this.#lookAtNotes(question, since, here)
@@ -180,7 +180,7 @@ export class ChangeFeed implements RecordObserver {
     const news = new News(this.#node, this.#node.store);
     for (const internalKey of keys) {
       const stored = this.#node.store.get(internalKey);
-      // Not where the disk has refused the change: the same would be named again and again.
+      // Skip a change that the disk has refused, or the key would be reported again and again.
       if (stored !== undefined && stored.sequence > since)
         news.add(internalKey, stored.value, stored.sequence);
     }
@@ -217,7 +217,7 @@ export class ChangeFeed implements RecordObserver {
     }
   }
 
-  /** `changed` settles with the next change under `prefix`, or when the time is up. */
+  /** `changed` resolves at the next change under `prefix`, or at the timeout. */
   #nextChange(prefix: Uint8Array, waitMs: number): Waiting {
     const { promise: changed, resolve } = Promise.withResolvers<void>();
     const wake = (): void => {
@@ -232,7 +232,7 @@ export class ChangeFeed implements RecordObserver {
   }
 }
 
-/** The keys of one answer. */
+/** The keys of one response. */
 class News {
   readonly #node: LocalNode;
   readonly #source: Pick<Store, "whenDurable">;
@@ -268,7 +268,7 @@ class News {
     return links.length > 0 && record.some(({ actor }) => !view.planned.has(nodeOf(actor)));
   }
 
-  /** Nobody is told of what a power loss could take back. Rejects where the disk has not taken it. */
+  /** No change is reported that a power loss could undo. Rejects if the changes fail to become durable. */
   async durable(): Promise<readonly ChangedKey[]> {
     await this.#source.whenDurable(this.#sequenceMax);
     return this.#keys;
@@ -279,7 +279,7 @@ class News {
 class Notes {
   isOn = false;
   #notes: Note[] = [];
-  /** Those before are forgotten, and cut off when they are half of all. */
+  /** Notes before this index are dropped, and are removed from the array when they fill half of it. */
   #start = 0;
   #bytes = 0;
   /** All changes above this sequence are here. */
@@ -299,7 +299,7 @@ class Notes {
   }
 
   add(internalKey: Uint8Array, above: number): void {
-    // The disk was full, and sequences begin again where it had come to.
+    // A full disk has rolled batches back, so their sequence numbers are being reused.
     const last = this.#notes.at(-1);
     if (last !== undefined && above < last.above) this.begin(above);
     this.#notes.push({ internalKey, above });
@@ -322,7 +322,7 @@ class Notes {
     return this.isOn && sequence >= this.#base;
   }
 
-  /** Each key once. @returns `end`: where there are more, the sequence up to which these are all */
+  /** Each key once. @returns `end`: if more keys remain, the sequence number up to which the list is complete */
   since(
     sequence: number,
     prefix: Uint8Array,
@@ -341,7 +341,7 @@ class Notes {
   }
 }
 
-/** When something was written to it last. */
+/** The time of the record's latest write. */
 function newestMs(record: Record): number {
   return wallMsOfHlc(record.reduce((most, { counterMax }) => Math.max(most, counterMax), 0));
 }

@@ -1,6 +1,6 @@
 /**
- * The keys of one bucket, or those of them that begin alike, over all partitions of the own store: newer entries, and
- * older ones that lie in the same blocks.
+ * Scans the keys of one bucket, or those with a prefix, over all partitions of the local store. It returns the entries
+ * newer than a sequence number, and older ones that share their blocks.
  */
 import { EMPTY_BYTES, compareBytes, concatBytes, startsWith } from "../../base/bytes.ts";
 import { internalKeyOf, partitionIn, PARTITION_COUNT_MAX } from "../../ring/partition.ts";
@@ -10,15 +10,15 @@ import type { ScanIterator, Store } from "../../storage/store.ts";
 const ZERO = new Uint8Array([0]);
 
 export class ChangeScan extends EntryScan<ScanIterator> {
-  /** The last key that the scan has left behind; empty for none. */
+  /** The last key that the scan has passed; empty for none. */
   passed: Uint8Array = EMPTY_BYTES;
-  /** As `hasEntry` has found it. */
+  /** The latest result of `hasEntry`. */
   isValid = false;
   private readonly prefix: Uint8Array;
 
   /**
-   * @param prefix `bucketPrefix` and the beginning of the keys
-   * @param after an internal key behind which it begins; empty for none
+   * @param prefix `bucketPrefix` and the key prefix
+   * @param after an internal key after which the scan starts; empty for none
    */
   constructor(store: Store, since: number, prefix: Uint8Array, after: Uint8Array) {
     super(store, (snapshot) => snapshot.scanSince(since));
@@ -34,8 +34,8 @@ export class ChangeScan extends EntryScan<ScanIterator> {
   }
 
   /**
-   * To be asked after each move. Jumps over other buckets, from partition to partition, and waits for the disk; without
-   * a promise where key and value can be read at once.
+   * Call this after each move. Skips other buckets, from partition to partition, and waits for the disk. Returns no
+   * promise if key and value can be read at once.
    */
   hasEntry(): boolean | Promise<boolean> {
     const { iterator } = this;

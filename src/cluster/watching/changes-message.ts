@@ -1,6 +1,6 @@
 /**
- * The question `changes` between two nodes: which keys have changed in the receiver's store since a position, and how
- * far it has come. `change-feed.ts` answers it.
+ * The peer request `changes`: which keys have changed in the receiver's store since a position, and what its position
+ * is now. `change-feed.ts` handles it.
  */
 import {
   type Field,
@@ -15,28 +15,28 @@ import {
   varint,
 } from "../../base/message-table.ts";
 
-/** More than the notes of a feed and one answer from its store together. */
+/** More than the notes of a feed and one response from its store together. */
 const KEYS_MAX = 65_536;
 
 const position = struct({
-  /** By the node's own clock; 0 in an answer that ends in the middle, and knows no time. */
+  /** By the node's own clock; 0 in a partial response, whose time is unknown. */
   ms: varint,
-  /** Of the node's start; after another one sequences may mean other entries, and only the time counts. */
+  /** The node's generation. After a restart, sequence numbers may refer to other entries, and only the time counts. */
   generation: varint,
   sequence: varint,
 });
-/** Everything that a node had stored up to here is known. */
+/** A position in a node's feed: all changes up to it are known. */
 export type FeedPosition = ValueOf<typeof position>;
 
 const question = struct({
-  /** Nothing of before: the answer is the position of now. */
+  /** Skip all earlier changes, and respond with the current position. */
   isFromNow: flag,
-  /** `bucketPrefix` and the beginning of the keys. */
+  /** `bucketPrefix` and the key prefix. */
   prefix: bytes,
   since: position,
-  /** Internal key behind which an answer that had more goes on; empty for none. */
+  /** The internal key after which a partial response resumes; empty for none. */
   after: bytes,
-  /** How long the answer may wait for a change. */
+  /** How long the request may wait for a change. */
   waitMs: varint,
 });
 export type ChangesQuestion = ValueOf<typeof question>;
@@ -50,7 +50,7 @@ export type ChangedKey = ValueOf<typeof changedKey>;
 
 const changes = struct({
   reached: position,
-  /** There may be more behind this key, up to `reached`; empty for no more. */
+  /** More keys may follow this one, up to `reached`; empty if there are no more. */
   after: bytes,
   keys: list(changedKey, KEYS_MAX),
 });

@@ -1,8 +1,8 @@
 /**
- * One node's changes, as one watcher follows them: asks, goes on from the answer, and knows up to when everything that
- * the node has named was told.
+ * Follows one node's changes for one watcher: it polls, resumes from each response, and tracks up to when all of the
+ * node's changes have been delivered.
  *
- *   answer -> its keys are *open* -> each is told, or known already -> all of the answer told: `toldMs` moves
+ *   response -> its keys are *open* -> each is delivered, or already known -> all delivered: `toldMs` advances
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -10,24 +10,24 @@ import type { ChangesQuestion, FeedPosition } from "./changes-message.ts";
 import type { StateName } from "./told-states.ts";
 import type { ChangedName, Told } from "./watched-nodes.ts";
 
-/** Times in questions are rounded down to it. */
+/** Times in requests are rounded down to this. */
 const ROUND_MS = 1000;
-/** Behind a client that reads nothing, or a key that cannot be read, answers gather: from so many on they are one. */
+/** Responses pile up behind a stalled client or an unreadable key. From this number on they are combined. */
 const OPEN_MAX = 64;
 
-/** What one answer has named and the watcher was not told yet. */
+/** The keys of one response that have not been delivered to the watcher yet. */
 export interface OpenAnswer {
-  /** What is told of the node when this and all answers before it are; 0 where that is nothing new. */
+  /** The value of `toldMs` once this and all earlier responses are delivered; 0 if it does not advance. */
   reachedMs: number;
   left: number;
 }
 
-/** A key that waits to be told, and for which answers that is. */
+/** A key that awaits delivery, and the responses that named it. */
 export class NamedKey {
   readonly key: Uint8Array;
-  /** Of its state, as all who have named it say; "" where they differ. */
+  /** The ETag on which all reporting nodes agree, or "" if they differ. */
   etag: string;
-  /** The first of them. */
+  /** The first state that was reported. */
   readonly state: StateName;
   readonly answers: { readonly from: FeedFollower; readonly answer: OpenAnswer }[] = [];
 
@@ -37,7 +37,7 @@ export class NamedKey {
     this.state = state;
   }
 
-  /** Named twice by one answer it is told once for both. */
+  /** A key that one response names twice is delivered once. */
   add(etag: string, from: FeedFollower, answer: OpenAnswer): void {
     if (etag !== this.etag) this.etag = "";
     if (this.answers.some((own) => own.answer === answer)) from.told(answer);
@@ -51,22 +51,22 @@ export class NamedKey {
 
 export class FeedFollower {
   readonly node: NodeId;
-  /** All that the node had stored before, by its own clock, is told. */
+  /** All changes that the node stored before this time, by its own clock, have been delivered. */
   toldMs: number;
-  /** It has not answered the last question. */
+  /** The node has not responded to the last request. */
   isAway = false;
   hasAnswered = false;
-  /** What there was when the watcher came, or when the node came back, is told. */
+  /** The backlog from when the watcher connected, or the node returned, has been delivered. */
   isLive = false;
   private isFromNow: boolean;
   private position: FeedPosition;
   private after: Uint8Array = EMPTY_BYTES;
-  /** Where an answer in several pieces will have come to at its end. */
+  /** The position that a response in several parts will reach at its end. */
   private goal: FeedPosition | undefined;
   /** Oldest first. */
   private readonly open: OpenAnswer[] = [];
 
-  /** @param isFromNow nothing of before is wanted; `sinceMs` is for a node that cannot be asked now */
+  /** @param isFromNow skip earlier changes; `sinceMs` then applies to a node that is unreachable now */
   constructor(node: NodeId, sinceMs: number, isFromNow: boolean) {
     this.node = node;
     this.toldMs = sinceMs;
@@ -75,8 +75,9 @@ export class FeedFollower {
   }
 
   /**
-   * The first answer is wanted at once, and the first after a failure: it says that the node is back. Watchers who know
-   * as much as each other ask the same, whenever they were answered: the time counts only where the node has restarted.
+   * The first request does not wait, and neither does the first after a failure, whose response shows that the node is
+   * back. Watchers at the same position send identical requests, whenever they got their responses, because the time
+   * only matters after a restart of the node.
    */
   question(prefix: Uint8Array, waitMs: number): ChangesQuestion {
     const { isFromNow, position, after, isAway, hasAnswered } = this;
@@ -88,16 +89,16 @@ export class FeedFollower {
   failed(): void {
     this.isAway = true;
     this.isLive = false;
-    // What comes until it answers is wanted.
+    // The changes until the node responds must not be skipped.
     this.isFromNow = false;
   }
 
-  /** Deletions that come next may be forgotten by now. Not while the node is away, or is only just back. */
+  /** The next tombstones may already be garbage-collected. False while the node is down or has only just returned. */
   isTooOld(oldestMs: number): boolean {
     return this.isLive && this.position.ms < oldestMs;
   }
 
-  /** @returns what its keys are told for */
+  /** @returns the open response against which its keys are delivered */
   answered({ reached, after, keys }: Told): OpenAnswer {
     this.isAway = false;
     this.hasAnswered = true;
@@ -126,7 +127,7 @@ export class FeedFollower {
     return last;
   }
 
-  /** A key that the answer has named is told. */
+  /** One key of the response has been delivered. */
   told(answer: OpenAnswer): void {
     answer.left--;
     this.settle();

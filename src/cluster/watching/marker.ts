@@ -1,19 +1,19 @@
 /**
- * How far a watcher has been told, as a text that any node understands, an hour later too:
+ * A watcher's resume position, as a string that any node understands, even an hour later:
  *
- *   1770091506789                                  Unix ms: of every node, all that it had stored before, by its clock
- *   1770091506789;5f0c2b7d90a1e344=1770091400000   but of this one, which was out of reach, only up to there
+ *   1770091506789                                  Unix ms: every node's changes before this time, by its clock
+ *   1770091506789;5f0c2b7d90a1e344=1770091400000   except this unreachable node's, which end at that time
  */
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 
-/** With more nodes out of reach all begin at the earliest time. */
+/** If more nodes are unreachable, all nodes resume at the earliest time. */
 export const EXCEPTIONS_MAX = 16;
 const MARKER = /^\d{1,15}(;[0-9a-f]{16}=\d{1,15}){0,16}$/;
 
 export class Marker {
   readonly ms: number;
-  /** Nodes that have told less. */
+  /** Nodes whose changes were delivered only up to an earlier time. */
   readonly exceptions: ReadonlyMap<NodeId, number>;
 
   constructor(ms: number, exceptions: ReadonlyMap<NodeId, number>) {
@@ -30,7 +30,7 @@ export class Marker {
         `Cannot watch since "${text.slice(0, 64)}": want 0, a time, or the id of an event`,
       );
     const [ms, ...others] = text.split(";");
-    const exceptions = others.map((one) => one.split("=") as [NodeId, string]); // as the pattern has it
+    const exceptions = others.map((one) => one.split("=") as [NodeId, string]); // guaranteed by the pattern
     return new Marker(Number(ms), new Map(exceptions.map(([node, at]) => [node, Number(at)])));
   }
 

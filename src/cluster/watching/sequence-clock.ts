@@ -1,14 +1,14 @@
 /**
- * When what was stored here: from a time to the sequence that the store had reached by then, so that "since ten
- * minutes ago" means something to every node, each by its own clock.
+ * Maps a time to the sequence number that the store had reached by then, so that every node can interpret "since ten
+ * minutes ago" by its own clock.
  *
  *   sequence-clock/<hour>   version u8 | pairs: ms varint, sequence varint       in ascending order
  *
- * A pair says that everything up to its sequence was there at its time. Where one is missing (nothing was written,
- * the node was down, a program that knows no clock had the directory) the pair before it stands for it: more is looked
- * at than need be, never less. There is one a minute; while somebody watches, the last two are a few seconds apart, for
- * what is behind them is told again when the process has ended. Pairs go once they are older than deletions are
- * remembered.
+ * A pair says that everything up to its sequence number was stored by its time. If a pair is missing (nothing was
+ * written, the node was down, or a version without this clock used the directory), the previous pair is used, so a scan
+ * reads more than necessary but never less. There is one pair per minute. While there are watchers, the last two are a
+ * few seconds apart, because changes after them are delivered again after a restart. Pairs older than gc-delay are
+ * dropped.
  */
 import { bisect } from "../../base/bisect.ts";
 import { ByteReader } from "../../base/byte-reader.ts";
@@ -23,10 +23,10 @@ import { Routine } from "../pacing/routine.ts";
 const HOURS = new OwnTable("sequence-clock/");
 const VERSION = 1;
 const EVERY_MS = 60_000;
-/** The last ones, while somebody watches. */
+/** The interval between the last pairs while there are watchers. */
 const WATCHED_MS = 5000;
 const HOUR_MS = 3_600_000;
-/** While somebody watches there are finer pairs, in memory: so many seconds of them. */
+/** While there are watchers, finer pairs are kept in memory: one per second, up to `FINE_MAX`. */
 const FINE_MS = 1000;
 const FINE_MAX = 3600;
 /** A month and a half of minutes; with a longer `gc-delay` the oldest go first. */
@@ -39,10 +39,10 @@ export interface SequencePair {
 
 export class SequenceClock {
   readonly #node: LocalNode;
-  /** In ascending order, both: those that are stored, and one a second. */
+  /** Both in ascending order: the stored pairs, and the per-second ones. */
   #pairs: SequencePair[] = [];
   #fine: SequencePair[] = [];
-  /** It never goes back, also where the wall clock was set back while the node was down. */
+  /** The time never decreases, even if the wall clock was set back while the node was down. */
   #floorMs: number;
   readonly ticks: Routine;
 
@@ -55,7 +55,7 @@ export class SequenceClock {
     this.ticks.start();
   }
 
-  /** Unix ms by which this node says when something was stored here. */
+  /** The Unix ms with which this node dates its changes. */
   nowMs(): number {
     const { replica } = this.#node;
     const nowMs = Math.max(this.#node.nowMs(), wallMsOfHlc(replica.clock.last), this.#floorMs);
@@ -63,15 +63,15 @@ export class SequenceClock {
     return nowMs;
   }
 
-  /** All that was stored at or after `ms` has a greater sequence. */
+  /** Everything stored at or after `ms` has a greater sequence number. */
   sequenceAt(ms: number): number {
-    const first = this.#pairs[0]!; // of the start, at least
-    // The node that names the time may not have known this one yet, and go by a clock that is ahead of ours.
+    const first = this.#pairs[0]!; // the constructor adds one
+    // The node that chose the time may not have known this one yet, and its clock may be ahead of the local one.
     if (ms <= first.ms + this.#node.config.driftMaxMs) return 0;
     return Math.max(lastBefore(this.#pairs, ms), lastBefore(this.#fine, ms));
   }
 
-  /** All up to `sequence` is durable, and was applied by `ms`. Somebody watches. */
+  /** Called while there are watchers: everything up to `sequence` is durable, and was applied by `ms`. */
   note(ms: number, sequence: number): void {
     if (ms - this.#pairs.at(-1)!.ms >= WATCHED_MS) void this.#keep({ ms, sequence });
     const last = this.#fine.at(-1);
@@ -96,7 +96,7 @@ export class SequenceClock {
     const { store } = this.#node;
     if (!this.#isNews(pair)) return;
     await store.whenDurable(pair.sequence);
-    // A later one may have come first.
+    // A later pair may have been stored meanwhile.
     if (!this.#isNews(pair)) return;
     this.#thin();
     this.#pairs.push(pair);
@@ -110,17 +110,20 @@ export class SequenceClock {
 
   #isNews({ ms, sequence }: SequencePair): boolean {
     const last = this.#pairs.at(-1)!;
-    // Its own entry is one, too.
+    // The clock's own entry takes one sequence number.
     return ms >= last.ms && sequence > last.sequence + 1;
   }
 
-  /** Before the next pair comes: of the last two one stays, or both where they are a minute from the one before. */
+  /** Before a pair is added, drops the older of the last two, unless it is a minute after its predecessor. */
   #thin(): void {
     const [kept, next] = this.#pairs.slice(-3);
     if (this.#pairs.length >= 3 && next!.ms - kept!.ms < EVERY_MS) this.#pairs.splice(-2, 1);
   }
 
-  /** Answers of which hours nothing is left. The last pair from before stands for the time until the next one. */
+  /**
+   * Drops old pairs, and returns the hours that are now empty. The last old pair stays, to cover the time until the
+   * next.
+   */
   #forget(oldestMs: number): readonly number[] {
     const next = this.#pairs.findIndex(({ ms }) => ms >= oldestMs);
     const count = Math.max(next - 1, this.#pairs.length - PAIRS_MAX);
@@ -130,7 +133,7 @@ export class SequenceClock {
     return [...new Set(gone.map(({ ms }) => hourOf(ms)))].filter((hour) => hour < first);
   }
 
-  /** What damage has taken the pairs before it stand for; without any, everything may be new. */
+  /** Pairs lost to corruption are covered by earlier ones. Without any, everything counts as new. */
   #stored(): SequencePair[] {
     const { store, logger } = this.#node;
     const pairs: SequencePair[] = [];
@@ -155,7 +158,7 @@ export function encodePairs(pairs: readonly SequencePair[]): Uint8Array {
   return writer.finish();
 }
 
-/** Throws `DecodeError`. What a later version has written says nothing here. */
+/** Throws `DecodeError`. Entries of a later version are ignored. */
 export function decodePairs(bytes: Uint8Array): SequencePair[] {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== VERSION) return [];
@@ -164,7 +167,7 @@ export function decodePairs(bytes: Uint8Array): SequencePair[] {
   return pairs;
 }
 
-/** The sequence of the last pair from before `ms`, 0 for none: within one millisecond nobody knows what came first. */
+/** The sequence number of the last pair strictly before `ms`, or 0. The order within one millisecond is unknown. */
 function lastBefore(pairs: readonly SequencePair[], ms: number): number {
   const count = bisect(pairs.length, (at) => pairs[at]!.ms < ms);
   return pairs[count - 1]?.sequence ?? 0;

@@ -1,16 +1,16 @@
 /**
- * Which states of which keys a watcher has been told, the last some ten thousand: a node that comes back names all that
- * it has missed, and the watcher knows it from the others.
+ * Deduplicates events by remembering the last few ten thousand key states delivered to a watcher. A returning node
+ * reports all changes that it missed, which the watcher already has from other nodes.
  *
- *   64 bits of key and state -> one of `SETS` sets -> the eight that came into it last
+ *   64 bits of key and state -> one of `SETS` sets -> its eight latest entries
  *
- * What is forgotten is told again. A state that was never told is taken for one of these once in 10^14 times.
+ * An evicted state is delivered again. The chance of a false positive is one in 10^14.
  */
 import { hashKey } from "../../kernels/kernels.ts";
 
 const SETS = 4096;
 const SET_STATES = 8;
-/** Of a state, two of them. */
+/** Words per state. */
 const WORDS = 2;
 const SET_WORDS = SET_STATES * WORDS;
 
