@@ -219,6 +219,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   addTable({ partition, n }: TreeId, hashes: MerkleTree): void {
     const held = this.held.get(partition) ?? this.add(partition);
     hashes.forEachLeaf((leaf, low, high) => held.forest.toggle(n, leaf, low, high));
+    held.builtSequence = this.node.store.lastSequence;
     const isScanned = this.rebuilder.buildOf(partition) !== undefined;
     if (held.install !== "pending" || isScanned) this.request([held], "shipped table");
   }
@@ -248,6 +249,8 @@ export class MerkleIndex implements RecordObserver, HeldForests {
       // A scan has seen the record, perhaps with another replication factor or after damage.
       if (held.builtSequence >= sequence || this.rebuilder.buildOf(partition) !== undefined)
         scanned.add(held);
+      // The write may have superseded a shipped record, which the table has and its hashes lack.
+      if (held.install !== "none") scanned.add(held);
     }
     for (const held of scanned) void this.distrust(held, "batch taken back");
   }

@@ -23,7 +23,7 @@ export class MerklePartition implements SavedForest {
   unsavedFrom = 0;
   /** The sequence number of the batch that last saved the trees. */
   savedSequence = 0;
-  /** The last sequence of the store when the scan that built them ended. */
+  /** The last sequence of the store when the scan that built them ended, or when a shipped table was added. */
   builtSequence = 0;
   /** Unix ms, 0 for never. */
   builtAtMs = 0;
