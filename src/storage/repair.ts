@@ -18,13 +18,14 @@
  */
 import { attempt, HutchError, messageOf } from "../base/errors.ts";
 import type { Disk } from "../ports/disk.ts";
+import { LevelSizes } from "./compaction/level-sizes.ts";
 import type { MergeResult } from "./compaction/merge-tables.ts";
 import type { SalvageJob, SalvageResult } from "./compaction/salvage-table.ts";
 import type { VerifyJob } from "./compaction/verify-table.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { CURRENT_FILE, type FileIds, fileName, filesOf, quarantinedName } from "./file-names.ts";
 import type { CompactJob } from "./jobs.ts";
-import { LAST_LEVEL } from "./levels/levels.ts";
+import { LAST_LEVEL, type Levels } from "./levels/levels.ts";
 import { Manifest, loadManifest } from "./levels/manifest.ts";
 import {
   CONTENT_FORMAT,
@@ -55,7 +56,8 @@ export interface RepairReport {
   readonly losses: readonly string[];
 }
 
-const OUTPUTS_MAX = 10_000;
+/** Enough for 256 TB in tables of the largest size. */
+const OUTPUTS_MAX = 1_000_000;
 
 /** The caller holds the lock of the data directory. Throws `data-refused` for a loss that is not accepted. */
 export async function repairStore(
@@ -218,7 +220,7 @@ async function mergeAll(
     inputs,
     firstOutputId: ids.reserveFileIds(OUTPUTS_MAX),
     outputIdCount: OUTPUTS_MAX,
-    tableBytesMax: options.tableBytes,
+    tableBytesMax: new LevelSizes(inLastLevel(inputs), options).tableBytes(LAST_LEVEL),
     blockBytes: options.blockBytes,
     tableVersion: options.tableVersion,
     isBottommost: true,
@@ -230,6 +232,13 @@ async function mergeAll(
   return result.outputs;
 }
 
+function inLastLevel(tables: readonly TableMetadata[]): Levels {
+  return {
+    tables: EMPTY_STATE.levels.tables.map((_, level) => (level === LAST_LEVEL ? tables : [])),
+    lostRanges: [],
+  };
+}
+
 function installManifest(
   ports: StorePorts,
   owner: LogOwner,
@@ -239,17 +248,13 @@ function installManifest(
   format: number,
 ): void {
   const { disk, random } = ports;
-  const levels = {
-    tables: EMPTY_STATE.levels.tables.map((_, level) => (level === LAST_LEVEL ? tables : [])),
-    lostRanges: [],
-  };
   if (disk.sizeOf(CURRENT_FILE) >= 0) disk.unlink(CURRENT_FILE);
   const manifest = new Manifest(
     disk,
     owner,
     {
       ...EMPTY_STATE,
-      levels,
+      levels: inLastLevel(tables),
       nextFileId: ids.next,
       flushedSequence,
       durableSequence: flushedSequence,

@@ -547,3 +547,16 @@ test("after a failure nobody is told that what was pending is durable", async ()
   const read = store.get(utf8("k"));
   if (read !== undefined) await expect(store.whenDurable(read.sequence)!).rejects.toThrow();
 });
+
+test("a repair writes tables of the size that the last level has in a store so large", async () => {
+  const world = worldOn(new SimDisk({ seed: "large repair" }));
+  const opened = await openStore(world, BIG);
+  const prng = new Prng("values");
+  const batch = new WriteBatch();
+  for (let i = 0; i < 2000; i++) batch.put(utf8(`k${i}`), prng.bytes(400));
+  await opened.store.apply(batch);
+  await opened.close();
+  await repair(world, false, { ...BIG, tableBytes: 256 });
+  const tables = world.disk.list("").filter((file) => parseFileName(file)?.kind === "table");
+  expect(tables.length).toBeWithin(256, 1024);
+});
