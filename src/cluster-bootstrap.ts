@@ -1,9 +1,10 @@
 /**
- * From a data directory and an address to a node of a cluster. Other nodes are answered before there is a cluster,
- * because it is formed in this way, and before the store is open, because its id is in the store's files.
+ * Turns a data directory and an address into a node of a cluster. The peer server starts before there is a cluster,
+ * because the cluster is formed through it, and before the store is open, because the cluster's id is in the store's
+ * files.
  *
- *   a node that asks to be let in is answered at any time (`formation.ts`)
- *   all others by the cluster node, once it is there
+ *   a joining node gets a response at any time (`formation.ts`)
+ *   all other requests go to the cluster node, once it exists
  */
 import { HutchError } from "./base/errors.ts";
 import { hex } from "./base/bytes.ts";
@@ -84,7 +85,7 @@ export class ClusterBootstrap implements PeerHandler {
   #hello(): Hello {
     const { clusterId, nodeId, isFormed, generation } = this.#directory.identity;
     const id = hex(nodeId);
-    // A node that would take a record of merged values for damage may not have one.
+    // Once the store may hold CRDTs, refuse peers of older versions, which would treat such a record as corrupt.
     const isMerging = (this.#cluster?.local.store.format ?? 0) >= MERGING_FORMAT;
     return {
       versions: isMerging ? { ...VERSIONS, min: MERGING_VERSION } : VERSIONS,
@@ -114,7 +115,7 @@ export class ClusterBootstrap implements PeerHandler {
     throw new HutchError("unavailable", "Cannot answer yet: the node is starting");
   }
 
-  /** For a fresh node: what it belongs to from now on. `undefined` for one that knows. */
+  /** Finds or founds the cluster of a fresh node. Returns `undefined` for a node that already has one. */
   async findCluster(): Promise<FormedCluster | undefined> {
     if (this.#directory.identity.isFormed) return undefined;
     const formed = await this.#formation.find();
@@ -123,8 +124,8 @@ export class ClusterBootstrap implements PeerHandler {
   }
 
   /**
-   * Must settle before a copy sends or answers any hello. A copy of a single node contacts no other node, so it may run
-   * beside its original.
+   * Must resolve before a copy sends or answers any hello. A copy of a single node contacts no other node, so it may
+   * run beside its original.
    *
    * @throws HutchError `duplicate-node-id`
    */
@@ -147,8 +148,8 @@ export class ClusterBootstrap implements PeerHandler {
   }
 
   /**
-   * How long the one of the other members that answers and was alive longest was so since then; 0 where nobody answers.
-   * They are asked where the layouts name them and, because they may have moved meanwhile, at the seeds.
+   * The longest time that any responding member has run since `sinceMs`; 0 if none responds. Members are asked at their
+   * addresses in the layouts and, because they may have moved, at the seeds.
    */
   async othersAliveSince(sinceMs: number, layouts: LayoutState): Promise<number> {
     const lives = await Promise.all(
@@ -158,15 +159,15 @@ export class ClusterBootstrap implements PeerHandler {
     return Math.max(0, ...spans);
   }
 
-  /** Was this node one of several, of which `stored` knows nothing any more? */
+  /** Did this node have peers that `stored` no longer knows? */
   hasLostOthers(stored: LayoutState): boolean {
     const { layoutVersion, hasOthers } = this.#directory.identity;
     return hasOthers && stored.members.size <= 1 && stored.newest.version < layoutVersion;
   }
 
   /**
-   * For a node that stopped between taking its cluster's id and its layouts, for one that has lost these, and for a
-   * node alone.
+   * For a node that stopped between storing its cluster's id and its layouts, a node that has lost its layouts, and a
+   * single node.
    */
   async findLayouts(): Promise<LayoutState> {
     const { identity } = this.#directory;
@@ -188,7 +189,10 @@ export class ClusterBootstrap implements PeerHandler {
     return layouts;
   }
 
-  /** The layouts are on disk: this node is one of the cluster's from now on, and tells those that want to be let in. */
+  /**
+   * Call this once the layouts are durable. From now on this node is part of the cluster, and responds to joining
+   * nodes.
+   */
   enter(store: Store, layouts: LayoutState, metrics: Metrics): ClusterNode {
     const config = this.#own;
     const directory = this.#directory;

@@ -1,11 +1,11 @@
 /**
- * Every knob of a node: what it is, its default, which way to turn it, what that costs, how it relates to others.
+ * Every setting (knob) of a node: its meaning, default, trade-offs and relation to other settings.
  *
- * This one table makes all four ways to set a knob and the check on each of them (`config/load-config.ts`). The knob
+ * This one table defines all four ways to set a knob, and their validation (`config/load-config.ts`). The knob
  * `memtableAgeMs` is the flag `--memtable-age`, the variable `HUTCH_MEMTABLE_AGE` and the line `memtable-age = "1h"` of
- * the file. A flag wins over a variable, that over the file, that over the preset, that over the default written here.
- * Durations and sizes are written as in `base/spellings.ts`: `500ms 5min 1h30m`, `4096 64MiB 1gb`. Relations between
- * knobs: `config/relations.ts`.
+ * the file. The order of precedence is flag, variable, file, preset, and the default written here. Durations and sizes
+ * are written as in `base/spellings.ts`: `500ms 5min 1h30m`, `4096 64MiB 1gb`. Relations between knobs:
+ * `config/relations.ts`.
  */
 
 import { bucketNameMistake } from "./base/bucket-name.ts";
@@ -35,7 +35,7 @@ export interface Knob<Value> {
   readonly group: KnobGroup;
   readonly kind: Kind<Value>;
   readonly default: Value;
-  /** What it is; which way to turn it; what that costs; how it relates to its neighbours; what zero means. */
+  /** The knob's meaning, trade-offs, relation to other knobs, and the meaning of zero. */
   readonly about: string;
   /** The name in kebab-case where it does not follow from the property's. */
   readonly name?: string;
@@ -62,9 +62,7 @@ const label = (placeholder: string) =>
     /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
     "1 to 63 letters, digits, dots, dashes or underscores",
   );
-/**
- * Somebody who writes `--host 0.0.0.0` wants to listen there, and would wonder for long why nobody reaches the node.
- */
+/** A user who writes `--host 0.0.0.0` wants to listen there, and would wonder why the node is unreachable. */
 const machineName: Kind<string> = {
   ...label("NAME"),
   read: (raw) =>
@@ -86,7 +84,7 @@ const hostName = (text: string): string | undefined =>
   /^[A-Za-z0-9._-]{1,253}$/.test(text) ? text.toLowerCase() : undefined;
 const bucketOf = (text: string): string | undefined =>
   bucketNameMistake(text) === "" ? text : undefined;
-/** As a browser writes it: small letters, no usual port, nothing behind the host. */
+/** Normalised as by a browser: lower case, no default port, and nothing after the host. */
 const originOf = (text: string): string | undefined => {
   const url = /^https?:\/\//i.test(text) ? URL.parse(text) : null;
   return url !== null && url.href === `${url.origin}/` ? url.origin : undefined;
@@ -337,7 +335,7 @@ export type KnobKey = keyof typeof KNOBS;
 
 type ValueOf<K> = K extends Knob<infer Value> ? Value : never;
 
-/** What a node is started with: a value for each knob, all relations checked. */
+/** A node's configuration: a value for each knob, with all relations checked. */
 export type Config = { readonly [Key in KnobKey]: ValueOf<(typeof KNOBS)[Key]> };
 
 /** Values that presets change; `lan` is the table above. */

@@ -1,4 +1,4 @@
-/** What a program that embeds a node, or talks to one, imports. */
+/** The public exports, for programs that embed a node or talk to one. */
 
 export { HutchError } from "./base/errors.ts";
 export type { ErrorCode, Retry } from "./base/errors.ts";

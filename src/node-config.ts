@@ -1,4 +1,4 @@
-/** What the mechanisms of a node go by, from its configuration and its data directory. */
+/** Derives the configuration of a node's mechanisms from its settings and its data directory. */
 import { hex } from "./base/bytes.ts";
 import type { NodeConfig } from "./cluster/node/node-config.ts";
 import type { Config } from "./config.ts";

@@ -1,4 +1,4 @@
-/** What a node says of itself besides its parts: the program, its process, its tracer. */
+/** The node's general metrics: build, process and tracer. */
 import { concatBytes, utf8 } from "./base/bytes.ts";
 import type { Metrics } from "./base/metrics.ts";
 import type { Config } from "./config.ts";
@@ -64,8 +64,8 @@ function defineTracerMetrics(metrics: Metrics, { counters }: Tracer): void {
 }
 
 /**
- * What the REST face is to look at and to tell: slow requests, traces, and keys only as hashes that those who do not
- * know the cluster's secret cannot undo.
+ * The observability options of the REST API: slow requests, traces, and key hashes that cannot be reversed without the
+ * cluster's secret.
  */
 export function observationOf(
   { slowRequestMs }: Config,

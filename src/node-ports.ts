@@ -1,4 +1,7 @@
-/** What a node is given of the world: a machine (`cli/serve/bun-ports.ts`), another program, or a simulation. */
+/**
+ * The ports through which a node reaches its environment: a machine (`cli/serve/bun-ports.ts`), a host program, or a
+ * simulation.
+ */
 import type { Metrics } from "./base/metrics.ts";
 import type { Access } from "./http/gate/access.ts";
 import type { AuditSink } from "./http/gate/audit.ts";
@@ -10,28 +13,28 @@ import type { Tracer } from "./ports/tracer.ts";
 import type { PeerPorts } from "./ports/transport.ts";
 import type { StorePorts } from "./storage/store.ts";
 
-/** The world of one node. `workers` runs the jobs of the store with the retention of `causality/retention.ts`. */
+/** The environment of one node. `workers` runs the jobs of the store with the retention of `causality/retention.ts`. */
 export interface NodePorts extends StorePorts {
-  /** Where it is left out the metrics do not tell of the process. */
+  /** If omitted, there are no process metrics. */
   readonly meter?: ProcessMeter;
-  /** Where it is left out nobody learns how busy the node is, and how many there should be. */
+  /** If omitted, the node's load is not measured, and there is no scaling advice. */
   readonly load?: LoadMeter;
-  /** Where it is left out nothing is traced. */
+  /** If omitted, nothing is traced. */
   readonly tracer?: Tracer;
-  /** Where it is left out the node never sheds load for want of memory. */
+  /** If omitted, the node never sheds load under memory pressure. */
   readonly memory?: MemoryPressure;
-  /** Bound to the node's peer address. Where they are left out the node is a cluster of one for ever. */
+  /** Bound to the node's peer address. If omitted, the node is always a cluster of one. */
   readonly peers?: PeerPorts;
-  /** The nodes of this host answer one address together, as under `hutch serve --cores`. */
+  /** The nodes of this host share one client address, as under `hutch serve --cores`. */
   readonly sharesAddress?: boolean;
-  /** The way to other clusters. Where it is left out no bucket can be linked. */
+  /** Connections to other clusters. If omitted, no bucket can be linked. */
   readonly outbound?: Outbound;
-  /** The callers that may come in through the REST face. Where it is left out: everybody, for everything. */
+  /** Authentication and authorisation for the REST API. If omitted, every caller may do everything. */
   readonly access?: Access;
-  /** Keeps what administrators did, and who was refused, besides the log. */
+  /** Records administrative actions and refused requests, in addition to the log. */
   readonly auditSink?: AuditSink;
-  /** Defines what is measured outside of the node. */
+  /** Defines the metrics that are measured outside the node. */
   readonly defineMetrics?: (metrics: Metrics) => void;
-  /** Calls back when what came up in this turn is complete; messages to peers travel together then. */
+  /** Calls back at the end of this turn's work, so that messages to peers are sent in one batch. */
   readonly scheduleFlush?: (run: () => void) => void;
 }

@@ -1,4 +1,4 @@
-/** What clients of Redis on a socket are given of a node (`redis/resp-connection.ts`). */
+/** The part of a node that Redis connections use (`redis/resp-connection.ts`). */
 import type { Config } from "./config.ts";
 import type { HttpServices } from "./http/exchange/services.ts";
 import { CommandGate } from "./http/gate/command-gate.ts";
@@ -13,12 +13,12 @@ import { Channels } from "./redis/channels.ts";
 import { NumberedCursors, type ScanCursors } from "./redis/scan-cursors.ts";
 import { Scripts } from "./redis/scripts.ts";
 
-/** The name of the command and its other words, beside the largest value. */
+/** The allowance for a command's name and other arguments, in addition to the largest value. */
 const WORDS_BYTES_MAX = 1024 * 1024;
 
 type Shared = Pick<CommandWorld, "cursors" | "scripts" | "channels">;
 
-/** What the nodes of a cluster share, for a node that has no others. */
+/** The single-node versions of the state that the nodes of a cluster share. */
 export function sharedAlone(): Shared {
   return { cursors: new NumberedCursors(), scripts: new Scripts(), channels: new Channels() };
 }

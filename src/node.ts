@@ -1,13 +1,13 @@
 /**
- * The composition root: from a configuration and a world to a running node.
+ * The composition root: from a configuration and ports to a running node.
  *
  *   data directory (lock, identity) -> cluster found or founded -> store -> coordinator, cluster, administration ->
  *     REST application
  *
  * Everything that touches the outside comes in as a port, so the same node runs on a machine (`cli/serve/serve.ts`),
- * inside another program (`index.ts`), and in the simulator. Stopping goes the other way: `drain` lets what is inside
- * end, `close` leaves a directory that says that all is well. A node that is not closed has crashed, and finds out at
- * its next start.
+ * inside another program (`index.ts`), and in the simulator. Shutdown goes the other way: `drain` lets running
+ * operations finish, and `close` marks the directory as clean. A node that is not closed has crashed, and detects that
+ * at its next start.
  */
 import { hex } from "./base/bytes.ts";
 import { CorruptionError, HutchError } from "./base/errors.ts";
@@ -44,20 +44,20 @@ import { DataDirectory } from "./storage/data-directory.ts";
 import { Store, type StoreOptions } from "./storage/store.ts";
 
 export interface Node {
-  /** The REST face; `app.fetch(request)` needs no server. */
+  /** The REST API; `app.fetch(request)` needs no server. */
   readonly app: App;
   readonly id: string;
-  /** For clients of Redis that come on a socket. */
+  /** For Redis clients on a socket. */
   readonly redis: RespNode;
-  /** What it is made of, for code that looks at it from within its process: tests, the simulator. */
+  /** The node's internals, for tests and the simulator. */
   readonly inside: { readonly store: Store; readonly cluster: ClusterNode | undefined };
-  /** Not ready, no new operations; settles when those under way have ended. */
+  /** Reports not ready and refuses new operations. Resolves when those in flight have ended. */
   drain(): Promise<void>;
   /** After `drain`: everything on disk, files closed, lock released. */
   close(): Promise<void>;
-  /** The disk could not be trusted any more: the node answers nothing from now on and should be ended. */
+  /** The disk has failed. The node serves nothing from now on and should be stopped. */
   onFailure(listener: (error: HutchError) => void): void;
-  /** The node has left its cluster, or was removed from it: it should end, and does not start again with these data. */
+  /** The node has left its cluster or was removed. It should stop, and cannot restart with this data. */
   onGone(listener: () => void): void;
 }
 
@@ -89,14 +89,14 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     const formed = await bootstrap?.findCluster();
     const retention = new Retention();
     const owner = { ...directory.logOwner, wasClean: directory.wasClean };
-    // What it lacks comes from the others, where there are any.
+    // The lost writes come from the other replicas, if there are any.
     const onDamagedLog = isAlone || directory.wasWholeCluster ? "refuse" : "quarantine";
     const storeOptions = storeOptionsOf(config, ports.memory, retention);
     store = await Store.open(ports, { ...storeOptions, onDamagedLog }, owner);
     if (store.stats().lostRanges > 0) directory.renewIncarnation();
     const layouts = await layoutsOf(store, ports.logger, bootstrap, formed?.layouts);
     refuseGone(layouts, hex(directory.identity.nodeId));
-    // A copied or restored directory is of some earlier time.
+    // A copied or restored directory holds an earlier state.
     const isRebuilding =
       directory.isCopied || (await wasAwayTooLong(config, ports, bootstrap, layouts));
     if (isRebuilding) directory.renewIncarnation();
@@ -113,10 +113,10 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
   }
 }
 
-/** An absence is known to within a tenth of what is too long. */
+/** The length of an absence is known to within a tenth of its limit. */
 const aliveEveryMs = (config: Config): number => Math.min(ALIVE_EVERY_MS, limitOf(config) / 10);
 
-/** Throws `data-refused` where the node may not come back with its data; true where it has to rebuild. */
+/** Throws `data-refused` if the node may not rejoin with its data. Returns true if it has to rebuild. */
 async function wasAwayTooLong(
   config: Config,
   { disk, clock }: NodePorts,
@@ -131,8 +131,8 @@ async function wasAwayTooLong(
 }
 
 /**
- * From our own disk; else of the cluster that was found or founded, on disk before anybody hears of it. A node without
- * peers has none.
+ * The layouts from the local disk or else from the cluster that was found or founded. They are durable before they are
+ * announced. A node without peers has none.
  */
 async function layoutsOf(
   store: Store,
@@ -149,7 +149,7 @@ async function layoutsOf(
   return layouts;
 }
 
-/** Data of a node that has left or was removed are those of a past that the others have gone on from. */
+/** Refuses the data of a node that has left or was removed, because the cluster has moved on from it. */
 function refuseGone(layouts: LayoutState | undefined, self: string): void {
   const version = layouts?.removed.get(self);
   if (version === undefined) return;
@@ -160,10 +160,10 @@ function refuseGone(layouts: LayoutState | undefined, self: string): void {
   );
 }
 
-/** The instant that a compaction starts with; one that begins before the coordinator knows the time forgets nothing. */
+/** The time at which a compaction starts. One that starts before the coordinator knows the time expires nothing. */
 class Retention {
   nowMs: (() => number) | undefined;
-  /** Not while clients want the node. */
+  /** False while the node is busy with clients. */
   mayScrub: () => boolean = () => true;
 
   instants(): Readonly<Record<string, number>> {
@@ -171,16 +171,16 @@ class Retention {
   }
 }
 
-/** Share of the time that background work may take below which no table is verified. */
+/** The scrub pauses while background work gets less than this share of the time. */
 const SCRUB_SHARE_MIN = 0.5;
 
 /**
- * So many would fill it. At worst there are three, and one more in the worker that makes a table of it; the rest is for
- * requests.
+ * This many memtables would fill the memory. At worst there are three, plus one in the worker that flushes it. The rest
+ * is for requests.
  */
 const MEMTABLES_IN_MEMORY = 16;
 
-/** The store's knobs have the names of its options; the type checker holds that none is missing. */
+/** The store's knobs have the names of its options, and the type checker ensures that none is missing. */
 function storeOptionsOf(
   config: Config,
   memory: MemoryPressure | undefined,
@@ -193,7 +193,7 @@ function storeOptionsOf(
   return { ...config, memtableBytes, retention: retained, mayScrub };
 }
 
-/** A layout that damage took is asked for again: the others have it, and a node alone makes the same one. */
+/** A corrupt layout is obtained again: the other nodes have it, and a single node computes the same one. */
 function readLayouts(store: Store, logger: Logger): LayoutState | undefined {
   try {
     return storedLayouts(store);
@@ -212,11 +212,11 @@ interface NodeParts {
   readonly store: Store;
   readonly retention: Retention;
   readonly alive: AliveMark;
-  /** Was away for too long. */
+  /** The node was down for too long. */
   readonly isRebuilding: boolean;
 }
 
-/** What makes requests mean something: all that a node among others has, or what one needs that has none. */
+/** The parts that serve requests: those of a cluster node, or the subset that a single node needs. */
 type Core = Pick<ClusterNode, "local" | "coordinator" | "links" | "mechanisms" | "tombstones">;
 
 async function assemble(
@@ -225,7 +225,7 @@ async function assemble(
   layouts: LayoutState | undefined,
 ): Promise<Node> {
   const { config, ports, store, retention } = parts;
-  // Each happens once, and a listener that comes later hears of it, too.
+  // Each event happens once, and a listener that registers later is notified too.
   const failure = Promise.withResolvers<HutchError>();
   const ending = Promise.withResolvers<void>();
   store.onFailure(failure.resolve);
@@ -282,7 +282,7 @@ async function assemble(
   };
 }
 
-/** With nobody to ask: of the mechanisms those that a single copy needs. */
+/** The core of a single node: only the mechanisms that one replica needs. */
 function coreAlone(parts: NodeParts): Core {
   const { config: knobs, ports, directory, store } = parts;
   const { nodeId, q } = directory.identity;
@@ -301,11 +301,11 @@ function begin(
   local: LocalNode,
   cluster: ClusterNode | undefined,
 ): void {
-  // Until it has rebuilt, a crash leaves it as long away as it was.
+  // Until the node has rebuilt, a crash must not reset its recorded absence.
   if (cluster === undefined || !isRebuilding) alive.start();
   if (cluster === undefined) directory.settle();
   else {
-    // Without syncs a crash takes what was acknowledged last.
+    // Without syncs, a crash loses the last acknowledged writes.
     if (config.fsync === "os" && !directory.wasClean) local.forget();
     cluster.membership.isRebuilding = isRebuilding;
     local.events.serving.on(() => alive.start());
@@ -339,7 +339,7 @@ function appOptionsOf(
   };
 }
 
-/** The names that clients may ask for, without ports. */
+/** The host names that clients may use, without ports. */
 function hostsOf({ listen, advertiseClient, hostNames }: Config): string[] {
   const advertised = advertiseClient.slice(0, Math.max(0, advertiseClient.lastIndexOf(":")));
   return [listen.host, advertised, ...hostNames.split(",")].filter((host) => host !== "");
@@ -348,7 +348,7 @@ function hostsOf({ listen, advertiseClient, hostNames }: Config): string[] {
 const WORKERS_WAIT_MS = 2000;
 
 /**
- * The identity says "clean" only after everything else is on disk; a store that could not end leaves it as after a
+ * The identity is marked clean only after everything else is durable. If the store fails to close, it looks like a
  * crash.
  */
 async function closeNode(
@@ -378,7 +378,7 @@ const START_CODES = {
   io: "io-error",
 } as const satisfies Record<DiskErrorKind, string>;
 
-/** What the world says at start in the words of the contract. */
+/** Translates a disk error at start into a documented error code. */
 function startError(thrown: unknown): unknown {
   if (!(thrown instanceof DiskError)) return thrown;
   const { kind, message } = thrown;

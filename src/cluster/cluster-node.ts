@@ -1,7 +1,4 @@
-/**
- * One node among others: its mechanisms, each made with the node and with those before it that it works with, and what
- * it answers when a peer asks.
- */
+/** A node of a cluster: constructs its mechanisms in dependency order, and routes peer requests to them. */
 import type { Metrics } from "../base/metrics.ts";
 import type { NodeId } from "../gossip/member.ts";
 import type { Datagrams } from "../ports/transport.ts";
@@ -102,7 +99,7 @@ export class ClusterNode {
     return this.ring.layouts;
   }
 
-  /** After the last write: what is known is on disk when this settles. */
+  /** Call this after the last write. All state is durable when it resolves. */
   async close(): Promise<void> {
     await this.mechanisms.close();
     this.peers.close();
@@ -114,7 +111,7 @@ export class ClusterNode {
     this.mechanisms.defineMetrics(metrics);
   }
 
-  /** A peer asks; `from` has shown the cluster's id. */
+  /** Handles a peer request. `from` has presented the cluster's id. */
   handle(request: PeerRequest, from: NodeId, budgetMs: number): PeerReply | Promise<PeerReply> {
     this.ring.admit(request, from);
     return this.handler.handle(request, from, budgetMs);

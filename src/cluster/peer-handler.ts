@@ -1,6 +1,6 @@
 /**
- * What this node does with what another one asks. Nothing of it is forwarded again, but what an owner of a strong key
- * passes on to the one that leads it.
+ * Dispatches the requests of other nodes. None is forwarded again, except that a replica of a strong key forwards to
+ * the key's leader.
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import { HutchError } from "../base/errors.ts";
@@ -100,7 +100,7 @@ export class NodePeerHandler {
     return durable === undefined ? reply : durable.then(() => reply);
   }
 
-  /** The memory of an `Idempotency-Key`: bytes as they are. */
+  /** Reads the record of an `Idempotency-Key`, as raw bytes. */
   private async readSide(key: Uint8Array): Promise<PeerReply> {
     const { store } = this.node;
     await store.whenCached(key);
@@ -141,7 +141,7 @@ export class NodePeerHandler {
     return this.handoff.answerHeld(from, message.incarnation, lives.beforeLastOf(from));
   }
 
-  /** The body is that of a reply of the same kind. */
+  /** Returns the body of a reply of the same kind. */
   private async answer(
     { topic, body }: Question,
     from: NodeId,

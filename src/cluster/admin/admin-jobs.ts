@@ -1,26 +1,26 @@
 /**
- * Long work that people start: it begins at once, says how far it is, and its outcome is kept until newer ones push it
- * out.
+ * Long-running jobs that operators start. A job begins at once and reports its progress, and its outcome is kept until
+ * newer jobs evict it.
  *
- * Upkeep of one kind runs once at a time (`join`); changes of the ring may follow each other (`begin`).
+ * Only one maintenance job of each kind runs at a time (`join`). Layout changes may overlap (`begin`).
  *
- * The id of a job ends with the name of its node: behind one address for many the next question may come to another
- * one, which passes it on.
+ * A job's id ends with the name of its node, because behind a load balancer the next request may reach another node,
+ * which forwards it.
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Job } from "../../quorum/administration.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
-/** Running and remembered; the oldest finished one goes first, and where all run, nothing new begins. */
+/** Running and finished jobs. The oldest finished one is evicted first. If all are running, no new job starts. */
 export const JOBS_MAX = 100;
 
-/** Says how far the work is: a share, 0..1, and where it stands in words. */
+/** Reports progress as a fraction, 0..1, and a description. */
 export type OnProgress = (progress: number, detail: string) => void;
 
-/** Settles with the outcome in words. */
+/** Resolves with a description of the outcome. */
 export type Work = (onProgress: OnProgress) => Promise<string>;
 
-/** The very record that people are shown: it changes while they look. */
+/** The record that operators see. It is updated in place. */
 type LiveJob = { -readonly [Member in keyof Job]: Job[Member] };
 
 export class AdminJobs {
@@ -36,7 +36,7 @@ export class AdminJobs {
     return [...this.#jobs.values()];
   }
 
-  /** One of this node; its name may be left out. */
+  /** A job of this node. The node's name may be omitted from the id. */
   get(id: string): Job | undefined {
     return this.#jobs.get(id) ?? this.#jobs.get(this.#named(id));
   }
@@ -60,7 +60,7 @@ export class AdminJobs {
   async #supervise(job: LiveJob, work: Work): Promise<void> {
     try {
       job.detail = await work((progress, detail) => {
-        // What was done stays done: a share of a whole that has grown does not go back.
+        // Progress never decreases, even if the total has grown.
         job.progress = Math.max(job.progress, Math.min(1, progress));
         job.detail = detail;
       });

@@ -1,6 +1,6 @@
 /**
- * A node's view of the cluster (`cluster-report.ts`), the changes of its ring (`layout-operations.ts`), its storage and
- * its upkeep, for the administration of the REST face and for `/metrics`. A node alone answers for itself.
+ * The administration of a node, for the REST API and `/metrics`: its view of the cluster (`cluster-report.ts`), layout
+ * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
  */
 import { hex } from "../../base/bytes.ts";
 import { type MetricsForm, metricsText } from "../../base/exposition.ts";
@@ -26,7 +26,7 @@ import { defineStoreMetrics } from "./store-metrics.ts";
 import { Strain } from "./strain.ts";
 import { repairNow, repairReport, scrubAlone, scrubAndHeal } from "./upkeep.ts";
 
-/** What only a node among others has. */
+/** The mechanisms that a single node does not have. */
 export interface ClusterMechanisms {
   readonly antiEntropy: AntiEntropy;
   readonly layouts: LayoutManager;
@@ -51,7 +51,7 @@ export class Admin {
   readonly #tombstones: Tombstones;
   readonly #cluster: ClusterMechanisms | undefined;
 
-  /** @param cluster left out by a node alone */
+  /** @param cluster omitted on a single node */
   constructor(
     node: LocalNode,
     metrics: Metrics,
@@ -73,23 +73,23 @@ export class Admin {
     defineStoreMetrics(metrics, node.store);
   }
 
-  /** From now on `readiness` says no; what is under way goes on. */
+  /** From now on `readiness` fails. Requests in flight continue. */
   drain(): void {
     this.report.isDraining = true;
   }
 
-  /** Follows no change of the ring any more; the changes go on without it. */
+  /** Stops tracking layout changes. The changes themselves continue. */
   close(): void {
     this.layout.close();
   }
 
-  /** Clients should go elsewhere. */
+  /** Clients should fail over to another node. */
   get isEnding(): boolean {
     const { view } = this.#node;
     return this.report.isDraining || view.isLeaving || !view.isMember;
   }
 
-  /** A node that takes no writes is ready all the same: reads go on, and so do writes through others. */
+  /** A node that refuses writes is still ready: reads continue, and so do writes through other nodes. */
   readiness() {
     const { failure, refusal } = this.#node.store;
     const phase = this.#cluster === undefined ? undefined : phaseOf(this.#node);
@@ -107,12 +107,12 @@ export class Admin {
     return this.#node.store.stats();
   }
 
-  /** How copies are compared and repaired. */
+  /** The state of anti-entropy. */
   repair(): Omit<RepairSummary, "jobs"> {
     return this.#cluster === undefined ? {} : repairReport(this.#node, this.#cluster.antiEntropy);
   }
 
-  /** What is known of damage on disk. */
+  /** The known corruption on disk. */
   scrub(): Readonly<Record<string, unknown>> {
     const { quarantinedTables, lostRanges } = this.#node.store.stats();
     const known = { quarantinedTables, lostRanges };
@@ -120,7 +120,7 @@ export class Admin {
     return { ...known, ...this.#node.store.scrubProgress, ...this.#cluster.healer.report() };
   }
 
-  /** States that are held back, by the hexadecimal digits of their internal keys. */
+  /** The quarantined suspect records, identified by their internal keys in hex. */
   suspects(): readonly object[] {
     const { quarantine } = this.#tombstones.suspects;
     return quarantine
@@ -148,7 +148,7 @@ export class Admin {
     return metricsText(this.#metrics, form);
   }
 
-  /** Starts work of this kind and returns its job; the running one where there is one already. */
+  /** Starts a job of this kind, or returns the one that is already running. */
   start(kind: UpkeepKind): Job {
     return this.jobs.join(kind, (onProgress) => this.#work(kind, onProgress));
   }
@@ -176,7 +176,7 @@ export class Admin {
     }
   }
 
-  /** What is collected first need not be written again. */
+  /** Collects tombstones first, so that the compaction need not rewrite them. */
   async #compact(onProgress: OnProgress): Promise<string> {
     const { collected, postponed } = await this.#tombstones.collector.run();
     const told = `${collected} deletions are collected, ${postponed} have to wait; `;
@@ -188,10 +188,10 @@ export class Admin {
 
 const HALF = 0.5;
 
-/** How far the node is with what it missed. */
+/** The node's membership phase. */
 function phaseOf({ view }: LocalNode): string {
   if (!view.isMember) return "joining";
-  // It goes on serving while it hands over what it has; clients look for another node meanwhile.
+  // A leaving node keeps serving during its handover, while clients look for another node.
   if (view.isLeaving) return "leaving";
   return view.members.get(view.self)?.record.phase ?? "serving";
 }

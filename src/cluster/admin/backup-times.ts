@@ -31,7 +31,7 @@ export class BackupTimes {
   }
 
   /**
-   * Records that a backup has just succeeded, and settles when that is durable. The time replaces the stored one even
+   * Records that a backup has just succeeded, and resolves when that is durable. The time replaces the stored one even
    * if it is earlier, so that the next report corrects a time from a wrong clock. Rejects with `disk-full`.
    */
   async recordSuccess(kind: BackupKind): Promise<void> {

@@ -1,10 +1,10 @@
 /**
- * What a node tells people of its cluster (docs/rest.md): one `ClusterView` in words and numbers, the nodes by the
- * names that people gave them.
+ * The cluster status for operators (docs/rest.md): one `ClusterView` in readable form, with nodes under their
+ * configured names.
  *
- * Ownership and states are this node's own view and cost nothing. What only a node itself knows (keys, bytes, hints
- * that it holds for others) is asked of all of them at once. A node that does not answer in time is shown as it last
- * answered, or with zeros.
+ * Replica placement and node states come from the local view and cost nothing. Figures that only each node knows (keys,
+ * bytes, hints that it holds) are requested from all nodes at once. A node that does not respond in time is shown with
+ * its last response, or with zeros.
  */
 
 import { hex } from "../../base/bytes.ts";
@@ -26,10 +26,10 @@ import type { Strain } from "./strain.ts";
 import type { StatusReply } from "../peers/peer-messages.ts";
 import { survey } from "../peers/topics.ts";
 
-/** A person waits for the slowest of them. */
+/** Short, because an operator waits for the slowest node. */
 const STATUS_TIMEOUT_MS = 300;
 
-/** The detector's doubt grows without bound after a death, and JSON has no word for infinity. */
+/** Phi grows without bound after a node dies, and JSON cannot represent infinity. */
 const PHI_SHOWN_MAX = 100;
 
 type HintsFor = StatusReply["hints"][number];
@@ -40,13 +40,13 @@ export class ClusterReport {
   readonly #node: LocalNode;
   readonly #strain: Strain;
   readonly #gossip: GossipService | undefined;
-  /** The last answer of each node of the present view. */
+  /** The last response of each node of the current view. */
   readonly #lastReplies = new Map<NodeId, StatusReply>();
-  /** Everybody who asks while a survey is under way gets that one. */
+  /** Concurrent callers share the running survey. */
   #survey: Promise<ReadonlyMap<NodeId, StatusReply>> | undefined;
   #nodes: Promise<readonly NodeSummary[]> | undefined;
 
-  /** @param gossip left out by a node alone */
+  /** @param gossip undefined on a single node */
   constructor(node: LocalNode, strain: Strain, gossip: GossipService | undefined) {
     this.#node = node;
     this.#strain = strain;
@@ -126,7 +126,7 @@ export class ClusterReport {
     return { partition, owners: names.slice(0, copies), fallbacks: names.slice(copies) };
   }
 
-  /** What a copy of a partition takes on each node, on average; the mean of all where a node never answered. */
+  /** The average size of a partition replica on each node. A node that has never responded gets the cluster's mean. */
   async copyBytes(): Promise<CopyBytes> {
     await this.#ask();
     const copies = ownedCounts(this.#node.view.layout);
@@ -138,7 +138,7 @@ export class ClusterReport {
     return (node) => own.get(node) ?? mean;
   }
 
-  /** What all that answered hold for others. */
+  /** The hints that the responding nodes hold, by target. */
   async hints(): Promise<readonly HeldForNode[]> {
     const { view } = this.#node;
     const sums = [...sumByTarget([...(await this.#ask()).values()]).values()];
@@ -147,7 +147,7 @@ export class ClusterReport {
       .sort((a, b) => byName(a.node, b.node));
   }
 
-  /** The answers of all nodes that give one, this node's included. */
+  /** The responses of all nodes that respond, including this one. */
   #ask(): Promise<ReadonlyMap<NodeId, StatusReply>> {
     this.#survey ??= this.#askAll().finally(() => (this.#survey = undefined));
     return this.#survey;
@@ -171,7 +171,7 @@ export class ClusterReport {
       const reply = await this.#node.peers.call(node, request, STATUS_TIMEOUT_MS, "client");
       return reply.kind === "status" ? reply : undefined;
     } catch {
-      // Why it does not answer is for the log of those who need it; here it is one node that is shown as it was.
+      // The cause is logged elsewhere. Here the node is just shown with its last response.
       return undefined;
     }
   }
@@ -195,7 +195,7 @@ function nodesOf(view: ClusterView): KnownNode[] {
     .sort((a, b) => byName(view.nameOf(a.id), view.nameOf(b.id)) || (a.id < b.id ? -1 : 1));
 }
 
-/** n2 before n10: by what stands before the last number, then by that number. */
+/** Natural order, n2 before n10: by the text before the last number, then by that number. */
 export function byName(one: string, other: string): number {
   const [, oneStem = "", oneNumber] = NAME_PARTS.exec(one) ?? [];
   const [, otherStem = "", otherNumber] = NAME_PARTS.exec(other) ?? [];
@@ -205,7 +205,7 @@ export function byName(one: string, other: string): number {
 
 const NAME_PARTS = /^(.*?)(\d*)$/;
 
-/** Gossip knows better than the layout, which knows something of nodes never heard of since the start. */
+/** Gossip is more current than the layout, but only the layout knows nodes that were silent since the start. */
 function describe({ id, member, planned }: KnownNode) {
   const source = member?.record ?? planned;
   return {
@@ -223,13 +223,13 @@ function stateOf({ id, member, planned }: KnownNode, view: ClusterView): NodeSum
   if (member.liveness !== "alive") return member.liveness;
   const { phase } = member.record;
   if (phase === "leaving" || phase === "left") return phase;
-  // Phases of later versions too: it is there, and this node does not count on it.
+  // This includes phases of later versions: the node is alive, but this one does not rely on it.
   if (phase !== "serving") return "syncing";
-  // A member that still hands over what the newest layout gives to others.
+  // A member that is still handing over the partitions that the newest layout assigns to others.
   return planned !== undefined && !view.isStaying(id) ? "leaving" : "up";
 }
 
-/** It said so itself, or the others have declared it lost. */
+/** The node has announced that it left, or the others have declared it lost. */
 function isGone(node: NodeId, { members, state }: ClusterView): boolean {
   return members.get(node)?.record.phase === "left" || state.removed.has(node);
 }
@@ -239,8 +239,8 @@ function shownPhi(phi: number): number {
 }
 
 /**
- * Per partition: whether all its owners are up and serving. A plain loop: it is asked for once a second, of up to
- * 65,536 partitions.
+ * Per partition: whether all its replicas are up and serving. This is a plain loop, because it runs once a second over
+ * up to 65,536 partitions.
  */
 function partitionStates(view: ClusterView): boolean[] {
   const { q, n, owners, members } = view.layout;

@@ -1,13 +1,12 @@
 /**
- * Changes of the ring as operators make them: staged, shown with what they would move, applied as the next version,
- * followed to their end.
+ * Layout changes as operators make them: staged, previewed, applied as the next version, and tracked to their end.
  *
- *   in one step (leave, remove, replace)    check -> stage -> apply; refused where others have something staged, which
- *                                           would go along unseen
+ *   in one step (leave, remove, replace)    check -> stage -> apply; refused if other changes are staged, which
+ *                                           would be applied unseen
  *   in several                              stage .. stage -> show -> apply {version} or revert
  *
- * Applying settles when the nodes have agreed; the job that it leaves behind ends when all have followed, or when the
- * change was taken back. The layout itself, and who does what for it, is `LayoutManager`'s.
+ * Applying resolves when the nodes have agreed. Its job ends when all nodes have adopted the layout, or when the change
+ * is reverted. `LayoutManager` carries out the change itself.
  */
 import { type RestCode, HutchError } from "../../base/errors.ts";
 import type {
@@ -32,10 +31,10 @@ import { changeOf, objectionsTo } from "./layout-requests.ts";
 
 const FOLLOWED_NO_MORE =
   "Cannot follow the change any more: the node stops; the change goes on without it";
-/** How often a job looks how far its change is. */
+/** How often a job polls the progress of its change. */
 const FOLLOW_INTERVAL_MS = 200;
 
-/** What would be applied. */
+/** The layout that would be applied, and the objections to it. */
 interface Plan {
   readonly next: Layout;
   readonly objections: readonly Objection[];
@@ -48,7 +47,7 @@ export class LayoutOperations {
   readonly #layouts: LayoutManager | undefined;
   #isClosed = false;
 
-  /** @param layouts left out by a node alone, whose ring cannot change */
+  /** @param layouts undefined on a single node, whose layout cannot change */
   constructor(
     node: LocalNode,
     report: ClusterReport,
@@ -61,7 +60,7 @@ export class LayoutOperations {
     this.#layouts = layouts;
   }
 
-  /** Jobs end; what they followed goes on. */
+  /** Ends the jobs. The changes that they tracked continue. */
   close(): void {
     this.#isClosed = true;
   }
@@ -78,7 +77,7 @@ export class LayoutOperations {
   async stage(requests: readonly ChangeRequest[]): Promise<LayoutSummary> {
     const layouts = this.#changeable();
     const changes = this.#changesOf(requests, "bad-request");
-    // What would be no layout at all is refused before anybody sees it.
+    // Changes that would give no valid layout are refused before they are staged.
     this.#plan(this.#stateWith(changes));
     await layouts.stage(changes);
     return this.show();
@@ -110,15 +109,15 @@ export class LayoutOperations {
       return await this.#apply(request.action, plan, isForced);
     } catch (error) {
       const taken = wanted.map((change) => ({ kind: "none", node: changedNode(change) }) as const);
-      // The first error says why; what stays staged is seen and can be reverted.
+      // The first error is the one to report. A change that stays staged is visible and can be reverted.
       await layouts.stage(taken).catch(() => undefined);
       throw error;
     }
   }
 
   /**
-   * Joins may wait for a change that waits for the very node that is to go. Nodes that join ask again until they are
-   * in. Throws `layout-conflict` where anything else is staged.
+   * Unstages pending joins, because they may be waiting for a change that waits for the very node that is to be
+   * removed. Joining nodes retry until they are in. Throws `layout-conflict` if anything else is staged.
    */
   #joinsPutOff(changes: readonly LayoutChange[], name: string): LayoutChange[] {
     const own = new Set(changes.map(changedNode));
@@ -139,7 +138,7 @@ export class LayoutOperations {
     return this.#jobs.begin(kind, (onProgress) => this.#follow(applied, before, onProgress));
   }
 
-  /** Until all nodes have followed; rejects where a later version is again what was before. */
+  /** Waits until all nodes have adopted the layout. Rejects if a later version has reverted it. */
   async #follow(applied: Layout, before: Layout, onProgress: OnProgress): Promise<string> {
     for (;;) {
       const progress = this.#layouts?.progress();
@@ -163,13 +162,13 @@ export class LayoutOperations {
     );
   }
 
-  /** Throws `layout-conflict` on a node alone. */
+  /** Throws `layout-conflict` on a single node. */
   #changeable(): LayoutManager {
     if (this.#layouts !== undefined) return this.#layouts;
     throw conflict("", "the node is a cluster of one; start others with --seeds");
   }
 
-  /** As it would be with `changes` staged, whatever was staged before. */
+  /** The layout state with `changes` staged on top of the existing ones. */
   #stateWith(changes: readonly LayoutChange[]): LayoutState {
     this.#changeable();
     const stamp = { hlc: Number.MAX_SAFE_INTEGER, node: this.#node.id };
@@ -181,7 +180,7 @@ export class LayoutOperations {
     return requests.map((request) => changeOf(request, context));
   }
 
-  /** What `apply` would make of it; `undefined` where nothing is staged. */
+  /** The layout that `apply` would produce, or `undefined` if nothing is staged. */
   #plan(state: LayoutState): Plan | undefined {
     const { config, view } = this.#node;
     if (state.staged.size === 0) return undefined;
@@ -202,7 +201,8 @@ export class LayoutOperations {
 }
 
 /**
- * Acknowledging is quick, handing over is the work: a node's own part is known to the copy, the others' by the node.
+ * Acknowledging is quick, and the handover is the work. This node's progress is known per replica, the others' per
+ * node.
  */
 function shareOf(progress: ChangeSummary): number {
   const { nodes, acknowledged, synced, transfers } = progress;
@@ -221,7 +221,7 @@ function refuse([first]: readonly Objection[], isForced: boolean): void {
   if (first !== undefined && !isForced) throw new HutchError(first.code, first.detail);
 }
 
-/** @param what "" or what the layout was to be changed to or for */
+/** @param what "", or the target of the change */
 function conflict(what: string, why: string): HutchError {
   const change = what === "" ? "the layout" : `the layout ${what}`;
   return new HutchError("layout-conflict", `Cannot change ${change}: ${why}`);

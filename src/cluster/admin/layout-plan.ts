@@ -1,9 +1,9 @@
 /**
- * What a change of layout means, before anybody applies it: how many partitions move and about how many bytes, what
- * each node carries before and after, and how far apart the copies lie. Pure; the moves are those of
- * `transfer-plan.ts`, which the streams follow too.
+ * Previews a layout change: how many partitions and about how many bytes move, what each node holds before and after,
+ * and how widely the replicas are spread. It is pure, and the moves are those of `transfer-plan.ts`, which the streams
+ * follow too.
  *
- * Bytes are an estimate: a copy counts as many as the copies of its source do on average.
+ * Bytes are an estimate: each replica counts as the average size of the replicas on its source node.
  */
 import type { NodeId } from "../../gossip/member.ts";
 import type {
@@ -17,7 +17,7 @@ import type { Layout, LayoutMember } from "../../ring/layout.ts";
 import { ownedCounts, planTransfers } from "../../ring/transfer-plan.ts";
 import { type Grouping, zoneLevels } from "../../ring/zones.ts";
 
-/** Estimated bytes of one copy that a node holds. */
+/** The estimated size of one partition replica on a node. */
 export type CopyBytes = (node: NodeId) => number;
 
 export function previewOf(
@@ -36,7 +36,7 @@ export function previewOf(
   );
   let bytes = 0;
   for (const { source, target } of transfers) {
-    const [giver, taker] = [nodes.get(source)!, nodes.get(target)!]; // members, both
+    const [giver, taker] = [nodes.get(source)!, nodes.get(target)!]; // both are members
     giver.outgoing++;
     taker.incoming++;
     taker.bytesIn += copyBytes(source);
@@ -55,9 +55,9 @@ const FIRST_LEVEL = 1;
 const LEVEL_COUNT = 3;
 
 /**
- * How far apart the copies of `layout` lie.
+ * How widely the replicas of `layout` are spread over failure domains.
  *
- * @param zoneOf where a member is today, which may not be where it was when the layout was made
+ * @param zoneOf a member's current zone, which may have changed since the layout was made
  */
 export function spreadOf(
   layout: Layout,
@@ -82,7 +82,7 @@ export function spreadOf(
   };
 }
 
-/** What each data centre takes with it when it is lost. */
+/** The effect of losing each data centre. */
 function lossesOf({ q, n, owners }: Layout, members: readonly LayoutMember[]): readonly DcLoss[] {
   const dcs = [...new Set(members.map(({ zone }) => zone.dc))].sort();
   return dcs.map((dc) => {
@@ -96,7 +96,7 @@ function lossesOf({ q, n, owners }: Layout, members: readonly LayoutMember[]): r
   });
 }
 
-/** In how many groups of a level the owners of a partition are. */
+/** The number of groups of a level that hold a replica of the partition. */
 function groupsOf({ n, owners }: Layout, partition: number, { groupOf }: Grouping): number {
   let count = 0;
   const start = partition * n;

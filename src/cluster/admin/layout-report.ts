@@ -1,6 +1,6 @@
 /**
- * The layout in words and numbers: who carries what, what is staged, how far a change is. Nodes by the names people
- * gave them.
+ * The layout in readable form: each node's share, the staged changes, and the progress of a change. Nodes appear under
+ * their configured names.
  */
 import type {
   ChangeSummary,
@@ -43,7 +43,7 @@ export function describeLayout(
       contents: contents.map((content) => describeContent(content, view)),
     })),
     change: progress ?? null,
-    // Where a node is today counts, not where it was when the layout was made.
+    // A node's current zone counts, not its zone when the layout was made.
     spread: spreadOf(layout, ({ id, zone }) => view.members.get(id)?.record.zone ?? zone),
     ...(preview && {
       preview: { ...preview, nodes: preview.nodes.toSorted((a, b) => byName(a.id, b.id)) },

@@ -1,8 +1,8 @@
 /**
- * What people ask for, in names, as changes of the layout in ids; and why a change is unwise.
+ * Translates operators' requests, which use node names, into layout changes with ids, and finds objections to them.
  *
- * An objection can be overruled by force, an impossible request cannot: it throws. Objections are that too few nodes
- * would be left, or a node that lives would be declared dead.
+ * Force can override an objection, but an impossible request throws. The objections are that too few nodes would
+ * remain, or that a live node would be declared dead.
  */
 import { type RestCode, HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -13,14 +13,14 @@ import type { LayoutChange } from "../../ring/staged-changes.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { byName } from "./cluster-report.ts";
 
-/** What a request is understood against. */
+/** The context in which a request is resolved. */
 export interface RequestContext {
   readonly view: ClusterView;
-  /** What an unknown `id` is called: a path that leads nowhere, or a bad request. */
+  /** The error code for an unknown `id`: an unknown route, or a bad request. */
   readonly unknown: RestCode;
 }
 
-/** Throws `unknown`, `bad-request` or `layout-conflict` for what cannot be. */
+/** Throws `unknown`, `bad-request` or `layout-conflict` for an impossible request. */
 export function changeOf(request: ChangeRequest, context: RequestContext): LayoutChange {
   const { action } = request;
   switch (action) {
@@ -81,14 +81,14 @@ function newcomer(name: string, context: RequestContext): LayoutMember {
   return { id, name: record.name, zone, weight, peerAddress };
 }
 
-/** Of a large cluster some will do to show how nodes are called. */
+/** In a large cluster, a sample is enough to show how nodes are named. */
 const NAMES_SHOWN_MAX = 16;
 
 /**
- * The id of a node that people name.
+ * Resolves a node name to its id.
  *
- * @param wanted of several nodes with one name (a dead one, and its successor on the same machine), the one to take; a
- * `member` must be one, and a `holder` may also be leaving: if it dies on its way out, all others wait for it
+ * @param wanted selects among nodes with one name (a dead one and its successor on the same machine). A `member` must
+ * be in the newest layout. A `holder` may also be leaving: if it dies meanwhile, all other nodes wait for it
  */
 function findNode(
   name: string,
@@ -129,11 +129,11 @@ function outside(name: string): HutchError {
 export interface Move {
   readonly current: Layout;
   readonly next: Layout;
-  /** Copies wanted per partition. */
+  /** The replication factor. */
   readonly n: number;
 }
 
-/** Why `changes`, which make that move, are unwise; empty where they are not. */
+/** The objections to `changes`, which cause that move; empty if there are none. */
 export function objectionsTo(
   changes: readonly LayoutChange[],
   move: Move,
@@ -160,7 +160,7 @@ function objectionTo(change: LayoutChange, view: ClusterView): Objection | undef
     const detail = `Cannot declare node "${name}" lost: it is up; let it leave, or stop it first`;
     return { code: "node-alive", detail };
   }
-  // A node that is down hands nothing over: everybody would wait for it.
+  // A node that is down cannot hand over, so all other nodes would wait for it.
   if (change.kind === "leave" && !view.isUp(change.node)) {
     const detail =
       `Cannot let node "${view.nameOf(change.node)}" leave: it is down and cannot hand over what ` +
@@ -168,7 +168,7 @@ function objectionTo(change: LayoutChange, view: ClusterView): Objection | undef
     return { code: "unavailable", detail };
   }
   if (change.kind !== "unknown") return undefined;
-  // Applied here it would be lost.
+  // Applying the layout on this node would lose that change.
   const detail =
     `Cannot apply what is staged for node "${view.nameOf(change.node)}": this version does not ` +
     "know it; apply it through a node of the version that has staged it";

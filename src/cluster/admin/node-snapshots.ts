@@ -1,8 +1,8 @@
 /**
- * Snapshots of one node for its administration: taken as jobs, listed, removed (`storage/disk-snapshots.ts`).
+ * The administration of node snapshots: they are taken as jobs, listed and removed (`storage/disk-snapshots.ts`).
  *
- * Nodes take theirs without each other. What makes the snapshots of all nodes one of the cluster is that a write is on
- * W of them when it is acknowledged: each acknowledged before the first one began is on W of the snapshots.
+ * Nodes take their snapshots independently. Together these form a snapshot of the cluster, because an acknowledged
+ * write is on W nodes: each write acknowledged before the first snapshot began is in W of them.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Job, SnapshotFiles, SnapshotSummary } from "../../quorum/administration.ts";
@@ -12,7 +12,7 @@ import type { AdminJobs } from "./admin-jobs.ts";
 export class NodeSnapshots {
   readonly #node: LocalNode;
   readonly #jobs: AdminJobs;
-  /** The last one that was begun. */
+  /** The most recently started snapshot. */
   #last: { readonly name: string; readonly job: Job } | undefined;
 
   constructor(node: LocalNode, jobs: AdminJobs) {
@@ -29,7 +29,7 @@ export class NodeSnapshots {
   }
 
   /**
-   * The job that takes it; the running one where it is asked for again. Throws `bad-request`, `snapshot-conflict`,
+   * Returns the job that takes the snapshot, or the running one on a retry. Throws `bad-request`, `snapshot-conflict`,
    * `disk-full`.
    */
   take(name: string): Job {
@@ -45,7 +45,7 @@ export class NodeSnapshots {
         { retry: "safe" },
       );
     const job = this.#jobs.begin("snapshot", async () => {
-      // It tells later whose snapshot it is.
+      // The identity records which node the snapshot belongs to.
       const identity = directory.identityOfSnapshot();
       const { tables, bytes } = await diskSnapshots.take(name, identity);
       return `"${name}" has ${tables} tables (${bytes} bytes)`;

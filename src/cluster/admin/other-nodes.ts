@@ -1,10 +1,10 @@
 /**
- * Administration of one node by way of any other. An address may stand for many nodes, behind a load balancer or with
- * `--cores`, and clients may reach no other: so a request that names its node is passed on to it, and so is the answer.
- * The node that passes it on has let the client in.
+ * Proxies administrative requests to another node. One address may stand for many nodes, behind a load balancer or with
+ * `--cores`, and clients may be unable to reach any other. So a request that names its node is forwarded to it, and the
+ * response is relayed back. The forwarding node has already authorised the client.
  *
- *   question   u8 1 | method, a string | path and query, a string | headers | body
- *   answer     u8 1 | status u16 | headers | body
+ *   request    u8 1 | method, a string | path and query, a string | headers | body
+ *   response   u8 1 | status u16 | headers | body
  *   headers    count, then name and value of each, strings
  */
 import { HutchError } from "../../base/errors.ts";
@@ -15,7 +15,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { PeerError } from "../peers/peer-messages.ts";
 import { type Topics, ask } from "../peers/topics.ts";
 
-/** Some of it is a look at all other nodes, or a second in which something is counted. */
+/** Some requests survey all other nodes, or measure for a second. */
 const ANSWER_TIMEOUT_MS = 10_000;
 const HEADERS_MAX = 32;
 
@@ -46,12 +46,12 @@ export class OtherNodes {
     this.#node = node;
   }
 
-  /** Says what this node answers to the others. */
+  /** Sets the handler for requests that other nodes forward here. */
   onPassed(answer: Answerer): void {
     this.#answer = answer;
   }
 
-  /** `undefined` where no node has that name. Rejects with `unavailable` where it does not answer. */
+  /** Returns `undefined` if no node has that name. Rejects with `unavailable` if the node does not respond. */
   async pass(name: string, request: PassedRequest): Promise<PassedAnswer | undefined> {
     const { view, peers } = this.#node;
     const other = view.others.find((each) => view.nameOf(each) === name);

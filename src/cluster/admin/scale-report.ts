@@ -1,4 +1,4 @@
-/** How many nodes there should be: every member is asked how busy it is, and `scale/adviser.ts` judges. */
+/** Scaling advice: every member is asked for its load, and `scale/adviser.ts` decides. */
 import type { NodeId } from "../../gossip/member.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../quorum/scaling.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -16,7 +16,7 @@ import { weightsFor } from "../scale/weights.ts";
 import type { OwnLoad } from "../scale/own-load.ts";
 import { byName } from "./cluster-report.ts";
 
-/** A node that is busy is just the one that should be heard. */
+/** Generous, because the response of a busy node matters most. */
 const ANSWER_TIMEOUT_MS = 2000;
 
 type Answers = ReadonlyMap<NodeId, LoadAnswer>;
@@ -26,7 +26,7 @@ interface Measured {
   readonly load: LoadAnswer;
 }
 
-/** Of a node that does not say. */
+/** The placeholder for a node that does not report its load. */
 const UNKNOWN: LoadAnswer = {
   spans: [],
   bytes: 0,
@@ -40,10 +40,10 @@ const UNKNOWN: LoadAnswer = {
 export class ScaleReport {
   private readonly node: LocalNode;
   private readonly own: OwnLoad | undefined;
-  /** Everybody who asks for the same spans while the nodes are asked gets these answers. */
+  /** Concurrent callers with the same span length share one survey. */
   private readonly surveys = new Map<number, Promise<Answers>>();
 
-  /** @param own left out by a node alone, which stays alone */
+  /** @param own undefined on a single node, which cannot scale */
   constructor(node: LocalNode, own: OwnLoad | undefined) {
     this.node = node;
     this.own = own;
@@ -83,7 +83,7 @@ export class ScaleReport {
     };
   }
 
-  /** Why the ring may not change now; "" where it may. */
+  /** Why the layout may not change now; "" if it may. */
   private obstacle(members: readonly Measured[]): string {
     const { view } = this.node;
     if (this.own === undefined) return "a node without --seeds stays alone";
@@ -112,7 +112,7 @@ export class ScaleReport {
     );
   }
 
-  /** `undefined` where it does not say: it is away, or of an older program. */
+  /** Returns `undefined` if the node is down or runs an older version. */
   private askOne(id: NodeId, question: LoadQuestion): Promise<LoadAnswer | undefined> {
     const asked = { topic: "load", body: LOAD_QUESTION.encode(question) } as const;
     return hear(this.node.peers, id, asked, LOAD_ANSWER, ANSWER_TIMEOUT_MS, "client");

@@ -1,4 +1,4 @@
-/** Of one node's storage, for `/metrics`: what it holds, what it has done, how long that takes. */
+/** The storage metrics of one node, for `/metrics`: sizes, counts of operations, and latencies. */
 import type { Metrics } from "../../base/metrics.ts";
 import type { Store, StoreStats, StoreTimes } from "../../storage/store.ts";
 

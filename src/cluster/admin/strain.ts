@@ -1,7 +1,7 @@
 /**
- * Which nodes are slow, and which refuse requests, for the list of nodes. Each node tells its own figures and the
- * leases that it holds (`peers/stand-aside.ts`), so a node that is too slow to answer is named by the others. A node of
- * version `1f0a7ed` does not know the question, and is shown as neither.
+ * Finds the nodes that are slow or refuse requests, for the list of nodes. Each node reports its own figures and the
+ * leases that it holds (`peers/stand-aside.ts`), so a node that is too slow to respond is reported by the others. A
+ * node of version `1f0a7ed` does not know the request, and is shown as neither.
  */
 import { LastMinute } from "../../base/last-minute.ts";
 import { list, message, node as nodeId, struct, varint } from "../../base/message-table.ts";
@@ -12,9 +12,9 @@ import { SLOW_MS } from "../membership/slow-nodes.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type Topics, hear, survey } from "../peers/topics.ts";
 
-/** A person waits for the slowest answer. */
+/** Short, because an operator waits for the slowest response. */
 const ANSWER_TIMEOUT_MS = 300;
-/** Further slow nodes name themselves. */
+/** Further slow nodes report themselves. */
 const NAMED_MAX = 64;
 const FORMAT = 1;
 
@@ -41,13 +41,13 @@ export class Strain {
   readonly #node: LocalNode;
   readonly #delay: OwnDelay | undefined;
 
-  /** @param delay left out by a node alone */
+  /** @param delay omitted on a single node */
   constructor(node: LocalNode, delay?: OwnDelay) {
     this.#node = node;
     this.#delay = delay;
   }
 
-  /** Asks these nodes. The result tells of any node; it is empty for one that is well. */
+  /** Asks these nodes. The result can be queried for any node, and is empty for a healthy one. */
   async survey(nodes: readonly NodeId[]): Promise<(node: NodeId) => NodeStrain> {
     const { id, peers } = this.#node;
     const answers = await survey(nodes, (node) =>

@@ -1,9 +1,9 @@
 /**
- * What `/v1/admin/repair` and `/v1/admin/scrub` show and do.
+ * The implementation of `/v1/admin/repair` and `/v1/admin/scrub`.
  *
- *   repair   one round of comparing all that this node holds with everybody, now
- *   scrub    every table is read from the disk again, and what does not verify is healed from the other owners; on a
- *            node alone damage is only found
+ *   repair   one immediate round of anti-entropy between this node and all others
+ *   scrub    every SSTable is read from disk and verified, and corrupt data is healed from the other replicas; a
+ *            single node only detects it
  */
 import { HutchError } from "../../base/errors.ts";
 import type { ScrubProgress, Store } from "../../storage/store.ts";
@@ -15,7 +15,7 @@ import type { OnProgress } from "./admin-jobs.ts";
 
 const PROGRESS_EVERY_MS = 200;
 
-/** Nodes by the names that people gave them. */
+/** Nodes appear under their configured names. */
 export function repairReport({ view }: LocalNode, antiEntropy: AntiEntropy) {
   const { partitions, ...rest } = antiEntropy.report();
   const named = partitions.map((one) => ({ ...one, lastPeer: view.nameOf(one.lastPeer) }));
@@ -40,7 +40,7 @@ function pairsInWords({ done, total, differing, failed }: RepairRound): string {
   return failed === 0 ? compared : `${compared}, ${failed} could not be finished`;
 }
 
-/** Of the whole work; the rest is healing. */
+/** The share of the job that is reading. The rest is healing. */
 const READING_SHARE = 0.9;
 
 export async function scrubAlone(store: Store): Promise<string> {
@@ -71,7 +71,7 @@ export async function scrubAndHeal(
   throw new HutchError("data-corrupt", `${read}; ${ranges}${left}`);
 }
 
-/** Throws `unavailable` where `done` is not all there is to say. */
+/** Returns `done`, or throws `unavailable` if some SSTables could not be verified. */
 function unlessPostponed(done: string, postponed: number): string {
   if (postponed === 0) return done;
   throw new HutchError(

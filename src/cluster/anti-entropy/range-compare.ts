@@ -3,7 +3,7 @@
  * the range once, however many keys differ.
  *
  *   we list the hashes of our entries from the cursor on     at most `HASHES_MAX`, from at most `VISITS_MAX` entries
- *   the peer answers                                       which of them it lacks, what we lack, and how far it got
+ *   the peer responds                                     which of them it lacks, our missing records, how far it got
  *   we send what it lacks, merge what it sent                  whole records, so siblings move together
  *   the cursor goes to where the peer got                      and is saved after the transfer, so an interrupted
  *                                                              exchange resumes from there

@@ -1,9 +1,9 @@
 /**
- * Properties of buckets as clients ask for them and change them. A change takes one of three ways:
+ * Reads and changes bucket properties for clients. A change takes one of three paths:
  *
  *   the kind, and n of a strong bucket    an atomic commit of all members (`kind-change.ts`)
  *   n of another bucket                   a layout version (docs/decisions/bucket-copies.md), unless the bucket is new
- *   everything else                       takes effect at each node when that node hears of it
+ *   everything else                       takes effect on each node when it arrives there
  */
 import { HutchError } from "../../base/errors.ts";
 import { EMPTY_BYTES, hex, utf8Text } from "../../base/bytes.ts";
@@ -48,9 +48,11 @@ import { isProvenEmpty } from "../listing/proven-empty.ts";
 
 /** A term of strong keys is a second long, and counters lag behind the clock by a part of gc-delay. */
 const STRONG_GC_DELAY_MS_MIN = 10_000;
-/** A request that other changes of the same bucket overtake this often fails with `unavailable`. */
+/** A request that loses this often to concurrent changes of the bucket fails with `unavailable`. */
 const ATTEMPTS_MAX = 8;
-/** For a layout version that changes n of an empty bucket. After that the request is `layout-conflict`. */
+/**
+ * The wait for a layout version that changes n of an empty bucket. After it the request fails with `layout-conflict`.
+ */
 const COPIES_WAIT_MS = 8000;
 const COPIES_POLL_MS = 50;
 
@@ -59,7 +61,7 @@ interface Setting {
   readonly name: string;
   readonly mode: "put" | "patch";
   readonly properties: Partial<BucketProperties>;
-  /** Now, unless given. */
+  /** Defaults to now. */
   readonly stamp: BucketStamp | undefined;
 }
 
@@ -72,7 +74,7 @@ export class BucketAdmin {
   private readonly exchange: BucketExchange;
   private readonly layouts: LayoutManager | undefined;
 
-  /** @param layouts left out where nobody else has copies */
+  /** @param layouts undefined on a single node */
   constructor(
     node: LocalNode,
     listing: Listing,
@@ -90,34 +92,34 @@ export class BucketAdmin {
     this.layouts = layouts;
   }
 
-  /** As people see them. */
+  /** The properties as users see them. */
   shownOf(name: string): BucketProperties {
     const { properties, shown } = this.node.bucket(name);
     return properties.cache === null ? this.propertiesOf(name) : shown;
   }
 
-  /** With the n that is wanted, also while it is on its way. */
+  /** The properties with the target n, even while a change of n is still running. */
   private propertiesOf(name: string): BucketProperties {
     const bucket = this.node.bucket(name);
     const n = this.node.view.wantedN(bucket);
     return n === bucket.properties.n ? bucket.properties : { ...bucket.properties, n };
   }
 
-  /** Sets the properties of a backup where the bucket takes them; returns whether it did. */
+  /** Sets the properties from a backup if the bucket accepts them, and returns whether it did. */
   async restore(
     name: string,
     saved: Partial<BucketProperties>,
     savedHlc: number,
   ): Promise<boolean> {
     if (!this.node.buckets.takesSaved(name, savedHlc)) return false;
-    // A bucket beyond the list has the defaults already.
+    // A bucket that does not fit in the bucket table already has the defaults.
     if (!this.node.buckets.hasRoomFor(name, saved)) return true;
     const stamp = { ...FIRST_STAMP, hlc: Math.min(savedHlc, this.node.tick()) };
     await this.set(name, "patch", saved, stamp);
     return true;
   }
 
-  /** @param stamp of the change; now, unless given */
+  /** @param stamp the timestamp of the change; defaults to now */
   async set(
     name: string,
     mode: "put" | "patch",
@@ -127,7 +129,7 @@ export class BucketAdmin {
     await this.retrying(name, () => this.trySet({ name, mode, properties, stamp }));
   }
 
-  /** @param attempt returns false where another change of the bucket has come in between */
+  /** @param attempt returns false if a concurrent change of the bucket has intervened */
   private async retrying(name: string, attempt: () => Promise<boolean>): Promise<void> {
     const { fences } = this.node;
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
@@ -191,7 +193,7 @@ export class BucketAdmin {
     if (wanted.cache !== null) this.expectRoom(name, wanted.cache);
   }
 
-  /** A cache has one copy of each key; the number that the bucket has without the cache stays written down. */
+  /** A cache has one replica of each key. The replication factor that the bucket has without the cache stays stored. */
   private toStore(
     { name, properties }: Setting,
     { cache }: BucketProperties,
@@ -203,7 +205,7 @@ export class BucketAdmin {
     return withN({ ...properties, cache: { ...cache, since } }, bucket);
   }
 
-  /** The checks before the fence spare a bucket that is in use the refused writes. */
+  /** Checks before raising the fence, so that a bucket in use does not refuse writes for a change that must fail. */
   private async setKind(
     setting: Setting,
     before: BucketProperties,
@@ -219,7 +221,7 @@ export class BucketAdmin {
       if (wanted.cache !== null) await this.expectCacheable(name);
       if (before.cache !== null) await this.expectNothingCached(name);
     } catch (thrown) {
-      // The keys may belong to the wanted kind, which a concurrent request has brought.
+      // The keys may already be of the requested kind, if a concurrent request has made the change.
       if (this.node.fences.has(name) || buckets.entryOf(name) !== base) return false;
       throw thrown;
     }
@@ -229,7 +231,7 @@ export class BucketAdmin {
     const allowed = isStrong ? "nothing" : "tombstones";
     if (!(await changeKind(this.node, this.voter, { bucket: name, base, allowed, propose })))
       return false;
-    // Caches are often made when the nodes have just started, and what comes next is to be found.
+    // Caches are often created right after the nodes start, and the next writes must not be evicted.
     if (wanted.cache !== null) await this.caches.line.settled();
     else if (!setsN && !wanted.strong) await this.changeCopiesAfterKind(name, wanted.n);
     return true;
@@ -289,7 +291,7 @@ export class BucketAdmin {
       );
   }
 
-  /** @param said of the properties: what is left out of a PUT would end links in silence */
+  /** @param said the properties in the request; a PUT that omits the links would silently remove them */
   private async expectLinkable(
     name: string,
     before: BucketProperties,
@@ -328,8 +330,8 @@ export class BucketAdmin {
   }
 
   /**
-   * A strong bucket holds one timeline from its first write on, and its keys stay where they are: it becomes one, or
-   * ceases to be one, while nothing is in it, deletions included.
+   * A strong bucket has one timeline from its first write on, and its keys are never converted. So a bucket can become
+   * or cease to be strong only while it is empty, even of tombstones.
    */
   private async expectStrong(
     name: string,
@@ -363,13 +365,13 @@ export class BucketAdmin {
     );
   }
 
-  /** Nobody has written anything to it that somebody remembers: deletions count as well. */
+  /** Is the bucket empty, even of tombstones? */
   async isUntouched(name: string): Promise<boolean> {
     for await (const _ of this.listing.export(this.node.bucket(name), EMPTY_BYTES)) return false;
     return true;
   }
 
-  /** What comes into the bucket later has as many copies as in any new one. A cache need not be empty. */
+  /** Keys written to the bucket later get the default replication factor. A cache need not be empty. */
   async delete(name: string): Promise<void> {
     await this.retrying(name, async () => {
       if (this.node.bucket(name).kind.name !== "replicated") return this.deleteWithKind(name);
@@ -421,8 +423,8 @@ export class BucketAdmin {
   }
 
   /**
-   * True where n may simply be set: nobody else has copies, or nobody has heard of the bucket. False where layouts say
-   * it from now on.
+   * Returns true if n may be set directly, because there is no other node or no node knows the bucket. Returns false if
+   * layouts determine n from now on.
    */
   private async changeCopies(name: string, n: number): Promise<boolean> {
     const { layouts } = this;
@@ -437,7 +439,7 @@ export class BucketAdmin {
   }
 }
 
-/** Levels that older programs do not know; they would serve nobody in a bucket that has one as its default. */
+/** Consistency levels that older versions do not know. They would fail all requests to a bucket with such a default. */
 const namesClusters = (consistency: string): boolean => /^(local|each)_/i.test(consistency.trim());
 
 function notStrong(why: string): HutchError {
@@ -450,7 +452,7 @@ function notEmpty(what: string): HutchError {
   return new HutchError("bucket-not-empty", `Cannot ${what}`);
 }
 
-/** As it is written down now: what layouts say is written down when all nodes follow it. */
+/** Keeps the stored n. The n of a layout is stored only when all nodes have adopted that layout. */
 function withN(
   { n: _, ...rest }: Partial<BucketProperties>,
   { explicit }: Bucket,

@@ -1,13 +1,13 @@
 /**
- * Takes a client's request and answers for the cluster: any node may be asked anything.
+ * Executes client requests on behalf of the cluster. Any node can coordinate any request.
  *
  *   read, write   the `KeyProtocol` of the bucket's kind: `replicated/replicated-keys.ts`, `strong/strong-keys.ts` or
  *                 `cache/cache-keys.ts`
  *   list          `listing.ts`
  *   watch         `watching.ts`
  *
- * A node alone is a cluster of one and goes the same ways. Structurally a `KvApi` of the REST face, which this layer
- * does not import.
+ * A single node is a cluster of one and uses the same paths. This class is structurally the REST API's `KvApi`, which
+ * this layer does not import.
  */
 import { defineCounters } from "../../base/counters.ts";
 import { type Mechanism, MechanismList } from "../node/mechanism.ts";
@@ -63,7 +63,7 @@ import { RequestGate } from "../request/request-gate.ts";
 import { STEP_VERSION } from "../peers/peer-protocol.ts";
 
 export class Coordinator implements Mechanism {
-  /** As users see it. */
+  /** The node's name, as users see it. */
   readonly nodeId: string;
   readonly repairs: ReadRepair;
   readonly topics: Topics;
@@ -88,9 +88,8 @@ export class Coordinator implements Mechanism {
   private readonly voter: KindVoter;
 
   /**
-   * @param guard asked before each request: a node that has just stood still may have missed what the others did
-   * meanwhile
-   * @param layouts both are left out by a node alone
+   * @param guard checked before each request, because a node that was just paused may have missed writes
+   * @param layouts omitted on a single node, as is `guard`
    */
   constructor(
     node: LocalNode,
@@ -198,8 +197,8 @@ export class Coordinator implements Mechanism {
   }
 
   /**
-   * A value that is more than a node holds in memory. It is seen when all of it is stored; the request's time is for
-   * what comes after that.
+   * Streams a value that is too large to hold in memory. It becomes visible when all of it is stored, and the request's
+   * timeout starts only then.
    */
   async writeLarge(
     bucketName: string,
@@ -211,11 +210,11 @@ export class Coordinator implements Mechanism {
     this.gate.admit();
     const { name } = this.node.bucket(bucketName);
     const large = await new LargeUpload(this.chunkWrites, name, key, chunkBytes).store(body);
-    // Where this fails, somebody may have taken it all the same: the sweep finds out.
+    // If this fails, a replica may still have stored the manifest. The chunk sweep finds out.
     return this.write(bucketName, key, { ...request, ...manifestOf(large, request.meta) });
   }
 
-  /** Throws where a part cannot be had: what came before it is not the whole value. */
+  /** Throws if a chunk is unavailable. The bytes yielded until then are not the whole value. */
   readLarge(
     bucketName: string,
     large: LargeValue,
@@ -225,7 +224,7 @@ export class Coordinator implements Mechanism {
     return this.chunks.bytes(bucketName, large, start, end);
   }
 
-  /** A write that another node has taken and sent here to be minted. */
+  /** Coordinates a write that another node has received and forwarded here. */
   async coordinate(
     bucketName: string,
     key: Uint8Array,
@@ -273,7 +272,7 @@ export class Coordinator implements Mechanism {
     return this.watching.open(this.listable(bucketName, "watch"), request);
   }
 
-  /** Throws where it is a cache, of whose keys nobody has a list. */
+  /** Throws for a cache, whose keys cannot be listed. */
   private listable(bucketName: string, what: string): Bucket {
     this.gate.admit();
     this.node.fences.expectReadable(bucketName);
@@ -295,9 +294,9 @@ export class Coordinator implements Mechanism {
   }
 
   /**
-   * A state from a linked cluster, which is believed as nodes are; settles when a quorum of owners has it.
+   * Merges a state from a linked cluster, which is trusted like a peer. Resolves when a quorum of replicas has it.
    *
-   * @param untilMs monotonic, at which the state is too old
+   * @param untilMs the monotonic time at which the state is too old to merge
    */
   async mergeLinked(
     bucketName: string,
@@ -306,7 +305,7 @@ export class Coordinator implements Mechanism {
     untilMs: number,
   ): Promise<void> {
     const state = recordIn(record);
-    // From before the bucket was linked: its chunks are in the other cluster.
+    // The value predates the link, and its chunks are in the other cluster.
     if (hasManifest(state))
       throw new HutchError("value-too-large", "Cannot take the value: it lies in chunks");
     await this.gate.counted(() => {
@@ -315,7 +314,7 @@ export class Coordinator implements Mechanism {
     });
   }
 
-  /** What a quorum of owners has of a key, as it is stored; `undefined` for nothing. */
+  /** The encoded record of a key from a quorum of replicas, or `undefined` if it is absent. */
   async stateOf(
     bucketName: string,
     key: Uint8Array,
@@ -336,7 +335,7 @@ export class Coordinator implements Mechanism {
     return this.caches.reports.flush(bucketName);
   }
 
-  /** How the caches of all nodes do. */
+  /** The cache statistics of all nodes. */
   cacheReport(): Promise<CacheReport> {
     this.gate.admit();
     return this.caches.reports.all();
@@ -355,7 +354,7 @@ export class Coordinator implements Mechanism {
     return this.bucketAdmin.shownOf(bucketName);
   }
 
-  /** Nothing is in the bucket, deletions included. */
+  /** Is the bucket empty, even of tombstones? */
   isUntouched(bucketName: string): Promise<boolean> {
     return this.bucketAdmin.isUntouched(bucketName);
   }
@@ -375,7 +374,7 @@ export class Coordinator implements Mechanism {
     await this.bucketAdmin.delete(bucketName);
   }
 
-  /** Refuses what comes from now on and settles when the writes in flight have. */
+  /** Refuses new requests, and resolves when the writes in flight have ended. */
   async stop(): Promise<void> {
     this.gate.isClosed = true;
     const stopping = this.kinds.stop();

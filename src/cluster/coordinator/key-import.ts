@@ -1,4 +1,4 @@
-/** The lines of an export on their way into a bucket of any kind: merged with their versions, or as new writes. */
+/** Imports the lines of an export into a bucket of any kind, either merged with their versions or as new writes. */
 import { readSent } from "../../base/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
 import { recordFromJson } from "../../causality/record-json.ts";
@@ -49,7 +49,7 @@ export class KeyImport {
     const { kind, properties } = this.#node.bucket(bucket);
     if (properties.readOnly) throw isReadOnly();
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
-    // Not counted yet: neither a layout change nor the end of the node waits for it.
+    // The wait is not counted as a write in flight, so it delays neither a layout change nor a shutdown.
     await untilReached(this.#node, exported);
     const verified = await this.#restore.verified(bucket, key, exported);
     return this.#parts.gate.counted(() => {
@@ -60,7 +60,7 @@ export class KeyImport {
     });
   }
 
-  /** The live values replace what is there, with their type, metadata and expiry. A CRDT stays one. */
+  /** The live values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
   async write(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
     if (this.#node.bucket(bucket).properties.readOnly) throw isReadOnly();

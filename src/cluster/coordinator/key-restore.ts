@@ -7,8 +7,8 @@
  *   4. upload the large values that the plan needs
  *   5. merge the planned state at a quorum; in a strong bucket, write the value through the leader
  *
- * Invariant: the floors are asked for after the read. A replica raises its floor in the batch that drops a tombstone,
- * so either the read shows the tombstone or the floors show its collection.
+ * Invariant: the floors are fetched after the read. A replica raises its floor in the batch that drops a tombstone, so
+ * either the read shows the tombstone or the floors show its collection.
  */
 import { HutchError } from "../../base/errors.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
@@ -47,7 +47,7 @@ import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { RequestGate } from "../request/request-gate.ts";
 
-/** Buckets whose baseline is known to be settled; beyond this number all are looked at again. */
+/** Buckets whose baseline is known to be set. Beyond this number, all are checked again. */
 const BEGUN_BUCKETS_MAX = 1000;
 
 /** The parts of the coordinator that a restore works with. */
@@ -73,7 +73,7 @@ export class KeyRestore {
     this.floors = new FloorExchange(this.#node);
   }
 
-  /** One key for a backup, with the large values whose bytes belong behind it; `undefined` for an absent key. */
+  /** One key for a backup, with the large values whose bytes follow it; `undefined` for an absent key. */
   async save(
     bucket: string,
     key: Uint8Array,
@@ -126,7 +126,7 @@ export class KeyRestore {
     return new LargeUpload(this.#parts.chunkWrites, bucket, key, CHUNK_BYTES).store(body);
   }
 
-  /** A whole backup is restored. An earlier one must not bring back the keys that this one lacks. */
+  /** Records that a whole backup was restored. An earlier backup must not resurrect the keys that this one lacks. */
   complete(bucket: string, span: BackupSpan): Promise<void> {
     return this.floors.raise(bucket, { foreignHlc: hlcOfWallMs(this.#clamped(span).fromMs) });
   }
@@ -145,8 +145,8 @@ export class KeyRestore {
   }
 
   /**
-   * The state to merge for an exported one, where the floors of the bucket prove that it undoes no deletion.
-   * `undefined` leaves the decision to the floor of the partition (`tombstones/suspects.ts`).
+   * The state to merge for an exported one, if the bucket's floors prove that it resurrects nothing. `undefined` leaves
+   * the decision to the partition's floor (`tombstones/suspects.ts`).
    */
   async verified(bucket: string, key: Uint8Array, record: Record): Promise<Record | undefined> {
     const { config } = this.#node;
@@ -174,7 +174,7 @@ export class KeyRestore {
       .counted(() => this.#setBaseline(bucket))
       .catch((thrown: unknown) => {
         this.#begun.delete(bucket);
-        // Without a baseline the floors only doubt more; the key's own read and write report an outage.
+        // Without a baseline the floors are only more conservative. The key's own read and write report an outage.
         if (!(thrown instanceof HutchError)) throw thrown;
       });
     this.#begun.set(bucket, beginning);
@@ -207,13 +207,13 @@ export class KeyRestore {
     const plan = planRestore(held, saved, {
       mode,
       nowMs,
-      // The values of linked clusters are live writes, and no remains of an earlier backup.
+      // The values of linked clusters are live writes, not leftovers of an earlier backup.
       savedFromHlc: links.length > 0 ? 0 : hlcOfWallMs(span?.fromMs ?? 0),
       conflicts: isStrong ? "strong" : conflicts,
       isOwnWrite: (actor, counter) => counter > baselineHlc && this.#actors.has(actor),
     });
     const { write = [], mayBeCollected = false } = plan;
-    // The question also finds a replica of a strong key whose version cannot keep the saved time.
+    // The request also detects a replica of a strong key whose version cannot keep the saved time.
     if (mayBeCollected || (isStrong && write.length > 0)) {
       const floors = await this.floors.at(this.#placeOf(bucket, key));
       if (
@@ -242,7 +242,7 @@ export class KeyRestore {
     }));
   }
 
-  /** False where a later write to a strong key has come in between. */
+  /** Returns false if a later write to a strong key has intervened. */
   async #write(
     bucket: string,
     key: Uint8Array,

@@ -3,9 +3,9 @@
  * read the keys of another, so no write may be acknowledged under the old kind once the bucket was found empty.
  *
  *   1. fence     every member refuses writes to the bucket, and waits for those in flight
- *   2. inspect   every member looks at its replicas, hints and caches
- *   3. vote      every member looks again, since a hint may have moved, and stores the new entry as its vote
- *   4. lift      every member takes over the entry and serves the bucket again
+ *   2. inspect   every member checks its replicas, hints and caches
+ *   3. vote      every member checks again, since a hint may have moved, and stores the new entry as its vote
+ *   4. lift      every member adopts the entry and serves the bucket again
  *
  * Invariant: the change is committed exactly when all members have voted for it. The voters can find that out without
  * the proposer (`kind-voter.ts`). The member with the lowest id is fenced first, which orders concurrent changes.
@@ -28,10 +28,10 @@ export interface KindChange {
 }
 
 /**
- * Returns false, with nothing changed, where another change has come in between.
+ * Returns false, with nothing changed, if a concurrent change has intervened.
  *
  * @throws HutchError `bucket-not-empty`, `unavailable` or `not-implemented` with nothing changed, and
- * `write-indeterminate` where a member fell silent during the vote
+ * `write-indeterminate` if a member stopped responding during the vote
  */
 export async function changeKind(
   node: LocalNode,
@@ -112,7 +112,7 @@ class Proposer {
     );
   }
 
-  /** Waits for all responses, so that no question is overtaken by the abort. */
+  /** Waits for all responses, so that no request is overtaken by the abort. */
   async #allAgree(members: readonly NodeId[], question: FenceQuestion): Promise<boolean> {
     const results = await Promise.allSettled(members.map((id) => this.#ask(id, question)));
     for (const result of results) if (result.status === "rejected") throw result.reason;

@@ -2,8 +2,8 @@
  * One node's part in a change of kind (`kind-change.ts`), and the termination protocol for a proposer that has died.
  *
  * Invariants:
- * - A node votes only behind the fence of the same attempt. A node that says "no" has no such fence any more, so its
- *   "no" is final.
+ * - A node votes only while it holds the fence of the same attempt. A node that says "no" no longer holds that fence,
+ *   so its "no" is final.
  * - A node that has not voted lifts its fence after `FENCE_LEASE_MS`. A node that has voted lifts it only when it knows
  *   the outcome, and after a commit only when the new entry is on its disk.
  */
@@ -45,7 +45,7 @@ export class KindVoter {
     this.#caches = caches;
   }
 
-  /** Resolves the votes of the node's last life. */
+  /** Resolves the votes that were stored before the restart. */
   start(): void {
     for (const fence of this.#node.fences.all) this.#expireAfter(fence, 0);
   }
@@ -59,7 +59,7 @@ export class KindVoter {
     return FENCE_ANSWER.encode(await this.#respond(FENCE_QUESTION.decode(body)));
   }
 
-  /** Asks any member, this node included, and merges the entry that it has. Rejects where it does not respond. */
+  /** Asks any member, this node included, and merges the entry that it has. Rejects if it does not respond. */
   async ask(member: NodeId, question: FenceQuestion): Promise<Verdict> {
     const { id, peers, buckets } = this.#node;
     if (member === id) return this.#verdictOn(question);
@@ -103,8 +103,8 @@ export class KindVoter {
     const { proposer, voters, entry } = ballot;
     const members = [proposer, ...voters].filter((id) => this.#node.view.planned.has(id));
     const verdicts = await this.#survey(members, { ...ballot, kind: "status" });
-    // The proposer has voted before it asked anybody, so its silence decides nothing. A removed voter cannot be
-    // asked; the proposer may have heard its "no".
+    // The proposer voted before it asked any voter, so its silence decides nothing. A removed voter cannot be asked,
+    // but the proposer may have received its "no".
     const needed = voters.every((id) => members.includes(id)) ? voters : members;
     const isRefused = verdicts.values().some((verdict) => verdict !== "yes");
     if (this.#isSuperseded(ballot)) return this.#followLater(ballot, [...verdicts.keys()]);

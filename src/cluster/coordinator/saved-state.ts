@@ -24,7 +24,7 @@ export class SavedState {
   /** By the upload id of the placeholder, in hexadecimal digits. */
   readonly #uploaded = new Map<string, LargeValue>();
 
-  /** Throws `bad-request` for JSON that is no exported state. */
+  /** Throws `bad-request` for JSON that is not an exported state. */
   constructor(json: unknown, nowMs: number) {
     const read = readSent(() => recordFromJson(json, (sizeBytes) => this.#placeholder(sizeBytes)));
     this.record = this.#placeholders.length === 0 ? read : withoutExpiredLarge(read, nowMs);
@@ -54,7 +54,7 @@ export class SavedState {
     }
   }
 
-  /** The payload with its real manifest; `undefined` for a payload that is no placeholder. */
+  /** The payload with its real manifest; `undefined` for a payload that is not a placeholder. */
   readonly uploadedAs = (payload: Payload): Payload | undefined => {
     const placeholder = largeValueIn(payload);
     const large = placeholder && this.#uploaded.get(hex(placeholder.uploadId));

@@ -4,7 +4,7 @@
  *
  * Invariants:
  *   - At most once: a batch is never sent again.
- *   - In order: one batch at a time is on its way to a node, and a node drops a batch that a later one has overtaken.
+ *   - In order: one batch at a time is in flight to a node, and a node drops a batch that a later one has overtaken.
  *   - A silent node delays a publisher by at most `WAIT_MS`, and not at all once it has been silent for that long.
  */
 import {
@@ -33,10 +33,10 @@ import { unattended } from "../../ports/logger.ts";
 const WAIT_MS = 100;
 const BATCH_TIMEOUT_MS = 2000;
 const QUESTION_TIMEOUT_MS = 500;
-/** Of one batch, which has at least one message. */
+/** The limits of one batch, which always has at least one message. */
 const BATCH_MESSAGES_MAX = 1024;
 const BATCH_BYTES_MAX = 256 * 1024;
-/** Of the messages that wait for one node. Further ones are dropped for that node, and counted. */
+/** The limit of one node's queue. Further messages for that node are dropped and counted. */
 export const QUEUE_BYTES_MAX = 16 * 1024 * 1024;
 const MESSAGE_BYTES = 128;
 const BUCKET_BYTES_MAX = 63;
@@ -72,11 +72,11 @@ export const CHANNEL_ANSWER = message(ANSWER, FORMAT);
 type Question = ValueOf<typeof QUESTION>;
 type Answer = ValueOf<typeof ANSWER>;
 
-/** The messages for one node. It exists while a batch is on its way. */
+/** The messages for one node. It exists while a batch is in flight. */
 interface Outbox {
   readonly waiting: { readonly publication: Publication; readonly told: (count: number) => void }[];
   bytes: number;
-  /** When the oldest batch that the node has not answered was sent. */
+  /** When the oldest unacknowledged batch was sent. */
   silentSinceMs: number;
 }
 
@@ -87,7 +87,7 @@ export class SharedChannels extends Channels {
   };
   readonly #node: LocalNode;
   readonly #outboxes = new Map<NodeId, Outbox>();
-  /** Of the latest batch from each member. */
+  /** The sequence number of the latest batch from each member. */
   readonly #sequences = new Map<NodeId, number>();
 
   constructor(node: LocalNode) {
@@ -166,7 +166,7 @@ export class SharedChannels extends Channels {
     return [...new Set(answers.flatMap(({ names }) => names))];
   }
 
-  /** A node that does not answer is left out: messages do not reach its subscribers either. */
+  /** A node that does not respond is left out, because messages do not reach its subscribers either. */
   async #askAll(question: Question): Promise<readonly Answer[]> {
     const others = await survey(this.#others, (id) => this.#ask(id, question, QUESTION_TIMEOUT_MS));
     return [await this.#answer(question, this.#node.id), ...others.values()];

@@ -1,6 +1,6 @@
 /**
- * Scripts that clients of Redis load at one node and run at another: a pool of connections leads to several, where one
- * address stands for them. So a script is loaded when all nodes have it that are up.
+ * Replicates Redis scripts, which a client may load on one node and run on another, because a connection pool behind
+ * one address reaches several. A script counts as loaded when all nodes that are up have it.
  *
  *   news   u8 1 | the text of the script, its bytes
  */
@@ -11,7 +11,7 @@ import { Scripts } from "../../redis/scripts.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type Topics, ask } from "../peers/topics.ts";
 
-/** A node that is slower hears of it when a client sends the text. */
+/** A slower node gets the script when a client sends its text. */
 const SPREAD_TIMEOUT_MS = 500;
 
 const FORMAT = 1;

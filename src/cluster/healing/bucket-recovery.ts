@@ -28,7 +28,7 @@ const RETRY_MS = 100;
 /** A longer list of buckets takes several warnings. */
 const WARNING_NAMES_MAX = 50;
 
-/** Settles before the node takes requests, so that no write treats a strong bucket as a plain one. */
+/** Resolves before the node takes requests, so that no write treats a strong bucket as a plain one. */
 export async function recoverBucketsAtStart(node: LocalNode): Promise<void> {
   const { buckets, directory, events, logger } = node;
   const isAlone = node.view.planned.size <= 1;
@@ -50,7 +50,7 @@ export async function recoverBucketsAtStart(node: LocalNode): Promise<void> {
   }
 }
 
-/** The healer's step for a lost range in the bucket table. It settles when the table is on disk again. */
+/** The healer's step for a lost range in the bucket table. It resolves when the table is durable again. */
 export async function healBucketTable(node: LocalNode, exchange: BucketExchange): Promise<void> {
   const { buckets } = node;
   await exchange.learnFromOne();

@@ -1,24 +1,24 @@
 /**
- * Mends what a damaged disk has lost: the keys whose truth this store does not know any more are fetched from the other
- * owners, and are its own again.
+ * Repairs data lost to disk corruption: the keys of the lost ranges are fetched from the other replicas, and then
+ * served again.
  *
- *   damage found        at once, before anything else is minted: a new incarnation, and the partitions are held since
+ *   damage found        at once, before any further write: a new incarnation, and the partitions count as held since
  *                       now
- *   each piece          1 fetch      every key of the piece from enough of the other owners, merged on top of what is
- *                                    lost
+ *   each piece          1 fetch      every key of the piece from enough of the other replicas, merged over the lost
+ *                                    range
  *                       2 settle     older entries that were left in it are candidates: offered like a state from
- *                                    elsewhere, and deleted where they are not taken, or a collected deletion would
- *                                    come undone
- *                       3 healed     the store takes the piece out of what is lost
- *   all pieces done     the trees of the partitions are built again
+ *                                    not accepted, because they could otherwise resurrect a key whose tombstone was
+ *                                    garbage-collected
+ *                       3 healed     the store removes the piece from its lost ranges
+ *   all pieces done     the trees of the partitions are rebuilt
  *
- * Until 3 nobody is answered from a piece, not even where a newer entry is there already: after the first of two
- * exchanges a copy may still lack a write that was acknowledged with its help. `covers` says so. What the node keeps
- * for itself is written again by its keeper (`OwnKeys`). Of buckets with one copy, and on a node alone, there is
- * nobody to ask: these keys stay lost and are answered with `data-corrupt`.
+ * Until step 3 no request is served from a piece, even if a newer entry is already there: after the first of two
+ * exchanges, this replica may still lack a write that it acknowledged. `covers` enforces this. System tables are
+ * rewritten by their components (`OwnKeys`). With replication factor 1, and on a single node, there is no other
+ * replica: these keys stay lost, and requests for them fail with `data-corrupt`.
  *
- * One piece at a time, under the pace of background work; what cannot be healed now is tried again, at growing
- * intervals. A crash begins anew with what is still lost: every step may be done twice.
+ * Pieces are healed one at a time, at the pace of background work, and failures are retried with backoff. After a
+ * crash, healing restarts with the ranges that are still lost. Every step is idempotent.
  */
 import { CorruptionError, messageOf } from "../../base/errors.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
@@ -38,13 +38,13 @@ import type { Restorer } from "./restorer.ts";
 
 const RETRY_MS = 1000;
 const RETRY_MS_MAX = 60_000;
-/** Left entries that are settled in one go: keys, and bytes of their values. */
+/** The limits of one page of surviving entries: keys, and bytes of their values. */
 const LEFT_KEYS_MAX = 128;
 const LEFT_BYTES_MAX = 256 * 1024;
 
-/** For people. Times are Unix ms, 0 for none. */
+/** For operators. Times are Unix ms, 0 for none. */
 export interface HealerReport {
-  /** `waiting`: some of it could not be fetched yet. `lost`: there is nobody to ask for what is left. */
+  /** `waiting`: some data could not be fetched yet. `lost`: no other replica exists for the remaining ranges. */
   readonly state: "sound" | "healing" | "waiting" | "lost";
   readonly lostRanges: number;
   readonly partitionsLost: readonly number[];
@@ -64,9 +64,9 @@ export class Healer {
   private running: Promise<void> | undefined;
   private isStopped = false;
   private retryMs = RETRY_MS;
-  /** As `HealerReport` says. */
+  /** The fields of `HealerReport`. */
   private readonly told = { pieces: 0, piecesDone: 0, healed: 0, sinceMs: 0, reason: "" };
-  /** Healed, and the tree not asked for yet. */
+  /** Partitions that are healed, and whose tree rebuild has not been requested yet. */
   private readonly touched = new Set<number>();
 
   constructor(node: LocalNode, restorer: Restorer) {
@@ -81,7 +81,7 @@ export class Healer {
     });
   }
 
-  /** Begins with what an earlier life has lost; the node's composition has given it a new incarnation. */
+  /** Starts on the ranges that were lost before the restart. `node.ts` has already renewed the incarnation. */
   start(): void {
     if (this.isSound && !this.awaitsBuckets) return;
     this.told.sinceMs = this.node.clock.wallMs();
@@ -93,13 +93,13 @@ export class Healer {
     this.timer?.cancel();
   }
 
-  /** Others are there again, or there are other owners: try now. */
+  /** Retries now, because nodes have returned or the replicas have changed. */
   kick(): void {
     this.retryMs = RETRY_MS;
     this.schedule(0);
   }
 
-  /** True for keys of buckets whose own copy counts for nothing: neither read, nor minted on, nor acknowledged. */
+  /** True for bucket keys whose local record must be ignored: it is not read, written to or acknowledged. */
   covers(internalKey: Uint8Array): boolean {
     const { store } = this;
     if (store.lostRanges.length === 0 || this.isAlone) return false;
@@ -122,7 +122,7 @@ export class Healer {
     return !this.store.lostRanges.some((range) => BUCKETS.meets(range));
   }
 
-  /** One attempt at all that is lost. Settles when it is over; `isSound` says how it ended. */
+  /** Makes one attempt to heal all lost ranges. Resolves when it is over, and `isSound` tells the outcome. */
   async healNow(): Promise<void> {
     await this.running;
     await this.run();
@@ -191,7 +191,7 @@ export class Healer {
     this.retryMs = RETRY_MS;
   }
 
-  /** What is lost now; on a node alone nobody can be asked about anything. */
+  /** The pieces that are lost now. On a single node, none of them has another replica. */
   private open(): readonly LostPiece[] {
     const { store, node, restorer } = this;
     const { q } = node.identity;
@@ -199,10 +199,7 @@ export class Healer {
     return this.isAlone ? pieces.map((piece) => ({ ...piece, kind: "sole" })) : pieces;
   }
 
-  /**
-   * In key order, so that what is still lost stays in one place; settings, which say where keys belong, are at the very
-   * start.
-   */
+  /** Heals in key order, so that the lost ranges stay contiguous. The settings that place keys come first. */
   private async healAll(): Promise<void> {
     const pieces = this.open();
     this.told.pieces = pieces.length;
@@ -227,7 +224,7 @@ export class Healer {
       if (thrown instanceof CorruptionError) this.store.reportDamage(thrown);
       this.failed(piece.kind, thrown);
     }
-    // Most of the time was waiting for others, who keep to paces of their own.
+    // Most of the time was spent waiting for other nodes, which pace themselves.
     await pace.rest(Math.min(1, clock.monoMs() - startMs), 0);
   }
 
@@ -247,7 +244,7 @@ export class Healer {
     return true;
   }
 
-  /** Of a partition that this node does not hold nobody asks it. */
+  /** A partition that this node does not hold is never read here, so it needs no fetch. */
   private async fetchPiece(partition: number, { start, end }: LostRange): Promise<boolean> {
     const { restorer } = this;
     if (!restorer.holds(partition)) return true;
@@ -261,7 +258,7 @@ export class Healer {
       if (table.meets(range)) await restore?.();
   }
 
-  /** True where the key must not come back. */
+  /** Returns true if the entry must be deleted. */
   private async settleOne(
     key: Uint8Array,
     value: Uint8Array,
@@ -274,7 +271,10 @@ export class Healer {
     return own !== undefined && own.keepsOld !== true;
   }
 
-  /** Visits what was left in the range and is still the newest of its key, and deletes what must not come back. */
+  /**
+   * Visits the surviving entries of the range that are still the newest of their keys, and deletes those that must not
+   * return.
+   */
   private async settleLeft(range: LostRange, isOffered: boolean): Promise<void> {
     for (let from: Uint8Array | undefined = range.start; from !== undefined && !this.isStopped;) {
       const extent = { lower: from, upper: range.end };
@@ -292,7 +292,7 @@ export class Healer {
     }
   }
 
-  /** Looked at in the turn in which it is deleted: what was merged meanwhile is newer. */
+  /** Checks again in the turn of the delete, because an entry merged meanwhile is newer. */
   private async deleteLeft(key: Uint8Array): Promise<void> {
     const { store } = this;
     if (store.getOrLost(key) === "lost") await store.apply(new WriteBatch().delete(key));
@@ -323,7 +323,7 @@ export class Healer {
       try {
         await this.restorer.rebuildTree(partition);
       } catch (thrown) {
-        // The index itself tries again, or the node is about to stop.
+        // The index retries by itself, or the node is about to stop.
         this.node.logger.warn("tree_not_rebuilt", { partition, reason: messageOf(thrown) });
       }
   }
@@ -336,11 +336,11 @@ function isComingBack({ before, after }: MemberChange): boolean {
 interface LeftPage {
   readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
   readonly bytes: number;
-  /** Where to go on; `undefined` at the end of the range. */
+  /** The key at which to resume, or `undefined` at the end of the range. */
   readonly next: Uint8Array | undefined;
 }
 
-/** Bucket names begin with a letter or a digit, behind the two bytes of the partition. */
+/** Bucket names begin with a letter or a digit, after the two bytes of the partition. */
 function isBucketKey(key: Uint8Array): boolean {
   return (key[2] ?? 0) >= 0x30;
 }

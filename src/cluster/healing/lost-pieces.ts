@@ -1,10 +1,10 @@
 /**
- * Cuts what a store has lost into pieces that are healed one by one: what the node keeps for itself, and each
- * partition's part of the buckets.
+ * Splits a store's lost ranges into pieces that are healed one by one: the node's own entries, and each partition's
+ * bucket data.
  *
- *   own      partition | marks below any bucket name      settings, facts, hints, memories of requests
- *   data     partition | bucket | 0x00 | key              fetched from the other owners
- *   sole     the same, of buckets with one copy           stays lost: there is nobody to ask
+ *   own      partition | marks below any bucket name      settings, facts, hints, idempotency records
+ *   data     partition | bucket | 0x00 | key              fetched from the other replicas
+ *   sole     the same, with replication factor 1          stays lost, because there is no other replica
  */
 import { type LostRange, clipRange, removeHealed } from "../../storage/store.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
@@ -16,10 +16,10 @@ export interface LostPiece {
   readonly range: LostRange;
 }
 
-/** The first byte behind the partition that can belong to a bucket; the marks of the node's own entries are below. */
+/** The lowest byte after the partition that can start a bucket name. The marks of the node's own entries are lower. */
 const BUCKETS_FROM = 0x04;
 
-/** In key order. @param soleOf keys of a partition, in order, of which no other node ever has a copy */
+/** In key order. @param soleOf the key ranges of a partition, in order, that have no other replica */
 export function piecesOf(
   lost: readonly LostRange[],
   q: number,
@@ -37,7 +37,7 @@ function piecesIn(
   soleOf: (partition: number) => readonly KeyRange[],
 ): LostPiece[] {
   const data = keyAt(partition, BUCKETS_FROM);
-  // Nothing lies before the first partition or behind the last one: what is called lost there goes with them.
+  // No key lies before the first partition or after the last, so a lost range there is assigned to them.
   const start = partition === 0 ? new Uint8Array(0) : keyAt(partition);
   const end = partition === q - 1 ? undefined : keyAt(partition + 1);
   const own = clipRange(range, start, data);

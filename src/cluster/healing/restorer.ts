@@ -1,8 +1,8 @@
 /**
- * Where each key comes back from that a damaged disk has lost (docs/decisions/healing.md).
+ * The source from which each key lost to disk corruption is restored (docs/decisions/healing.md).
  *
- * Keys of buckets are fetched from the other owners. What the node keeps for itself is nobody's copy: it is written
- * again from memory, learnt from others, or noted as lost.
+ * Bucket keys are fetched from the other replicas. System tables are not replicated: they are rewritten from memory,
+ * learnt from other nodes, or recorded as lost.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -34,16 +34,16 @@ import { HINTS } from "../hints/hint-format.ts";
 import { MARKS } from "../hints/hint-needs-repair.ts";
 import { healBucketTable } from "./bucket-recovery.ts";
 
-/** Something that the node keeps for itself. */
+/** A system table, and how to restore it. */
 export interface OwnKeys {
   readonly table: OwnTable;
-  /** Older entries that were left may stay. Elsewhere what `restore` has not written again is deleted. */
+  /** Surviving older entries may stay. Otherwise entries that `restore` has not rewritten are deleted. */
   readonly keepsOld?: true;
-  /** Writes it again, or takes note that it is lost. Settles when that is durable. */
+  /** Rewrites the table, or records that it is lost. Resolves when that is durable. */
   readonly restore?: () => Promise<void>;
 }
 
-/** Why an older state of our own is not taken back. */
+/** Errors that mean that an older local state is rejected for good. */
 const SETTLED: readonly string[] = ["suspect-state", "not-owner"];
 
 export class Restorer {
@@ -86,7 +86,9 @@ export class Restorer {
     return holdsPartition(this.node, partition);
   }
 
-  /** Keys of the partition, in order, of which no other node ever has a copy: those of buckets with one. */
+  /**
+   * The key ranges of the partition, in order, that have no other replica: those of buckets with replication factor 1.
+   */
   soleIn(partition: number): readonly KeyRange[] {
     const { buckets, copies, view } = this.node;
     return buckets
@@ -101,8 +103,8 @@ export class Restorer {
   }
 
   /**
-   * Merges what the other owners have of the range, with what is lost here counting as absent. True only when so many
-   * of N owners were compared with that every write quorum that this node was in has one of them: all N / 2, rounded
+   * Merges the other replicas' records of the range, with lost local records counting as absent. Returns true only if
+   * enough of the N replicas were compared that every write quorum with this node includes one of them: N / 2, rounded
    * up.
    */
   fetchRange(partition: number, heal: KeyRange): Promise<boolean> {
@@ -110,14 +112,14 @@ export class Restorer {
   }
 
   /**
-   * Merges an older state of our own where it cannot undo a collected deletion: what nobody vouches for is set aside,
-   * and is not ours any more. Settles when that is decided and durable.
+   * Merges an older local state if it cannot resurrect a deleted key. A state that no replica vouches for is
+   * quarantined. Resolves when the outcome is durable.
    */
   async offer(internalKey: Uint8Array, record: Uint8Array): Promise<void> {
     const { node } = this;
     await node.store.whenCached(internalKey);
     const place = node.locate(internalKey);
-    // The partition may have gone to others, and been dropped here, since the record was read.
+    // The partition may have moved to other nodes, and been dropped here, since the record was read.
     if (!node.isOwner(place)) return;
     const source = { node: node.id, purpose: "exchange", ownedSince: 0 } as const;
     const merging = { encoded: record, source, isHealing: true };
@@ -125,20 +127,20 @@ export class Restorer {
       const state = decodeRecord(record);
       await node.replica.merge(place, state, merging);
     } catch (thrown) {
-      // What is another node's by now has to be there.
+      // A key that has moved is the responsibility of its new replicas.
       const isSettled = thrown instanceof HutchError && SETTLED.includes(thrown.code);
       if (!isSettled) throw thrown;
     }
   }
 
-  /** In the turn in which damage is known: a new incarnation is on disk when this returns. */
+  /** Call this in the turn in which the damage is found. A new incarnation is durable when it returns. */
   lost(partitions: readonly number[], ranges: readonly LostRange[]): void {
     this.node.replica.name.renew();
     this.antiEntropy.trees.damaged(ranges);
     this.node.events.forgotten.tell(partitions);
   }
 
-  /** Healed: the trees of the partition are built again. */
+  /** Rebuilds the trees of a healed partition. */
   async rebuildTree(partition: number): Promise<void> {
     await this.antiEntropy.side.facts.saved();
     await this.antiEntropy.trees.rebuild(partition, "healed");

@@ -2,7 +2,7 @@
  * Asks a slow node to stand aside, and handles that request (docs/decisions/slow-nodes.md).
  *
  *   a reply to a write is late     ask that node, with this node's own delay (`own-delay.ts`)
- *   its delay is much longer       it ends the writes that it is minting, and grants a lease (`peers/stand-aside.ts`)
+ *   its delay is much longer       it finishes its coordinated writes and grants a lease (`peers/stand-aside.ts`)
  *   while it stays slow            the caller renews the lease
  *
  * Several nodes may stand aside. If all replicas of a key do, the first one coordinates

@@ -1,67 +1,70 @@
 /**
- * How many nodes should the cluster have? A pure function of what the nodes have measured of themselves in the last 30
- * spans of time, a minute each unless somebody wants it otherwise.
+ * Advises how many nodes the cluster should have. It is a pure function of the nodes' own measurements over the last 30
+ * spans of time, by default a minute each.
  *
- *   load    the target is 1: the highest of busy, requests, memory and disk, each as a part of what counts as full
+ *   load    the target is 1: the highest of busy, requests, memory and disk, each as a fraction of its limit
  *   up      above 1.1 in each of the last 7 spans: as many nodes as bring it back to 1
  *   down    with one node less below 0.8 in each of the 30: one node less
- *   hold    what is wanted has to wait, and why
+ *   hold    the reason why a change has to wait
  *
- * Nodes that join cost the others time, and take their share only when everybody has handed over to them. So a load of
- * five minutes changes nothing, and what a change of the ring did to the load does not count. Members count, whether
- * they are up or not: a node that is down is no reason for another one.
+ * A joining node costs the others time, and takes its share only after rebalancing. So a five-minute spike changes
+ * nothing, and load caused by a layout change does not count. All members count, up or not: a node that is down is no
+ * reason to add one.
  */
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { ScaleAdvice, ScaleLimits, ScaleSignal } from "../../quorum/scaling.ts";
 
 export const SPAN_COUNT = 30;
-/** What lasts for 5 spans touches 6 of them. */
+/** A load that lasts for 5 spans touches 6 of them. */
 const SPANS_UP = 7;
 
 const LOAD_HIGH = 1.1;
 const LOAD_LOW = 0.8;
-/** Part of its time, memory and disk above which a node counts as full. Out of memory it refuses work at 0.8. */
+/**
+ * The fraction of CPU time, memory or disk space above which a node counts as full. At 0.8 of its memory it refuses
+ * work.
+ */
 const FULL = 0.6;
-/** At most half as many nodes again are added at once. */
+/** The cluster grows by at most half in one step. */
 const GROWTH_MAX = 1.5;
-/** Autoscalers of other makers do nothing about a tenth or less. */
+/** Other autoscalers ignore a change of a tenth or less. */
 const GROWTH_MIN = 1.1;
-/** What a node that joins takes in under load, and what one that leaves gives away in calm times. */
+/** The rate at which a joining node receives data under load, and a leaving node sends it when idle. */
 const BYTES_PER_SECOND_IN = 2 * 1024 * 1024;
 const BYTES_PER_SECOND_OUT = 20 * 1024 * 1024;
-/** Longer changes are for somebody to decide on, unless the disks fill up. */
+/** An operator has to decide on longer changes, unless the disks are filling up. */
 const SECONDS_MAX = 7200;
 
-/** What a node was doing in one span, on average. */
+/** A node's average load in one span. */
 export interface LoadSpan {
-  /** Part of the time of its main thread. */
+  /** The busy fraction of its main thread. */
   readonly busy: number;
-  /** Of clients, a second. */
+  /** Client requests per second. */
   readonly requests: number;
-  /** Part of its memory that it held all the time, without mapped files: the rest was garbage. */
+  /** The lowest fraction of its memory in use, without mapped files. Anything above that was garbage. */
   readonly memory: number;
 }
 
 export interface NodeLoad {
-  /** The newest first; fewer than `SPAN_COUNT` where it has not been measured for so long. */
+  /** Newest first; fewer than `SPAN_COUNT` if the node has not been measured for that long. */
   readonly spans: readonly LoadSpan[];
-  /** Of all that it stores. */
+  /** The size of its stored data. */
   readonly bytes: number;
-  /** Of that and of what is free beside it. */
+  /** That size plus the free disk space. */
   readonly diskBytes: number;
 }
 
 export interface ClusterLoad {
   readonly spanMs: number;
-  /** Of each member of the ring. */
+  /** One for each member of the layout. */
   readonly nodes: readonly NodeLoad[];
-  /** Whole spans since the ring changed last. */
+  /** Whole spans since the last layout change. */
   readonly settledSpans: number;
-  /** Why it may not change now, whatever the load is; "" where it may. */
+  /** Why the layout may not change now, whatever the load; "" if it may. */
   readonly obstacle: string;
-  /** Writes that are kept for nodes that were away. */
+  /** The number of hints for nodes that were down. */
   readonly hints: number;
-  /** The most copies that a bucket has: each wants a node. */
+  /** The highest replication factor of any bucket. Each replica needs its own node. */
   readonly copies: number;
   /** All nodes run on one machine that has no core to spare. */
   readonly isMachineFull: boolean;
@@ -95,7 +98,7 @@ function rounded(load: number): number {
   return Math.round(load * 100) / 100;
 }
 
-/** More at once, fewer one by one. */
+/** Nodes are added all at once, but removed one by one. */
 function towards(count: number, { min }: ScaleLimits): number {
   return count < min ? min : count - 1;
 }
@@ -107,7 +110,7 @@ function targetOf({ nodes, copies }: ClusterLoad, limits: ScaleLimits, load: num
   if (count <= Math.max(limits.min, copies)) return count;
   const share = count / (count - 1);
   const isLow = eachSpan(SPAN_COUNT, (at) => {
-    // What is stored grows over months: it needs room, no reserve for what the next hour brings.
+    // Stored data grows over months, so it needs space but no headroom for the next hour's peak.
     const { busy, requests, memory, disk } = signalsAt(nodes, at, limits);
     return Math.max(memory, disk) * share <= 1 && Math.max(busy, requests) * share < LOAD_LOW;
   });
@@ -124,11 +127,11 @@ function eachSpan(count: number, holds: (at: number) => boolean): boolean {
   return Array.from({ length: count }, (_, at) => at).every(holds);
 }
 
-/** More nodes share requests, so these are averaged; what may run over is that of the fullest node. */
+/** Requests spread over the nodes, so they are averaged. Memory and disk use are those of the fullest node. */
 function signalsAt(nodes: readonly NodeLoad[], at: number, { perNode }: ScaleLimits): Signals {
   const spans = nodes.flatMap((node) => node.spans[at] ?? []);
   return {
-    // People who say what a node can do know it better than we do.
+    // A capacity per node that the operator has given overrides the measured CPU load.
     busy: perNode > 0 ? 0 : mean(spans.map(({ busy }) => busy)) / FULL,
     requests: perNode > 0 ? mean(spans.map(({ requests }) => requests)) / perNode : 0,
     memory: Math.max(0, ...spans.map(({ memory }) => memory)) / FULL,
@@ -141,7 +144,7 @@ function fullestDisk(nodes: readonly NodeLoad[]): number {
   return Math.max(0, ...shares) / FULL;
 }
 
-/** Over as many spans as a load has to last. */
+/** The mean over as many spans as a load has to last. */
 function newestSignals(nodes: readonly NodeLoad[], limits: ScaleLimits): Signals {
   const known = Math.min(SPANS_UP, Math.max(1, ...nodes.map(({ spans }) => spans.length)));
   const signals = Array.from({ length: known }, (_, at) => signalsAt(nodes, at, limits));
@@ -164,11 +167,11 @@ function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
 }
 
-/** About how many bytes change their node, and for how long the slowest of them is at it. */
+/** Estimates the bytes that rebalancing moves, and how long its slowest node takes. */
 function movesTo(target: number, nodes: readonly NodeLoad[]): ScaleAdvice["moves"] {
   const stored = nodes.reduce((sum, { bytes }) => sum + bytes, 0);
   const change = target - nodes.length;
-  // Each one that comes will have its share of all, each one that goes has it now.
+  // Each joining node will have an equal share of the data, and each leaving node has one now.
   const share = stored / Math.max(1, target, nodes.length);
   const rate = change > 0 ? BYTES_PER_SECOND_IN : BYTES_PER_SECOND_OUT;
   const seconds = change === 0 ? 0 : Math.round(share / rate);
@@ -177,12 +180,12 @@ function movesTo(target: number, nodes: readonly NodeLoad[]): ScaleAdvice["moves
 
 interface Plan {
   readonly target: number;
-  /** The number of nodes is none that is allowed: that has nothing to do with the load. */
+  /** The number of nodes is outside the allowed range, regardless of load. */
   readonly isOutside: boolean;
   readonly seconds: number;
 }
 
-/** Why the ring should not change to `target` yet; "" where nothing waits. */
+/** Why the cluster should not change to `target` nodes yet; "" if nothing has to wait. */
 function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   const { nodes, obstacle, copies, settledSpans, spanMs } = cluster;
   const { target, isOutside, seconds } = plan;
@@ -190,7 +193,7 @@ function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   const disk = fullestDisk(nodes);
   if (target === nodes.length) return "";
   if (obstacle !== "") return obstacle;
-  // Nodes that cannot keep up leave hints, too: that is no reason to leave them alone with it.
+  // Overloaded nodes cause hints too, so hints do not hold back scaling up.
   if (!isMore && cluster.hints > 0) return `${cluster.hints} writes still wait for their owners`;
   if (!isMore && target < copies) return `${copies} copies of a key want ${copies} nodes`;
   if (!isMore && (disk * nodes.length) / target > 1) return "the other disks have no room";

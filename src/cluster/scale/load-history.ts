@@ -1,12 +1,12 @@
 /**
- * What one node has measured of itself in the last hour, for each second of the monotonous clock. Where the node was
- * late, the seconds that it missed get what was measured over all of them.
+ * One node's load over the last hour, for each second of the monotonic clock. If a measurement is late, the missed
+ * seconds all get its average.
  */
 import { assert } from "../../base/assert.ts";
 import type { LoadSpan } from "./adviser.ts";
 
 export const SLOT_MS = 1000;
-/** The longest past that can be asked for, a slot each. */
+/** The longest history that can be requested, one slot per second. */
 export const HISTORY_SECONDS = 3600;
 
 export class LoadHistory {
@@ -19,7 +19,7 @@ export class LoadHistory {
     this.#next = Math.floor(nowMs / SLOT_MS);
   }
 
-  /** What was measured since the call before. */
+  /** Records the load since the previous call. */
   note(nowMs: number, measured: LoadSpan): void {
     const end = Math.floor(nowMs / SLOT_MS);
     const seconds = this.#seconds;
@@ -29,7 +29,7 @@ export class LoadHistory {
     this.#next = Math.max(this.#next, end);
   }
 
-  /** What was done in the last spans of that length, the newest first: as many as are known whole, up to `countMax`. */
+  /** The load in the latest complete spans of that length, newest first, up to `countMax`. */
   spans(spanMs: number, countMax: number): LoadSpan[] {
     const length = Math.round(spanMs / SLOT_MS);
     assert(length >= 1, "a span has at least one slot");

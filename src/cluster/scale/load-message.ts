@@ -1,11 +1,11 @@
 /**
- * How busy is the receiver? One node asks all others for it when somebody wants to know how many there should be.
+ * The peer request for a node's load. A node sends it to all others when it is asked for scaling advice.
  *
- *   question   u8 1 | length of a span, s varint | spans varint
- *   answer     u8 1 | spans: count varint, each: busy u16, memory u16, requests a minute varint
- *              varints: bytes, disk, memory, hints, seconds since the ring changed, idle cores of the machine x 100
+ *   request    u8 1 | length of a span, s varint | spans varint
+ *   response   u8 1 | spans: count varint, each: busy u16, memory u16, requests a minute varint
+ *              varints: bytes, disk, memory, hints, seconds since the layout changed, idle cores of the machine x 100
  *
- * Parts of a whole are thousandths.
+ * Fractions are in thousandths.
  */
 import {
   between,
@@ -34,11 +34,11 @@ export interface LoadQuestion {
 }
 
 export interface LoadAnswer extends NodeLoad, Capacity {
-  /** Writes that it keeps for others. */
+  /** The number of hints that it holds for other nodes. */
   readonly hints: number;
-  /** Since when the ring has been as it is, as far as the node knows. */
+  /** The time since the last layout change that the node knows of. */
   readonly settledSeconds: number;
-  /** Of its machine, on average over the last minute. */
+  /** The idle cores of its machine, averaged over the last minute. */
   readonly idleCores: number;
 }
 

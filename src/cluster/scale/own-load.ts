@@ -1,4 +1,4 @@
-/** How busy this node is: measured once a second, told to other nodes when they ask (`load-message.ts`). */
+/** This node's load, measured once a second and reported to other nodes on request (`load-message.ts`). */
 import { HutchError } from "../../base/errors.ts";
 import { Histogram, type Metrics } from "../../base/metrics.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -11,12 +11,12 @@ import type { Topics } from "../peers/topics.ts";
 import { LoadHistory, SLOT_MS } from "./load-history.ts";
 import { LOAD_ANSWER, LOAD_QUESTION, type LoadAnswer, type LoadQuestion } from "./load-message.ts";
 
-/** What the REST face counts its requests in (`http/request/http-counters.ts`). */
+/** The metrics in which the REST API counts its requests (`http/request/http-counters.ts`). */
 const REQUEST_TIMES: readonly string[] = ["hutch_http_kv_seconds", "hutch_http_request_seconds"];
 
 export interface LoadPorts {
   readonly disk: Pick<Disk, "space">;
-  /** Left out in a world in which nobody measures: the node says that it does not know. */
+  /** Omitted if the load is not measured. The node then reports that it does not know. */
   readonly load?: LoadMeter;
   readonly memory?: MemoryPressure;
 }
@@ -39,12 +39,12 @@ export class OwnLoad implements Mechanism {
   private busy = 0;
   private requests = 0;
   private measuredMs: number;
-  /** When the ring changed last, as far as this process has seen. */
+  /** The last layout change that this process has seen. */
   private changedMs: number;
   private layoutVersion: number;
   private timer: Timer | undefined;
 
-  /** @param metrics of the node: the REST face counts there */
+  /** @param metrics the node's metrics, in which the REST API counts */
   constructor(node: LocalNode, ports: LoadPorts, metrics: Metrics) {
     const nowMs = node.clock.monoMs();
     this.node = node;
@@ -72,7 +72,7 @@ export class OwnLoad implements Mechanism {
     );
   }
 
-  /** `undefined` where nobody measures it. */
+  /** Returns `undefined` if the load is not measured. */
   answer({ spanSeconds, spanCount }: LoadQuestion): LoadAnswer | undefined {
     const { load, disk, memory } = this.ports;
     if (load === undefined) return undefined;
@@ -82,7 +82,7 @@ export class OwnLoad implements Mechanism {
     return {
       spans: this.history.spans(spanSeconds * SLOT_MS, spanCount),
       bytes,
-      // What other programs have on the disk is no reason for more nodes.
+      // Disk space used by other programs is no reason for more nodes.
       diskBytes: bytes + disk.space().freeBytes,
       memoryBytes: memory?.limitBytes ?? 0,
       hints: hints.targets().reduce((sum, target) => sum + hints.heldFor(target).count, 0),
@@ -112,7 +112,7 @@ export class OwnLoad implements Mechanism {
     this.layoutVersion = view.layout.version;
   }
 
-  /** Of clients, in all. */
+  /** The total number of client requests. */
   private answeredRequests(): number {
     let requests = 0;
     for (const { name, entries } of this.metrics.list())

@@ -1,19 +1,19 @@
 /**
- * What each node of a cluster should weigh, by what its machine has: a node with twice the disk and twice the memory
- * takes twice the data. The scarcer of the two counts.
+ * Suggests each node's weight from its machine's capacity: a node with twice the disk space and twice the memory takes
+ * twice the data. The scarcer of the two counts.
  *
- * Weights say something together only. They are as small as can be, so that on equal machines all are 1, as that of a
- * node which joins.
+ * Weights are only relative. They are as small as possible, so on equal machines all are 1, like that of a joining
+ * node.
  */
 
-/** What a node can have at most. */
+/** A node's resources. */
 export interface Capacity {
   readonly diskBytes: number;
   readonly memoryBytes: number;
 }
 
 const WEIGHT_MAX = 1000;
-/** Of the node in the middle: finer steps would move data for a few gigabytes. */
+/** The weight of the median node. Finer steps would rebalance for a few gigabytes. */
 const MEDIAN = 10;
 
 /** In the order of `nodes`. */

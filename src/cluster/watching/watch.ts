@@ -1,15 +1,15 @@
 /**
- * What one client is told of a bucket: an endless iteration, which reads as fast as the client does.
+ * One client's watch of a bucket: an endless iteration that advances at the client's pace.
  *
- *   every node is asked what has changed -> the keys wait, each once -> a QUORUM read of each -> told, unless the
+ *   poll every node for changes -> queue each key once -> QUORUM read of each -> deliver, unless the
  *   client knows that state already
  *
- * - A change is told at least once, as soon as such a read shows it, also where the client goes on at another node.
- * - A client is never told an older state of a key after a newer one. Between keys there is no order, and changes in
- *   quick succession are told as one.
- * - A marker comes behind everything that it covers. It stands still before a key that cannot be read.
- * - Who reads slowly has the nodes asked less: no more than `WAITING_MAX` keys wait. Who is `gc-delay` behind has to
- *   begin anew.
+ * - A change is delivered at least once, as soon as such a read shows it, even if the client resumes on another node.
+ * - A client never gets an older state of a key after a newer one. There is no order between keys, and changes in quick
+ *   succession are coalesced.
+ * - A marker follows all events that it covers. It does not advance past an unreadable key.
+ * - A slow client causes backpressure: at most `WAITING_MAX` keys are queued. A client that is `gc-delay` behind has to
+ *   start over.
  */
 import { bucketPrefix } from "../../ring/partition.ts";
 import { concatBytes } from "../../base/bytes.ts";
@@ -28,15 +28,15 @@ import { ToldStates } from "./told-states.ts";
 import type { ChangedName, WatchedNodes, WatchedState } from "./watched-nodes.ts";
 
 const WAITING_MAX = 10_000;
-/** Read at once; with values one by one, for each may be large. */
+/** Concurrent reads. With values, keys are read one at a time, because each may be large. */
 const READS_MAX = 16;
-/** How long a question waits for a change. It says how far the node has come, too. */
+/** How long a poll waits for a change. Its response also reports the node's position. */
 const QUESTION_WAIT_MS = 2000;
-/** Between an answer and the next question: what changes meanwhile is told in one, and others have their turn. */
+/** The pause between two polls, which batches changes and lets other work run. */
 const GATHER_MS = 2;
 const MARKER_EVERY_MS = 1000;
 const RETRY_MS = 500;
-/** Of which keys the client is known to know the last state. */
+/** The number of keys whose last delivered state is remembered. */
 const KNOWN_MAX = 1000;
 const LIST_KEYS = 1000;
 
@@ -50,9 +50,9 @@ export class Watch implements WatchEvents {
   readonly #prefix: Uint8Array;
   readonly #followers = new Map<NodeId, FeedFollower>();
   readonly #waiting = new Map<string, NamedKey>();
-  /** Of those that could not be read, and wait for their next turn. */
+  /** Keys that could not be read and wait for a retry. */
   #unreadCount = 0;
-  /** ETags that the client was told last. */
+  /** The ETags last delivered to the client. */
   readonly #known = new Map<string, string>();
   readonly #told = new ToldStates();
   #failure: HutchError | undefined;
@@ -60,7 +60,7 @@ export class Watch implements WatchEvents {
   #news = Promise.withResolvers<void>();
   readonly #events: Events;
 
-  /** @param all those that are open: it is among them until it ends */
+  /** @param all the set of open watches, which includes this one until it ends */
   constructor(all: Set<Watch>, nodes: WatchedNodes, bucket: Bucket, request: WatchRequest) {
     this.#all = all;
     this.#nodes = nodes;
@@ -71,7 +71,7 @@ export class Watch implements WatchEvents {
     all.add(this);
   }
 
-  /** Settles when every node has answered, or is known to be away. Throws where one cannot be asked at all. */
+  /** Resolves when every node has responded or is known to be down. Throws if a node does not support watches. */
   async open(since: Marker | undefined): Promise<void> {
     const { view } = this.#nodes.node;
     for (const node of view.planned.keys()) this.#follow(node, since?.of(node));
@@ -86,7 +86,7 @@ export class Watch implements WatchEvents {
     return this.#followers.values().every((one) => one.isAway || one.hasAnswered);
   }
 
-  /** Nobody is asked any more, however far the iteration has come, and it ends. */
+  /** Stops polling and ends the iteration, wherever it is. */
   close(): void {
     this.#isClosed = true;
     this.#all.delete(this);
@@ -106,7 +106,7 @@ export class Watch implements WatchEvents {
     return this.#events.return();
   }
 
-  /** As it is by now: its properties may be set while it is watched. Throws `unavailable`. */
+  /** The current bucket, whose properties may change during the watch. Throws `unavailable`. */
   get #bucket(): Bucket {
     return this.#nodes.node.bucket(this.#name);
   }
@@ -150,7 +150,7 @@ export class Watch implements WatchEvents {
     while (!this.#isClosed && this.#followers.size > 0) {
       if (this.#failure !== undefined) throw this.#failure;
       if (clock.monoMs() >= markedMs + MARKER_EVERY_MS) {
-        // It has become one, and nobody names its keys any more: who asks again is told so.
+        // The bucket has become a cache, whose keys are not reported. A client that reconnects gets the error.
         if (!this.#bucket.kind.isListable) return;
         markedMs = clock.monoMs();
         this.#meet();
@@ -170,15 +170,15 @@ export class Watch implements WatchEvents {
     return this.#followers.values().every(({ isLive, isAway }) => isLive || isAway);
   }
 
-  /** Some of the keys that wait. */
+  /** Reads and delivers some of the queued keys. */
   async *#next(): Events {
     const count = this.#request.withValues ? 1 : READS_MAX;
     const named: [string, NamedKey][] = [];
     for (const [text, one] of this.#waiting) {
       if (named.length === count) break;
-      // One that is named again from now on is read again: this read may not show that.
+      // A key that is reported again from now on is read again, because this read may miss that change.
       this.#waiting.delete(text);
-      // Other owners have named the same change while it was read.
+      // Other replicas have reported the same change while it was being read.
       if (this.#known.get(text) === one.etag) one.told();
       else named.push([text, one]);
     }
@@ -197,7 +197,7 @@ export class Watch implements WatchEvents {
       else one.told();
   }
 
-  /** `undefined` where it cannot be read now. */
+  /** Returns `undefined` if the key cannot be read now. */
   async #read(key: Uint8Array): Promise<WatchedState | undefined> {
     try {
       return await this.#nodes.read(this.#bucket, key, this.#request.withValues);
@@ -224,7 +224,7 @@ export class Watch implements WatchEvents {
     if (this.#known.size > KNOWN_MAX) this.#known.delete(this.#known.keys().next().value!);
   }
 
-  /** Nodes that have joined meanwhile are followed, those that left are not. */
+  /** Starts following the nodes that have joined, and stops following those that have left. */
   #meet(): void {
     const { view } = this.#nodes.node;
     const { ms } = this.#marker();
@@ -242,7 +242,7 @@ export class Watch implements WatchEvents {
     return new Marker(ms, new Map(behind.map(({ node, toldMs }) => [node, toldMs])));
   }
 
-  /** @param sinceMs left out: from now on */
+  /** @param sinceMs if omitted, from now on */
   #follow(node: NodeId, sinceMs?: number): void {
     const { nowMs, oldestMs } = this.#nodes;
     const { driftMaxMs } = this.#nodes.node.config;
@@ -271,7 +271,9 @@ export class Watch implements WatchEvents {
     }
   }
 
-  /** Ends with the watch where the client has fallen too far behind: asking again it is told so. */
+  /**
+   * Waits for the client, and closes the watch if it has fallen too far behind. It gets the error when it reconnects.
+   */
   async #untilRead(follower: FeedFollower): Promise<void> {
     while (this.#isFull && !this.#isClosed) await this.#nodes.node.clock.sleep(RETRY_MS);
     if (follower.isTooOld(this.#nodes.oldestMs)) this.close();
@@ -289,7 +291,7 @@ export class Watch implements WatchEvents {
     waiting.add(etag, from, answer);
   }
 
-  /** The client was told this state, or that and a newer one. */
+  /** Has this state been delivered to the client, possibly followed by a newer one? */
   #isKnown({ text, etag, state }: ChangedName): boolean {
     if (this.#known.get(text) !== etag) return this.#told.has(state);
     this.#told.add(state);

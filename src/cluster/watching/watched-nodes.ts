@@ -1,8 +1,8 @@
 /**
- * All nodes, as a watch sees them: what has changed there, and what a key is now.
+ * The cluster as a watch sees it: the changes on each node, and the current state of a key.
  *
- * Watchers of one prefix that have come equally far ask the same question. It is asked once, so that a hundred of them
- * cost other nodes what one does.
+ * Watchers of one prefix at the same position send the same request. It is sent once, so a hundred watchers cost other
+ * nodes as much as one.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -25,16 +25,16 @@ import { type StateName, stateName } from "./told-states.ts";
 
 const BUCKET_END = 0;
 
-/** A key that has changed, made ready once for all who hear of it. */
+/** A changed key, prepared once for all watchers. */
 export interface ChangedName {
   readonly key: Uint8Array;
   readonly text: string;
-  /** Of the state that the node holds. */
+  /** The ETag of the state that the node holds. */
   readonly etag: string;
   readonly state: StateName;
 }
 
-/** What a node has told. */
+/** A node's response. */
 export interface Told extends Pick<Changes, "reached" | "after"> {
   readonly keys: readonly ChangedName[];
 }
@@ -42,11 +42,11 @@ export interface Told extends Pick<Changes, "reached" | "after"> {
 /** A key as a read shows it. */
 export interface WatchedState {
   readonly etag: string;
-  /** Left out where there is no value. */
+  /** Undefined if the key has no value. */
   readonly listed: ListedKey | undefined;
 }
 
-/** Reads as clients do. */
+/** The read path of clients. */
 export interface KeyReads {
   read(place: KeyPlace, request: ReadRequest): ReadResult | Promise<ReadResult>;
 }
@@ -57,7 +57,7 @@ export class WatchedNodes {
   readonly #reads: KeyReads;
   readonly listing: Listing;
   readonly #nextReads = new Map<string, Promise<WatchedState>>();
-  /** Questions under way. */
+  /** Requests in flight. */
   readonly #asked = new Map<string, Promise<Told | undefined>>();
 
   constructor(node: LocalNode, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
@@ -71,12 +71,14 @@ export class WatchedNodes {
     return this.#feed.clock.nowMs();
   }
 
-  /** Before it deletions may be forgotten. */
+  /** Tombstones older than this may be garbage-collected. */
   get oldestMs(): number {
     return this.nowMs - this.node.config.gcDelayMs;
   }
 
-  /** One read serves all that ask before it begins: all watchers of a key hear of a change in the same turn. */
+  /**
+   * All callers that arrive before the read starts share it. All watchers of a key learn of a change in the same turn.
+   */
   read(bucket: Bucket, key: Uint8Array, withValues: boolean): Promise<WatchedState> {
     const name = `${bucket.name}/${key.toHex()}/${withValues}`;
     return this.#nextReads.getOrInsertComputed(name, () =>
@@ -100,7 +102,7 @@ export class WatchedNodes {
     return { etag: read.etag, listed: listedKey(key, read, withValues ? copyOf(read) : undefined) };
   }
 
-  /** `undefined` where the node does not answer now. Throws `not-implemented`. */
+  /** Returns `undefined` if the node does not respond now. Throws `not-implemented`. */
   ask(node: NodeId, question: ChangesQuestion): Promise<Told | undefined> {
     const body = CHANGES_QUESTION.encode(question);
     const name = `${node} ${body.toHex()}`;
@@ -153,11 +155,11 @@ export class WatchedNodes {
   }
 }
 
-/** Values are views on the store, and are told later. */
+/** Copies the values, because they are views on the store and are delivered later. */
 function copyOf(read: ReadResult): KeyState {
   const { isTombstone, context, etag, conflictMode, conflictDropped } = read;
   const siblings = read.siblings.map((sibling) => {
-    const { dot } = sibling; // made when it is asked for
+    const { dot } = sibling; // a getter, which the spread would drop
     return { ...sibling, dot, value: sibling.value.slice() };
   });
   return { siblings, isTombstone, context, etag, conflictMode, conflictDropped };

@@ -1,4 +1,4 @@
-/** All that are told of changes by this node: opens their watches, and ends them with the node. */
+/** The watches of this node: opens them, and closes them at shutdown. */
 import { HutchError } from "../../base/errors.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { WatchEvents, WatchRequest } from "../../quorum/operation.ts";
@@ -13,7 +13,7 @@ import { type KeyReads, WatchedNodes } from "./watched-nodes.ts";
 export class Watching {
   readonly #feed: ChangeFeed;
   readonly #nodes: WatchedNodes;
-  /** The REST face bounds them. */
+  /** The REST API bounds their number. */
   readonly #watches = new Set<Watch>();
 
   constructor(node: LocalNode, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
@@ -21,7 +21,7 @@ export class Watching {
     this.#nodes = new WatchedNodes(node, feed, reads, listing);
   }
 
-  /** Throws `bad-request`, `too-old`, and `not-implemented` while a node runs an older program. */
+  /** Throws `bad-request`, `too-old`, and `not-implemented` while a node runs an older version. */
   async open(bucket: Bucket, request: WatchRequest): Promise<WatchEvents> {
     const { since } = request;
     const marker = since === "" || since === "0" ? undefined : this.#markerOf(since);
@@ -48,7 +48,7 @@ export class Watching {
     );
   }
 
-  /** Ends all watches: clients go on at another node. */
+  /** Closes all watches. Their clients resume on another node. */
   stop(): void {
     this.#feed.stop();
     for (const watch of this.#watches) watch.close();
