@@ -24,13 +24,26 @@ import { CONNECTIONS, type Setting } from "./depth/depth-node.ts";
 import { measureHeapPerKey } from "./depth/heap.ts";
 import { KVROCKS, KVROCKS_ADVICE, Kvrocks } from "./depth/kvrocks.ts";
 import { ControlGroups, type Limit, MIB, READ_BYTES_PER_SECOND } from "./depth/limits.ts";
+import { TABLES_OF_3_TB, measureManyTables } from "./depth/many-tables.ts";
 import { SESSION_COUNT, VALUE_BYTES } from "./depth/records.ts";
 import { THIS_CHECKOUT } from "./depth/storage-code.ts";
+import { modelWriteAmplification } from "./depth/write-model.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
 import { inMs, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { compareVersions } from "./support/two-versions.ts";
 
-const ROWS = ["cold", "heap", "crash", "collect", "repair", "expiry", "fill", "warm"] as const;
+const ROWS = [
+  "cold",
+  "heap",
+  "crash",
+  "collect",
+  "repair",
+  "expiry",
+  "fill",
+  "model",
+  "flush",
+  "warm",
+] as const;
 type RowName = (typeof ROWS)[number];
 type Line = readonly [what: string, figure: string, goal?: string];
 
@@ -199,6 +212,24 @@ for (const gb of sizes) {
   if (LIVE_ROWS.some((name) => wanted.includes(name))) await measureLiveStore(`${gb} GB`, keyCount);
   await measure("expiry", `${gb} GB`, () => expiryLines(gb, keyCount));
 }
+await measure("model", "any size", async () => {
+  const { overall, atSize } = modelWriteAmplification(1e12);
+  const what = "bytes written for one, by this version's model";
+  return [
+    [`${what} up to 1 TB`, overall.toFixed(1), "20"],
+    [`${what} at 1 TB`, atSize.toFixed(1), "20"],
+  ];
+});
+await measure("flush", "any size", async () => {
+  const { flushRatio } = await measureManyTables();
+  return [
+    [
+      `this version's flush with ${perSecond(TABLES_OF_3_TB)} tables, in times few`,
+      flushRatio.toFixed(2),
+      "2",
+    ],
+  ];
+});
 await measure("warm", "any size", warmLines);
 
 const columns = [...new Set([...table.values()].flatMap(Object.keys))];
