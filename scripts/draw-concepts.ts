@@ -271,10 +271,9 @@ function merkle(): Svg {
 
 /** What a write goes through on one node, with the default sizes. */
 function lsm(): Svg {
-  const [memtableBytes, level0Trigger, levelBaseBytes] = [
+  const [memtableBytes, level0Trigger] = [
     KNOBS.memtableBytes.default,
     KNOBS.level0Trigger.default,
-    KNOBS.levelBaseBytes.default,
   ];
   const mib = (bytes: number): string =>
     bytes >= 2 ** 30 ? `${Math.round((bytes / 2 ** 30) * 10) / 10} GiB` : `${bytes / 2 ** 20} MiB`;
@@ -299,12 +298,12 @@ function lsm(): Svg {
       size: `${level0Trigger} SSTables, then compacted`,
       colour: "b",
     },
-    { count: 6, width: 60, size: mib(levelBaseBytes), colour: "c" },
-    { count: 9, width: 40, size: mib(levelBaseBytes * 10), colour: "e" },
+    { count: 6, width: 60, size: "a fifth of the next", colour: "c" },
+    { count: 9, width: 40, size: "most of the data", colour: "e" },
   ];
   for (const [level, { count, width, size, colour }] of rows.entries()) {
     const y = 170 + level * 54;
-    svg.text(20, y + 18, `level ${level}`, "small bold");
+    svg.text(20, y + 18, `level ${[0, 5, 6][level]}`, "small bold");
     for (let table = 0; table < count; table++)
       svg.box(90 + table * (width + 6), y, width, 26, colour, 4);
     svg.text(96 + count * (width + 6), y + 18, size, "small quiet");

@@ -11,6 +11,8 @@ import { type Damage, WriteBatch, lostRangeOf } from "../../src/storage/store.ts
 import type { Snapshot, StoreOptions } from "../../src/storage/store.ts";
 import { type OpenStore, SMALL_OPTIONS, type World, openStore } from "../support/open-store.ts";
 import { StillClock } from "../support/still-clock.ts";
+import { bloomOffset } from "../../src/storage/table/footer.ts";
+import { TableFile } from "../../src/storage/table/table-file.ts";
 import { damageOf } from "../support/disk-damage.ts";
 
 const OPTIONS: StoreOptions = {
@@ -270,8 +272,9 @@ test("damage to the bloom filter alone is told, and nothing is lost", async () =
   await opened.close();
   const next = disk.kill();
   const table = next.list("").find((name) => parseFileName(name)?.kind === "table")!;
-  // Bloom filter, properties and footer end the file: 64 bytes of footer, about 90 of properties before it.
-  damageOf(next).flipBit(table, 8 * (next.sizeOf(table) - 64 - 120));
+  const file = TableFile.openPath(next, table, -1);
+  file.close();
+  damageOf(next).flipBit(table, 8 * bloomOffset(file.footer));
   opened = await openStore(worldOn(next), OPTIONS);
   expect(opened.store.lostRanges).toEqual([]);
   expect(readAll(opened)).toEqual(Array.from({ length: COUNT }, (_, i) => `new ${i}`));

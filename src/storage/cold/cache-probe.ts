@@ -32,6 +32,11 @@ export class CacheProbe {
     return this.#misses.length > 0;
   }
 
+  /** How far a miss reads ahead at present. */
+  get aheadBytes(): number {
+    return this.#aheadBytes;
+  }
+
   /** Starts the read where the answer is no. */
   readonly isCached = (file: DiskFile, offset: number, length: number): boolean => {
     if (!this.isOn) return true;

@@ -21,6 +21,8 @@ import {
 } from "../iterators/entry-iterator.ts";
 import { BlockSelector } from "./block-selector.ts";
 import type { Selection } from "./block-summary.ts";
+import { RUN_BLOCKS } from "./run-directory.ts";
+import { runOf } from "./sparse-index.ts";
 import { DecodedBlock } from "./decoded-block.ts";
 import { valueEndIn, valueStartIn } from "./block-stub.ts";
 import type { Table } from "./table.ts";
@@ -33,6 +35,8 @@ export class TableIterator extends EntryIterator {
   private readonly selector: BlockSelector | undefined;
   private readonly cursor = new BlockCursor();
   private readonly decoded = new DecodedBlock();
+  /** A run whose blocks were all in the page cache when the iterator entered it, or -1. */
+  private cachedRun = -1;
   private blockIndex = -1;
   private blockBytes: Uint8Array = EMPTY_BYTES;
   private blockStart = 0;
@@ -85,7 +89,19 @@ export class TableIterator extends EntryIterator {
   }
 
   private isBlockCold(index: number): boolean {
-    return this.probe?.isOn === true && !this.table.isBlockCached(index, this.probe.isCached);
+    const { probe, table } = this;
+    const run = runOf(index);
+    if (probe?.isOn !== true || run === this.cachedRun) return false;
+    const { runs } = table.index.directory;
+    const offset = runs.blockOffset(run);
+    const length = runs.blockEnd(run) - offset;
+    if (index % RUN_BLOCKS !== 0 || length > probe.aheadBytes)
+      return !table.isBlockCached(index, probe.isCached);
+    // A long scan asks once for each run: two system calls for each block took most of its time.
+    if (!table.isRunCached(run, probe.isCached)) return true;
+    if (!table.isRangeCached({ offset, length }, probe.isCached)) return true;
+    this.cachedRun = run;
+    return false;
   }
 
   private loadWholeBlock(): Uint8Array {
