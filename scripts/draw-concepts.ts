@@ -271,10 +271,7 @@ function merkle(): Svg {
 
 /** What a write goes through on one node, with the default sizes. */
 function lsm(): Svg {
-  const [memtableBytes, level0Trigger] = [
-    KNOBS.memtableBytes.default,
-    KNOBS.level0Trigger.default,
-  ];
+  const [memtableBytes, level0Trigger] = [KNOBS.memtableBytes.default, KNOBS.level0Trigger.default];
   const mib = (bytes: number): string =>
     bytes >= 2 ** 30 ? `${Math.round((bytes / 2 ** 30) * 10) / 10} GiB` : `${bytes / 2 ** 20} MiB`;
   const svg = new Svg(

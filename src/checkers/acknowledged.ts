@@ -1,17 +1,16 @@
 /**
- * What acknowledgements are worth (S1): as many disks know of a write as its answer has counted, from the answer on.
+ * Checks durability (S1): from its response on, a write is on as many disks as the response has counted.
  *
- * `X-Acks: ok=3` says that three nodes have the write on disk, as a copy or as a hint for somebody. A node that dies
- * and comes back, a hint that is handed on, a partition that goes to other owners: the number never falls, except by as
- * many disks as were lost. So the disks are looked at while a run is under way, above all right after a node has come
- * back. At its end repair has made good whatever went wrong, and nobody can tell any more.
+ * `X-Acks: ok=3` says that three nodes have the write on disk, as a replica or as a hint. That number never falls
+ * through a restart, a hinted handoff or rebalancing, only by the number of lost disks. So the disks are inspected
+ * during a run, above all right after a node restarts. At the end, repair has hidden any violation.
  *
- * A disk knows of a write where it covers its dot: what has replaced the write there has replaced it everywhere. Nobody
- * is blamed for
+ * A disk has a write if it covers its dot, because a version that replaced the write there replaces it everywhere.
+ * These cases are not violations:
  *
- *   a node that is down        what it knows is not known; it is taken to know everything
- *   a hint for one that left   it goes to the owners, and is forgotten when a majority of them has it
- *   what was collected         the amnesty says so
+ *   a node that is down        its disk cannot be inspected, and is assumed to have everything
+ *   a hint for one that left   it goes to the replicas, and is dropped when a majority of them has it
+ *   garbage-collected data     as decided by the amnesty
  */
 import type { Amnesty } from "./amnesty.ts";
 import {
@@ -24,10 +23,10 @@ import {
   quorumOf,
 } from "./history.ts";
 
-/** What the disks of a cluster know at one moment. */
+/** The contents of a cluster's disks at one moment. */
 export interface Holdings {
   readonly atMs: number;
-  /** By name of those that are up: by place, what they know. */
+  /** The versions on each running node, by node name and key. */
   readonly known: ReadonlyMap<string, ReadonlyMap<string, Seen>>;
   /** Nodes of the cluster that could not be asked. */
   readonly downCount: number;
@@ -37,9 +36,9 @@ export interface AcknowledgedOptions {
   /** In order of time. */
   readonly looks: readonly Holdings[];
   readonly amnesty?: Amnesty;
-  /** When a disk was lost, wiped, damaged or put back. */
+  /** The times at which a disk was lost, wiped, corrupted or rolled back. */
   readonly lossesMs?: readonly number[];
-  /** While nodes were going out of the ring. */
+  /** The periods in which nodes were leaving the layout. */
   readonly departures?: readonly Departure[];
 }
 
@@ -49,7 +48,7 @@ export interface Departure {
   readonly untilMs: number;
 }
 
-/** The first look at which a write has too few copies, for each write that ever has. */
+/** For each write that ever has too few replicas, reports the first snapshot that shows it. */
 export function checkAcknowledged(history: History, options: AcknowledgedOptions): Violation[] {
   return [...history.byKey()].flatMap(([place, operations]) => {
     const writes = operations.filter(isWrite);
@@ -85,7 +84,7 @@ function countedOf(
   return isRerouted ? Math.max(primary, Math.min(ok, quorumOf(bucket))) : ok;
 }
 
-/** @param place of the write; this is asked of every write and every look */
+/** @param place the write's key, precomputed because this runs for every write and every snapshot */
 function holdersOf({ dot }: Operation, place: string, { known }: Holdings): string[] {
   const holders: string[] = [];
   for (const [name, places] of known) {

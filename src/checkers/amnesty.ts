@@ -1,12 +1,12 @@
 /**
- * What a cluster may forget. Two things are no losses:
+ * The data that a cluster may legitimately lose. Two cases are not violations:
  *
- *   collected   a state of which every value was dead for longer than gc-delay is dropped by all its owners, with the
+ *   collected   a state of which every value was dead for longer than gc-delay is dropped by all replicas, with the
  *               dots in it
- *   burnt       disks were lost on purpose, and with them what no other disk knew of: what had fewer acknowledgements
- *               than disks were lost (S1)
+ *   burnt       disks were destroyed on purpose, and with them the writes on no other disk: those with fewer
+ *               acknowledgements than lost disks (S1)
  *
- * A read that knows a dot no more is blamed only where neither excuses it.
+ * A read that lacks a dot is a violation only if neither case applies.
  */
 import {
   type History,
@@ -18,12 +18,12 @@ import {
   placeOf,
 } from "./history.ts";
 
-/** A disk that was lost, wiped, damaged or put back to an earlier state. */
+/** A disk that was lost, wiped, corrupted or rolled back. */
 export interface DiskLoss {
   readonly atMs: number;
-  /** What the other disks knew of each key at that moment. */
+  /** The versions of each key on the other disks at that moment. */
   readonly known: ReadonlyMap<string, Seen>;
-  /** The node cannot tell that anything is gone, and answers as if nothing were. */
+  /** The node cannot detect the loss, and responds as if there were none. */
   readonly isSilent?: boolean;
 }
 
@@ -45,14 +45,14 @@ export class Amnesty {
     this.byKey = history.byKey();
   }
 
-  /** May nobody know of `dot` any more at `atMs`? */
+  /** May `dot` be unknown to all nodes at `atMs`? */
   covers(place: string, dot: string, atMs: number): boolean {
     return this.isBurnt(place, dot, atMs) || this.mayBeCollected(place, dot, atMs);
   }
 
   /**
-   * Did a disk lose, without anybody's notice, what it had acknowledged since then? A quorum that it was of is none
-   * until copies are equal again.
+   * Did a disk silently lose acknowledged writes in this period? Quorums that included it are invalid until the
+   * replicas converge.
    */
   breaksQuorums(sinceMs: number, untilMs: number): boolean {
     return this.options.losses.some(
@@ -60,7 +60,7 @@ export class Amnesty {
     );
   }
 
-  /** Was it on lost disks only? */
+  /** Was the dot only on lost disks? */
   private isBurnt(place: string, dot: string, byMs: number): boolean {
     const givenOutMs = this.timeOf(dot);
     return this.options.losses.some(
@@ -69,8 +69,8 @@ export class Amnesty {
   }
 
   /**
-   * Acknowledged writes of which so many disks were lost as had acknowledged them, and no other disk knew: from now on
-   * nobody knows whether they are.
+   * Marks an acknowledged write as indeterminate if as many disks were lost as had acknowledged it, and no other disk
+   * had it.
    */
   forgive(history: History): number {
     let count = 0;
@@ -95,7 +95,7 @@ export class Amnesty {
     return operations.some((operation) => isDeadBy(operation, diedByMs, clockErrorMs));
   }
 
-  /** When the dot was given out at the earliest. */
+  /** The earliest time at which the dot can have been assigned. */
   private timeOf(dot: string): number {
     return this.options.timeOfCounter(parseDot(dot).counter) - this.options.clockErrorMs;
   }
@@ -105,7 +105,7 @@ function knows(seen: Seen | undefined, dot: string): boolean {
   return seen !== undefined && covers(seen, dot);
 }
 
-/** A deletion, or a value that has expired: something that makes a state wholly dead. */
+/** Is the operation a delete or an expired value, which can make a whole state dead? */
 export function isDeadBy(
   { kind, outcome, startMs, ttlMs }: Operation,
   byMs: number,

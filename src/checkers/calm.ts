@@ -1,10 +1,10 @@
 /**
- * The cluster after everything has healed, and what every operation was promised about time: L1, L3, L4, L5, S7.
+ * Checks the cluster after all faults have healed, and the time limits of operations: L1, L3, L4, L5, S7.
  *
- *   L1  all owners of a key hold equal bytes        L3  all nodes know the same ring        L4  nobody keeps a hint
- *   L5  every operation was answered within its timeout and a bound, unless its node died, stood still or was cut off
- *       from time itself
- *   S7  hints for one node stay within their bytes
+ *   L1  all replicas of a key hold equal bytes      L3  all nodes have the same layout      L4  no hints remain
+ *   L5  every operation got a response within its timeout plus a bound, unless its node crashed, was paused or was
+ *       suspended
+ *   S7  hints for one node stay within their byte limit
  */
 import { type History, type Violation, placeOf } from "./history.ts";
 
@@ -15,7 +15,7 @@ export interface HeldHints {
   readonly bytes: number;
 }
 
-/** The answer of `?explain=1`, what of it is judged. */
+/** The checked part of the response to `?explain=1`. */
 export interface Explanation {
   readonly partition: number;
   readonly owners: readonly ExplainedReplica[];
@@ -48,7 +48,7 @@ export function checkEqualOwners(
   return violations;
 }
 
-/** @param rings the answer of `/v1/cluster/ring` of each node, by name, without the states of partitions */
+/** @param rings the response to `/v1/cluster/ring` of each node, by name, without the states of partitions */
 export function checkOneRing(rings: ReadonlyMap<string, string>): Violation[] {
   const [first] = rings.values();
   return [...rings]
@@ -80,7 +80,7 @@ export function checkHintBytes(
     }));
 }
 
-/** With other copies about, nobody is told of damage. @param isExcused were other copies out of reach then? */
+/** No client sees corruption while other replicas exist. @param isExcused were the other replicas unreachable then? */
 export function checkDamage(
   { operations }: History,
   isExcused: (startMs: number, endMs: number) => boolean,
@@ -103,7 +103,7 @@ export interface Waited {
   readonly startMs: number;
   readonly forMs: number;
   readonly timeoutMs: number;
-  /** It was paused or died meanwhile. */
+  /** The node was paused or crashed meanwhile. */
   readonly isExcused: boolean;
 }
 

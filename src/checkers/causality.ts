@@ -1,21 +1,21 @@
 /**
- * Causal order, from what depends on what, without any clock. The graph of a history:
+ * Checks causal order from dependencies alone, without any clock. The graph of a history:
  *
  *   client    an operation -> the next one of its client
  *   reads     a write -> every read that shows its value, or covers its dot
  *   context   a write -> every write whose request's context covers its dot; for `causal order`, by a single dot only
- *             where its answer covers that too
+ *             if its response covers that too
  *
  *   causal cycle   something depends on itself: a value was read, or a context held it, before it was written
- *   causal history a read that knows of a write knows of all that the write has replaced: histories have no holes but
- *     those that a writer was told of
+ *   causal history a read that covers a write also covers all versions that the write replaced: histories have no holes
+ *     except those that were reported to a writer
  *   causal order   a read shows a version that a write has replaced on which the read depends, over any number of
  *                  steps, although its own context does not know of that write: the hidden overwritten dependency. (One
  *                  that its context knows of is S3.)
  *
- * The last is promised per key, and from session to session only by what reads show and contexts carry; so it follows
- * these edges between operations of one key, and the order of a session instead of that of a client. In lww nothing
- * replaces anything: the greatest timestamp stays, whatever its writer has seen.
+ * The last is guaranteed per key, and across sessions only through values read and contexts. So it follows these edges
+ * between operations on one key, with session order instead of client order. Under last write wins nothing is replaced
+ * causally: the greatest timestamp stays, whatever its writer has seen.
  */
 import type { Amnesty } from "./amnesty.ts";
 import {
@@ -51,11 +51,11 @@ export function checkCausality(history: History, amnesty?: Amnesty): Violation[]
 }
 
 const clientOf = ({ client }: Operation): string => client;
-/** What was refused has taught its session nothing, whatever context it carried. */
+/** A refused operation adds nothing to its session, whatever context it carried. */
 const isAnswered = ({ outcome }: Operation): boolean => outcome === "ok";
 const sessionOf = ({ session }: Operation): string => session;
 
-/** What contexts and shown values tell, among the operations of one key. */
+/** The dependencies through contexts and values read, among the operations on one key. */
 function dataCauses(operations: readonly Operation[]): Map<Operation, Operation[]> {
   const writes = operations.filter((own) => isWrite(own) && own.outcome !== "fail");
   return new Map(
@@ -72,13 +72,13 @@ function dependsOn(operation: Operation, write: Operation): boolean {
     return given !== undefined && write.dot !== "" && covers(given, write.dot);
   if (outcome !== "ok") return false;
   if (write.dot !== "" && covers(seen, write.dot)) return true;
-  // Its value under another dot is a twin of it, minted before and by somebody else, who knew less.
+  // The same value under another dot is a duplicate, assigned earlier by another coordinator that had seen less.
   const isIt = ({ dot, value }: Version): boolean =>
     value === write.value && (dot === "" || write.dot === "" || dot === write.dot);
   return write.kind === "put" && versions.some(isIt);
 }
 
-/** Each operation of a session, or of a client, depends on the one before it that tells anything. */
+/** Each operation of a session or client depends on the previous one for which `tells` holds. */
 function orderOf(
   operations: readonly Operation[],
   groupOf: (operation: Operation) => string,
@@ -97,16 +97,16 @@ function orderOf(
 }
 
 /**
- * A session is promised that its reads are in order. Its writes try to be, but a minter that is cut off goes on without
- * what the session has seen.
+ * Only a session's reads are guaranteed to be in order. Its writes are ordered if possible, but a coordinator behind a
+ * network partition proceeds without the versions that the session has seen.
  */
 function readsOnly(causes: Causes): Causes {
   return new Map([...causes].filter(([{ kind }]) => kind === "get"));
 }
 
 /**
- * Without what contexts tell of single dots that the minter did not find: its write then knows nothing of them, and its
- * answer says so. Of a write without an answer nobody knows.
+ * Removes dependencies on single dots that the coordinator did not find: the write does not cover them, and its
+ * response says so. For a write without a response that is unknown.
  */
 function kept(data: Causes): Causes {
   const isKept = ({ given, outcome, seen }: Operation, { dot }: Operation): boolean => {
@@ -127,7 +127,7 @@ function joined(a: Causes, b: Causes): Causes {
   );
 }
 
-/** Takes away whatever depends on nothing that is left; what stays depends on itself, or on something that does. */
+/** Repeatedly removes the operations without remaining dependencies. The rest is on a cycle or depends on one. */
 function findCycle(operations: readonly Operation[], causes: Causes): Violation[] {
   const { rest } = inOrder(operations, causes);
   if (rest.size === 0) return [];
@@ -142,7 +142,7 @@ function findCycle(operations: readonly Operation[], causes: Causes): Violation[
   return [{ invariant: "causal cycle", message, key: placeOf(cycle[0]!) }];
 }
 
-/** Causes before what they cause; `rest` is what has no such order. */
+/** A topological sort. `rest` holds the operations that cannot be ordered. */
 function inOrder(
   operations: readonly Operation[],
   causes: Causes,
@@ -179,9 +179,9 @@ function checkHoles(operations: readonly Operation[], amnesty: Amnesty | undefin
 }
 
 /**
- * A minter that cannot find a single dot of a context takes over the vector of that context all the same, and the
- * answer says that the dot is not covered (docs/decisions/sealed-contexts.md). A read of what it has minted knows
- * of `write` by that vector, and not of the dot.
+ * A coordinator that cannot find a single dot of a context still adopts the context's version vector, and its response
+ * says that the dot is not covered (docs/decisions/sealed-contexts.md). A read of that new version covers `write`
+ * through the vector, but not the dot.
  */
 function isToldHole(
   read: Operation,
@@ -196,7 +196,7 @@ function isToldHole(
     carriers.some((carrier) => {
       const { given, seen, outcome } = carrier;
       if (given === undefined || !given.dots.has(dot) || !covers(given, write.dot)) return false;
-      // Nobody knows the dot of a write without an answer, nor what it was told.
+      // For a write without a response, neither its dot nor its context is known.
       if (outcome === "info" || hasUnheard(carrier)) return true;
       return covers(read.seen, carrier.dot) && !covers(seen, dot);
     }),
@@ -215,7 +215,7 @@ function checkHidden(
     if (read.kind !== "get" || read.outcome !== "ok") continue;
     for (const [i, write] of writes.entries()) {
       if (((pasts.get(read)! >> BigInt(i)) & 1n) === 0n || covers(read.seen, write.dot)) continue;
-      // A write that two nodes have minted has replaced its own twin, which is as good.
+      // A write that two nodes have coordinated has replaced its own duplicate, which is equivalent.
       const old = read.versions.find(
         ({ dot, value }) => value !== write.value && covers(replacedBy(write), dot),
       );
@@ -230,7 +230,7 @@ function checkHidden(
   return violations;
 }
 
-/** Of each operation all answered writes that it depends on over any number of steps, as bits. */
+/** For each operation, the acknowledged writes that it depends on transitively, as a bit set. */
 function pastsOf(operations: readonly Operation[], causes: Causes): Map<Operation, bigint> {
   const bits = new Map<Operation, bigint>();
   for (const own of operations)

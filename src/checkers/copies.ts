@@ -1,11 +1,11 @@
 /**
- * All that all nodes hold, after everything has healed, seen from inside.
+ * Checks the stored data of all nodes directly, after all faults have healed.
  *
- *   L1             the owners of a key hold equal bytes, or none of them holds it
- *   L2             every Merkle tree is ready, has the root that a full read gives, and owners of a partition have
+ *   L1             the replicas of a key hold equal bytes, or none of them holds it
+ *   L2             every Merkle tree is ready, has the root that a full read gives, and replicas of a partition have
  *                  equal roots
- *   L4             nobody holds what it does not own
- *   copies apart   a partition has as many distinct owners as there are nodes, up to n
+ *   L4             no node holds a key of which it is not a replica
+ *   copies apart   a partition has as many distinct replicas as there are nodes, up to n
  */
 import type { Violation } from "./history.ts";
 
@@ -14,7 +14,7 @@ export interface HeldRecord {
   /** `bucket/key` */
   readonly place: string;
   readonly partition: number;
-  /** Copies that its bucket wants. */
+  /** The replication factor of its bucket. */
   readonly n: number;
   /** Hexadecimal. */
   readonly bytes: string;
@@ -81,7 +81,7 @@ export function checkTrees(nodes: readonly NodeContents[], ownersOf: OwnersOf): 
   return violations;
 }
 
-/** @param counts the numbers of copies that buckets ask for */
+/** @param counts the replication factors in use */
 export function checkPreferenceLists(
   nodes: readonly NodeContents[],
   q: number,

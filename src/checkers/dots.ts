@@ -1,10 +1,10 @@
 /**
  * Dots and clocks: S5 and S6.
  *
- *   S5  a dot never stands for two values: in reads, in answers, in every message between nodes
- *   S6  the clock of a node never goes back: of two writes that it has minted one after the other, the second has the
- *       greater counter. A new incarnation may begin a little lower: its power went before the disk knew how far the
- *       clock had gone, and no key stamps a write below what it holds
+ *   S5  a dot never stands for two values: in reads, in responses, in every message between nodes
+ *   S6  the clock of a node never goes back: of two writes that it coordinated in sequence, the second has the
+ *       greater counter. A new incarnation may start a little lower if power was lost before the clock's ceiling was
+ *       durable; a write is still never stamped below the versions of its key
  */
 import type { Record } from "../causality/record.ts";
 import { dotText } from "../causality/actor.ts";
@@ -21,7 +21,7 @@ import {
 const DELETED = "(deleted)";
 const UTF8 = new TextDecoder();
 
-/** What each dot stands for, from all who have said so. */
+/** The value that each dot stands for, from all observations. */
 export class DotBook {
   readonly violations: Violation[] = [];
   private readonly meanings = new Map<string, string>();
@@ -37,12 +37,12 @@ export class DotBook {
     return this.meanings.get(dot);
   }
 
-  /** All dots that stand for it. */
+  /** All dots that stand for this value. */
   dotsOf(meaning: string): readonly string[] {
     return this.dots.get(meaning) ?? [];
   }
 
-  /** @param key for people; the same dot on two keys is a violation as well */
+  /** @param key for the message; the same dot on two keys is a violation as well */
   note(dot: string, meaning: string, key: string): void {
     const known = this.meanings.get(dot);
     if (known === undefined) this.learn(dot, meaning);
@@ -70,7 +70,7 @@ export class DotBook {
       }
   }
 
-  /** A value that expires is a deletion to those who read it later. */
+  /** An expired value looks like a tombstone to later readers. */
   private mayHaveExpired(dot: string): boolean {
     return this.expiring.has(this.meanings.get(dot) ?? "");
   }
@@ -85,9 +85,9 @@ export class DotBook {
 }
 
 /**
- * Names the dots of answered writes. The context of an answer covers the write's own dot and others; which of them it
- * is, the messages between nodes tell: the one that stands for the written value; of a deletion, or where no message
- * has told of the value, the newest that stands for nothing else.
+ * Determines the dots of acknowledged writes. A response's context covers the write's own dot and others, and the
+ * messages between nodes show which one stands for the written value. For a delete, or if no message had the value, it
+ * is the newest dot that stands for nothing else.
  */
 export function nameDots(history: History, book: DotBook): void {
   for (const write of history.operations) {
@@ -107,10 +107,10 @@ export function checkDots(history: History, book: DotBook = new DotBook()): Viol
   return book.violations;
 }
 
-/** S6 by what clients were told: real time orders writes whose intervals do not overlap. */
+/** Checks S6 from the clients' responses. Real time orders writes whose intervals do not overlap. */
 export function checkClocks(history: History): Violation[] {
   const minted = history.operations.filter(
-    // The answer of a retry is that of the first attempt: its dot is from then.
+    // A retry gets the response of the first attempt, with that attempt's dot.
     (own) => isWrite(own) && own.outcome === "ok" && own.attempts.length <= 1,
   );
   const byActor = Map.groupBy(minted, ({ dot }) => parseDot(dot).actor);

@@ -1,18 +1,17 @@
 /**
- * What clients did and what they were told: the history that the checkers read.
+ * The history that the checkers read: the clients' requests and responses.
  *
- * An operation is *ok* (answered), *fail* (surely not applied: 4xx, 503, nobody listened) or *info* (504, the node
- * died, no answer: it may have been applied, or may be later). One that was sent again under its `Idempotency-Key` is
- * one operation with several attempts.
+ * An operation is *ok* (acknowledged), *fail* (certainly not applied: 4xx, 503, connection refused) or *info* (504,
+ * node crash, no response: it may have been applied, or may be later). An operation that was retried under its
+ * `Idempotency-Key` is one operation with several attempts.
  *
- * Clients cannot look into a causal context, checkers do: the token's format is public in
- * `src/causality/context-token.ts`.
+ * A causal context is opaque to clients, but checkers decode it. Its format is in `src/causality/context-token.ts`.
  */
 import { ByteReader } from "../base/byte-reader.ts";
 import { fromBase64url } from "../base/bytes.ts";
 import { dotText, joinActor, readActor, readIncarnation, readNode } from "../causality/actor.ts";
 
-/** What a causal context covers. */
+/** The versions that a causal context covers. */
 export interface Seen {
   /** Of each actor, the greatest counter that the vector covers. */
   readonly vector: ReadonlyMap<string, number>;
@@ -27,7 +26,7 @@ export const NOTHING_SEEN: Seen = { vector: new Map(), dots: new Set(), hlc: 0 }
 /** One version that a read showed. */
 export interface Version {
   readonly dot: string;
-  /** `undefined` for a deletion. */
+  /** `undefined` for a tombstone. */
   readonly value: string | undefined;
 }
 
@@ -38,14 +37,14 @@ export interface BucketKind {
   readonly conflicts: "siblings" | "lww";
   readonly blindPut: "supersede" | "sibling";
   readonly strict: boolean;
-  /** Copies; 3 where it is left out. */
+  /** The replication factor; 3 if omitted. */
   readonly n?: number | undefined;
 }
 
-/** Copies of a bucket that says nothing else. */
+/** The default replication factor. */
 const COPIES = 3;
 
-/** Of the owners of a key. */
+/** A majority of a key's replicas. */
 export function quorumOf({ n = COPIES }: BucketKind): number {
   return (n >> 1) + 1;
 }
@@ -68,12 +67,12 @@ export interface Operation {
   readonly key: string;
   /** Text of `X-Consistency`, "" for the bucket's default. */
   readonly level: string;
-  /** Of a put, unique in the run. */
+  /** The value of a put, unique in the run. */
   readonly value: string;
   readonly isConditional: boolean;
   /** 0 for a value that does not expire. */
   readonly ttlMs: number;
-  /** What the request's context covered; `undefined` for none. */
+  /** The request's causal context; `undefined` for none. */
   readonly given: Seen | undefined;
   /** Which session it belongs to, "" for none. */
   readonly session: string;
@@ -81,22 +80,22 @@ export interface Operation {
   endMs: number;
   outcome: Outcome;
   readonly attempts: Attempt[];
-  // Of an answered one:
-  /** What the answer's context covers. */
+  // The following fields are set once there is a response.
+  /** The response's causal context. */
   seen: Seen;
   /** The dot of a write. */
   dot: string;
-  /** What a read showed; empty for 404. */
+  /** The versions that a read returned; empty for 404. */
   versions: readonly Version[];
   /** A 404 of a key that was deleted. */
   isTombstone: boolean;
-  /** Replicas that answered, and owners among them. */
+  /** The nodes that responded, and how many of them were replicas rather than fallback nodes. */
   ok: number;
   primary: number;
   isRepairIncomplete: boolean;
 }
 
-/** What an attempt without a word of its end has done nobody knows: a twin of the write, under another dot, perhaps. */
+/** An attempt without a definite outcome may have stored a duplicate of the write under another dot. */
 export function hasUnheard({ attempts }: Operation): boolean {
   return attempts.some(({ status }) => status === 504 || status === 0);
 }
@@ -144,7 +143,7 @@ export class History {
     return keys;
   }
 
-  /** Everything that happened to one key, for people. */
+  /** The history of one key, in readable form. */
   describe(key: string): string {
     return (this.byKey().get(key) ?? []).map(describeOperation).join("\n");
   }
@@ -167,10 +166,10 @@ interface Dot {
   readonly counter: number;
 }
 
-/** Of "", whose counter is above none and below none. */
+/** The dot of "". Its counter is neither above nor below any other. */
 const NO_DOT: Dot = { actor: "", counter: Number.NaN };
 
-/** One dot is held against many contexts in turn. */
+/** A one-entry cache, because one dot is checked against many contexts in turn. */
 let lastText = "";
 let lastDot = NO_DOT;
 
@@ -184,7 +183,7 @@ export function parseDot(text: string): Dot {
 
 const SEAL_BYTES = 8;
 
-/** What a token covers; nothing for "". */
+/** Decodes a context token. "" covers nothing. */
 export function readToken(token: string): Seen {
   if (token === "") return NOTHING_SEEN;
   const bytes = fromBase64url(token)!;
@@ -207,9 +206,8 @@ export function readToken(token: string): Seen {
 }
 
 /**
- * The dot of a write, from the context of its answer: the newest that was not in the context of its request. A mint
- * counts above all that the minter holds, and what the answer covers besides the request's own context is what the
- * minter held.
+ * The dot of a write: the newest in its response's context that was not in its request's. A coordinator assigns a
+ * counter above all versions that it holds, and those are the only other additions to the context.
  */
 export function ownDot(
   { vector, dots }: Seen,

@@ -1,15 +1,15 @@
 /**
  * Linearizability of a register: is there one order of all calls, each at one instant between its start and its end, in
- * which every call gets what it was told? Wing and Gong's search with Lowe's memo ("Testing for linearizability",
+ * which every call gets its observed result? Wing and Gong's search with Lowe's memo ("Testing for linearizability",
  * 2017): per key, because linearizability is local.
  *
  *   events    starts and ends in the order of time, as a linked list; at equal times starts come first, so that what
- *             only touches counts as concurrent
+ *             merely touches counts as concurrent
  *   forward   take the first start whose call is possible in the present state, unless this set of calls with this
- *             state was met before; take its two events out of the list and begin again at the front
+ *             state was visited before; take its two events out of the list and begin again at the front
  *   back      an end whose call is not taken yet is met: nothing more may come before it, so put the last call back and
  *             go on behind it
- *   done      every call with an answer is taken: calls of unknown outcome may come at any later time, or never
+ *   done      every call with a response is taken: calls of unknown outcome may come at any later time, or never
  *   no        nothing is left to put back
  *
  * The memo key is the bit set of the calls taken, and the state. The search is exponential where many calls overlap, so
@@ -28,23 +28,23 @@ import {
 export interface SearchBudget {
   /** Pairs of a set of calls and a state. */
   readonly statesMax?: number;
-  /** Asked every thousand states. */
+  /** Called every thousand states. */
   hasTimeLeft?(): boolean;
 }
 
 export type Verdict =
   | { readonly kind: "linearizable"; readonly order: readonly RegisterCall[] }
-  /** Calls that cannot be explained together; leave one of them out and the rest can. */
+  /** A minimal set of calls that cannot be linearized: without any one of them the rest can. */
   | { readonly kind: "violation"; readonly core: readonly RegisterCall[] }
   | { readonly kind: "unknown"; readonly states: number };
 
 export const STATES_MAX = 2_000_000;
-/** To make a violation short; a longer one is as true. */
+/** The budget for minimising a violation. A longer one is equally valid. */
 const EXPLAIN_STATES_MAX = 200_000;
 const STATES_BETWEEN_LOOKS = 1000;
 
 export interface LinearizableOptions extends SearchBudget {
-  /** Which keys are used at the linearizable level only; all where it is left out. */
+  /** Selects the keys that are used only at the linearizable level. Default: all. */
   isRegister?(place: string): boolean;
 }
 
@@ -89,9 +89,9 @@ export function linearize(calls: readonly RegisterCall[], budget: SearchBudget =
 }
 
 /**
- * A call of unknown outcome whose value nobody was ever told, or asked for, explains nothing and need not have
- * happened. That keeps the search small: such calls could come at any later time. A refused swap, however, can be
- * explained by any value but its own.
+ * An indeterminate call whose value was never read or expected explains nothing, and need not have happened. Dropping
+ * such calls keeps the search small, because they could take effect at any later time. A refused compare-and-swap,
+ * however, can be explained by any value but the one it expected.
  */
 function withoutUnseen(calls: readonly RegisterCall[]): RegisterCall[] {
   if (calls.some((call) => call.kind === "swap" && !call.hasSwapped)) return [...calls];
@@ -109,8 +109,8 @@ function madeBy(call: RegisterCall): RegisterValue {
 }
 
 /**
- * Drops one call after the other as long as the rest cannot be explained either: reads as if nobody had asked, writes
- * as if nobody had been told.
+ * Drops calls one by one as long as the rest is still not linearizable. Reads are removed, and writes become
+ * indeterminate.
  */
 function coreOf(calls: readonly RegisterCall[], budget: SearchBudget): RegisterCall[] {
   const purse = new Purse({ ...budget, statesMax: EXPLAIN_STATES_MAX });
@@ -132,7 +132,7 @@ function relaxed(call: RegisterCall): RegisterCall[] {
   return [{ ...call, outcome: "info", endMs: Infinity }];
 }
 
-/** What is left of a budget. */
+/** The remaining search budget. */
 class Purse {
   states = 0;
   private readonly statesMax: number;
@@ -143,7 +143,7 @@ class Purse {
     this.hasTimeLeft = (): boolean => hasTimeLeft?.() ?? true;
   }
 
-  /** Is there one more state in it? */
+  /** Takes one state from the budget, and returns false if it is exhausted. */
   take(): boolean {
     if (this.states >= this.statesMax) return false;
     this.states++;
@@ -209,7 +209,7 @@ class Search {
   /** Of each move; 0 for an end that does not come. */
   private readonly startOf: number[] = [];
   private readonly endOf: number[] = [];
-  /** Answered calls that are not taken yet. */
+  /** Completed calls that are not taken yet. */
   private owed = 0;
   private state = NOTHING;
   private readonly taken: number[];

@@ -1,10 +1,10 @@
 /**
- * A write under an `Idempotency-Key` is minted once by one minter: the node that has given it a dot remembers that with
- * the write itself, and answers a retry with the first answer. Two minters may each have minted it, where neither could
- * hear of the other; and one that has lost its memory has another name.
+ * One coordinator assigns at most one dot to a write with an `Idempotency-Key`: it stores the key with the write, and
+ * replays the first response to a retry. Two coordinators may each assign one if they could not communicate, and a node
+ * that has lost its data has a new actor.
  *
- * Every value is written by one operation, so two dots of one actor that stand for one value are two mints of one
- * write. What travelled between nodes tells of dots that no client was ever shown.
+ * Every value is written by one operation, so two dots of one actor for one value mean that the write was applied
+ * twice. The messages between nodes reveal dots that no client has seen.
  */
 import type { DotBook } from "./dots.ts";
 import { type History, type Violation, placeOf } from "./history.ts";

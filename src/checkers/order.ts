@@ -1,19 +1,19 @@
 /**
- * What a client may rely on from one answer to the next: sessions and quorum reads.
+ * Checks the ordering guarantees between responses: sessions and quorum reads.
  *
  *   session      every read covers what the session has read of the key (monotonic reads) and the dots that it has
  *                written (read your writes); in lww: that, or a later timestamp
- *   quorum       what a quorum of *owners* has answered once, every later quorum of owners covers; what a quorum of
- *                owners has acknowledged too; what a quorum of them has deleted none of them shows again, also when the
- *                deletion itself is forgotten
+ *   quorum       a version that a quorum of *replicas* has returned or acknowledged is covered by every later quorum of
+ *                replicas; a value that such a quorum has deleted is never returned by one again, even after the
+ *                tombstone is garbage-collected
  *   writes       a key ends with the writes of a session in order (monotonic writes), and with all that the session had
- *                read of the key before it wrote (writes follow reads). In between, a minter that is cut off goes on
- *                without what the session has seen, and reads may show the later write alone for a while; reads of the
+ *                read of the key before it wrote (writes follow reads). In between, an isolated coordinator proceeds
+ *                without the session's versions, and reads may show the later write alone for a while; reads of the
  *                session itself may not. In lww the greatest timestamp stays, whatever its writer has seen
  *
- * "Later" is real time: it starts after the other has ended. The condition of the quorum rule: of every answer at least
- * floor(n/2)+1 replies came from serving owners (`primary` in `X-Replies` and `X-Acks`), and none of the earlier read's
- * from a fallback, because copies of fallbacks overlap with nobody. In a strict bucket that is always so.
+ * "Later" means real time: an operation starts after the other has ended. The quorum rule applies if at least
+ * floor(n/2)+1 replies of each response came from serving replicas (`primary` in `X-Replies` and `X-Acks`), and none of
+ * the earlier read's came from a fallback node, which overlaps with no quorum. In a strict bucket that always holds.
  */
 import {
   type History,
@@ -70,18 +70,21 @@ function checkSession(operations: readonly Operation[], amnesty?: Amnesty): Viol
   return violations;
 }
 
-/** In lww a write with a greater timestamp hides another without knowing of it: what the session saw stays lost. */
+/**
+ * Under last write wins, a write with a greater timestamp hides another without covering it, so the session's version
+ * stays lost.
+ */
 function hasWon(read: Operation, before: Operation): boolean {
   return read.bucket.conflicts === "lww" && read.seen.hlc >= before.seen.hlc && read.seen.hlc > 0;
 }
 
-/** Does the answer cover the dot, or is there a reason to have forgotten it? */
+/** Does the response cover the dot, or may the dot legitimately be lost? */
 export function knowsDot(read: Operation, dot: string, amnesty: Amnesty | undefined): boolean {
   if (covers(read.seen, dot)) return true;
   return amnesty?.covers(placeOf(read), dot, read.endMs) ?? false;
 }
 
-/** Does it cover all of `before`, or is there a reason to have forgotten the rest? */
+/** Does the response cover all of `before`, apart from dots that may legitimately be lost? */
 export function knowsAll(read: Operation, before: Seen, amnesty: Amnesty | undefined): boolean {
   for (const [actor, counter] of before.vector)
     if (!knowsDot(read, `${actor}.${counter}`, amnesty)) return false;
@@ -89,7 +92,7 @@ export function knowsAll(read: Operation, before: Seen, amnesty: Amnesty | undef
   return true;
 }
 
-/** Does it know of all that this answer spoke of? */
+/** Does the read cover all versions that the earlier response reported? */
 function knowsOf(read: Operation, before: Operation, amnesty: Amnesty | undefined): boolean {
   return isWrite(before)
     ? knowsDot(read, before.dot, amnesty)
@@ -169,11 +172,11 @@ function checkKey(
   return violations;
 }
 
-/** Does a quorum of owners hold what this answer spoke of? */
+/** Does a quorum of replicas hold the versions that this response reported? */
 function isSettled(operation: Operation): boolean {
   if (operation.outcome !== "ok" || operation.primary < quorumOf(operation.bucket)) return false;
   if (isWrite(operation)) return true;
-  // A read of one copy is told what that says, whatever else was heard on the way for the session's sake.
+  // A read at ONE returns one replica's state, even if it contacted others for its session.
   return !asksOne(operation) && operation.primary === operation.ok && !operation.isRepairIncomplete;
 }
 

@@ -7,7 +7,7 @@ import type { History, Violation } from "./history.ts";
 
 const STRETCH_MS = 3000;
 const OK_SHARE_MIN = 0.2;
-/** Fewer operations in a stretch say nothing. */
+/** A stretch with fewer operations is not judged. */
 const OPERATIONS_MIN = 10;
 
 /** Only for a run in which no node dies and every majority stays connected. */

@@ -1,6 +1,6 @@
 /**
- * A key seen as a register: one value or none, that calls read, write, delete, and swap (write if it still is what the
- * caller believes). What `linearizable.ts` judges.
+ * A key as a register with one value or none, and the calls read, write, delete and swap (compare-and-swap). This is
+ * the model that `linearizable.ts` checks.
  *
  * A call that has surely failed did not happen. One of unknown outcome happened at some time after its start, or never:
  * its end is `Infinity`.
@@ -34,15 +34,15 @@ export interface DeleteCall extends Call {
 export interface SwapCall extends Call {
   readonly kind: "swap";
   readonly expected: RegisterValue;
-  /** `undefined` where the value ends: by its own time, and so at an unknown one. */
+  /** `undefined` if the value expires, which happens at an unknown time. */
   readonly arg: RegisterValue;
-  /** False where it was told that the register holds something else. */
+  /** False if the comparison failed. */
   readonly hasSwapped: boolean;
 }
 
 export type RegisterCall = ReadCall | WriteCall | DeleteCall | SwapCall;
 
-/** The calls that bear witness: without those that did not happen, and reads that nobody saw the end of. */
+/** The relevant calls: without those that failed, and without reads that have no result. */
 export function witnesses(calls: readonly RegisterCall[]): RegisterCall[] {
   return calls
     .filter(({ kind, outcome }) => outcome === "ok" || (outcome === "info" && kind !== "read"))
@@ -70,8 +70,8 @@ export function registersOf(history: History): {
 }
 
 /**
- * `If-None-Match: *` is a swap that expects nothing, and its 412 a swap that was told no. A put with a context counts
- * as a plain write: what contexts replace is judged by `versions.ts`.
+ * `If-None-Match: *` is a compare-and-swap that expects no value, and its 412 is a failed comparison. A put with a
+ * context counts as a plain write, because `versions.ts` checks contexts.
  */
 function callsOf(operation: Operation): RegisterCall[] {
   const { id, kind, startMs, endMs, outcome, value, versions } = operation;
@@ -92,7 +92,7 @@ function isRefused({ outcome, attempts }: Operation): boolean {
   return outcome === "fail" && attempts.length === 1 && attempts[0]!.status === PRECONDITION_FAILED;
 }
 
-/** One line for people: `12.0-20.0 #3 read nothing`. */
+/** One line of text: `12.0-20.0 #3 read nothing`. */
 export function describeCall(call: RegisterCall): string {
   const end = call.endMs === Infinity ? "" : call.endMs.toFixed(1);
   return `${call.startMs.toFixed(1)}-${end} #${call.id} ${describeKind(call)}`;

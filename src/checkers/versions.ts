@@ -1,27 +1,27 @@
 /**
- * Judges what reads show of the versions of a key.
+ * Checks the versions of a key that reads return.
  *
- *   S2  every value was sent by somebody, to this key, before the read ended, by a write that has not surely failed
- *   S1  a version that a read knows of (its context covers the dot) and does not show has been *replaced* by somebody;
+ *   S2  every value was sent by a client, to this key, before the read ended, by a write that has not surely failed
+ *   S1  a version that a read knows of (its context covers the dot) and does not show has been *replaced* by a write;
  *       and the final read knows of every acknowledged write
  *   S3  a read that knows of a write does not show what that write has replaced: what was deleted stays deleted
  *   S4  of two siblings none has replaced the other, and no two are of one writer: there are no more siblings than
  *       concurrent writers
  *   expiry  no value is shown after it has expired
  *
- * What a state may forget is the amnesty's to say (`amnesty.ts`): the final read may not know of writes that were
- * collected, if they were dead, and shows nothing that any acknowledged write has replaced, whether it knows of that
- * write or not: what was collected does not come back.
+ * The amnesty (`amnesty.ts`) decides which data may be lost. The final read may lack dead writes that were
+ * garbage-collected. It never returns a version that an acknowledged write has replaced, whether or not it covers that
+ * write, so collected data is not resurrected.
  *
  * What may have replaced version d, written by w:
  *   a write with a context                       what its context covered; of single dots those that the context of its
- *                                                answer covers too, because a minter that does not hold such a version
+ *                                                response covers too, because a coordinator that lacks such a version
  *                                                cannot replace it, and says so
  *   one without (a delete, or a blind put where
- *   the bucket lets it supersede), acknowledged  what the context of its answer covers, besides itself: that is what
- *                                                its minter held
- *   the same, without an answer to every attempt perhaps anything that was there: nobody can say, so it may have
- *   in lww                                       writes with a greater timestamp, and those without an answer
+ *   the bucket lets it supersede), acknowledged  what the context of its response covers, besides itself: the state
+ *                                                its coordinator held
+ *   the same, with an indeterminate attempt      possibly any version that existed, since that cannot be determined
+ *   in lww                                       writes with a greater timestamp, and those without a response
  */
 import {
   type History,
@@ -37,15 +37,15 @@ import {
 } from "./history.ts";
 import type { Amnesty } from "./amnesty.ts";
 
-/** A write without an answer takes effect within its own deadline and the replicas', long before this. */
+/** A write without a response takes effect within its own deadline and the replicas', long before this. */
 const STRAY_MS_MAX = 20_000;
 
-/** A node waits at least this long for a minter: the shortest timeout of a client. */
+/** A node waits at least this long for a coordinator: the shortest timeout of a client. */
 const SECOND_MINTER_MS = 50;
 /** The longest timeout of a client. */
 const BUDGET_MS_MAX = 2000;
 
-/** An expired key may be seen for so much longer, besides what clocks are off. */
+/** An expired key may be visible for this much longer, in addition to clock error. */
 const EXPIRY_GRACE_MS = 1000;
 const CLOCK_ERROR_MS = 1000;
 
@@ -79,7 +79,7 @@ class KeyJudge {
   readonly violations: Violation[] = [];
   private readonly key: string;
   private readonly writes: readonly Operation[];
-  /** What each of them has surely replaced: every read is held against it. */
+  /** The versions that each write has certainly replaced. Every read is checked against them. */
   private readonly replaced: ReadonlyMap<Operation, Seen>;
   private readonly byValue = new Map<string, Operation>();
   private readonly amnesty: Amnesty | undefined;
@@ -119,13 +119,13 @@ class KeyJudge {
     }
   }
 
-  /** Has it died, in any way, and been collected with the whole state? */
+  /** Was the write deleted, expired or replaced, and then garbage-collected with the whole state? */
   private isCollected(read: Operation, write: Operation): boolean {
     if (this.amnesty?.covers(this.key, write.dot, read.endMs) !== true) return false;
     return hasDied(write, read.endMs) || this.isReplaced(read, write);
   }
 
-  /** What the deletion of somebody has replaced does not come back when nobody remembers the deletion. */
+  /** A deleted version is not resurrected after its tombstone is garbage-collected. */
   private checkNotBack(read: Operation, dot: string, write: Operation): void {
     if (write.dot === dot || covers(read.seen, write.dot) || write.kind !== "delete") return;
     const isBack =
@@ -161,7 +161,7 @@ class KeyJudge {
       );
   }
 
-  /** No write that the reader knows of has replaced what it shows. */
+  /** No write that the read covers has replaced a version that it returns. */
   private checkNotReplaced(
     read: Operation,
     { dot }: Version,
@@ -178,8 +178,8 @@ class KeyJudge {
   }
 
   /**
-   * A read may know of `write` only from the context of a later one. That tells nothing of a single dot which `write`
-   * has replaced, where the later minter did not hold it (docs/decisions/sealed-contexts.md).
+   * A read may cover `write` only through the context of a later write. That says nothing about a single dot which
+   * `write` has replaced, if the later coordinator did not hold it (docs/decisions/sealed-contexts.md).
    */
   private mayBeHearsay(read: Operation, write: Operation, dot: string): boolean {
     if (covers({ ...this.replaced.get(write)!, dots: NO_DOTS }, dot)) return false;
@@ -192,7 +192,7 @@ class KeyJudge {
     );
   }
 
-  /** Values are unique, so equal ones are of one write; two deletions are one. */
+  /** Values are unique, so equal ones come from one write. Two tombstones count as one. */
   private checkDistinct(read: Operation): void {
     const writers = new Set(read.versions.map(({ value }) => value));
     const count = read.versions.length;
@@ -235,7 +235,7 @@ function isLongExpired({ outcome, ttlMs, endMs }: Operation, read: Operation): b
   return read.startMs > endMs + ttlMs + EXPIRY_GRACE_MS + CLOCK_ERROR_MS;
 }
 
-/** Equal values are shown once: a deletion stands for all deletions, a value for all its dots. */
+/** Equal values are returned once: one tombstone stands for all tombstones, and a value for all its dots. */
 function isShown(
   { versions, isTombstone }: Operation,
   write: Operation,
@@ -249,7 +249,9 @@ function isShown(
 
 const NO_DOTS: ReadonlySet<string> = new Set();
 
-/** What an answered write has surely replaced; itself, too, where its answer tells: callers leave out its own dot. */
+/**
+ * The versions that an acknowledged write has certainly replaced. They may include its own dot, which callers exclude.
+ */
 export function replacedBy({ bucket, kind, given, seen }: Operation): Seen {
   if (bucket.conflicts === "lww") return NOTHING_SEEN;
   if (given !== undefined) return { ...given, dots: common(given.dots, seen) };
@@ -261,20 +263,23 @@ function common(dots: ReadonlySet<string>, seen: Seen): ReadonlySet<string> {
   return new Set([...dots].filter((dot) => covers(seen, dot)));
 }
 
-/** Equal timestamps are told apart by the actor, so that all nodes come to the same one. */
+/** The actor breaks ties between equal timestamps, so that all nodes choose the same value. */
 function isLaterInLww(other: Operation, write: Operation): boolean {
   if (other.seen.hlc !== write.seen.hlc) return other.seen.hlc > write.seen.hlc;
   return other.dot > write.dot;
 }
 
-/** Until when mints of this operation can happen of which no answer tells; `-Infinity` where the answer tells all. */
+/**
+ * The latest time at which this operation can get a dot that no response reports; `-Infinity` if the response is
+ * complete.
+ */
 function lastChanceMs(operation: Operation): number {
   const { outcome, attempts, startMs, endMs } = operation;
   if (outcome === "info" || hasUnheard(operation)) return endMs + STRAY_MS_MAX;
-  // A retry that could not find its first attempt, on the other side of a partition, is minted again.
+  // A retry that could not find its first attempt, across a network partition, gets another dot.
   if (attempts.length > 1) return endMs + BUDGET_MS_MAX;
-  // Long enough for the node to have given up one minter and asked the next: the first may have minted it too, but not
-  // after the second had it.
+  // Long enough for the node to have given up on one coordinator and tried the next. The first may have assigned a dot
+  // too, but not after the second had the write.
   return endMs - startMs >= SECOND_MINTER_MS ? endMs : -Infinity;
 }
 

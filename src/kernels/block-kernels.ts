@@ -1,6 +1,6 @@
 /**
- * The content of a table block: sorted entries with prefix-compressed keys and restart points (the
- * scheme of LevelDB's `table/block.cc`). Frozen: these bytes are stored.
+ * The content of an SSTable block: sorted entries with prefix-compressed keys and restart points (the scheme of
+ * LevelDB's `table/block.cc`). Frozen: these bytes are stored.
  *
  *   entry    | shared varint | unshared varint | value length varint | kind u8 | sequence varint |
  *            | key suffix (unshared bytes) | value |
@@ -10,17 +10,17 @@
  * nothing, and its offset from the start of the block is in the list. Equal keys may follow each
  * other (newest first is the caller's order). Varints are base 128, low group first, below 2^53.
  *
- * A search runs over the restarts by halves, then along at most 17 entries, and compares with the
- * target without building keys. It keeps `matched`, the length that the entry before, which is
- * smaller than the target, has in common with the target:
+ * A lookup is a binary search over the restarts followed by a scan of at most 17 entries. It compares with the target
+ * without building keys. `matched` is the length of the common prefix of the target and the previous entry, which is
+ * smaller than the target:
  *
  *   shared >  matched   the entry differs from the target where the one before did: smaller, skip it
  *   shared <= matched   its first `shared` bytes are the target's: compare from there on
  *
  * so the key of the entry that is found is `shared` bytes of the target plus its own suffix.
  *
- * Damage (blocks carry a checksum; this is the second line): no read leaves the given range, every
- * step moves forward by at least five bytes, and what does not fit is a `DecodeError`.
+ * Corruption (the block's checksum is the first line of defence): no read leaves the given range, every step advances
+ * by at least five bytes, and a malformed entry is a `DecodeError`.
  */
 
 import { assert } from "../base/assert.ts";
@@ -28,7 +28,7 @@ import { DecodeError, readU32 } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 
-/** Every so many entries one is stored with its whole key. */
+/** The interval of entries that are stored with their whole key. */
 export const RESTART_INTERVAL = 16;
 
 /** From this length on, a view and a bulk copy cost less than a byte loop. */
@@ -52,7 +52,7 @@ function append(writer: ByteWriter, source: Uint8Array, start: number, end: numb
   writer.length += end - start;
 }
 
-/** `bytes`, or a copy with room for `lengthMin`, at least twice as large. */
+/** Returns `bytes` if it can hold `lengthMin`, or else a copy that can and is at least twice as large. */
 function withRoom(bytes: Uint8Array, lengthMin: number): Uint8Array {
   if (lengthMin <= bytes.length) return bytes;
   const larger = new Uint8Array(Math.max(lengthMin, bytes.length * 2));
@@ -60,7 +60,7 @@ function withRoom(bytes: Uint8Array, lengthMin: number): Uint8Array {
   return larger;
 }
 
-/** Writes one block after the other into a buffer that it keeps. */
+/** Builds blocks one after the other in a reused buffer. */
 export class BlockBuilder {
   private readonly writer = new ByteWriter(8192);
   private previousKey: Uint8Array = new Uint8Array(256);
@@ -145,15 +145,15 @@ export class BlockBuilder {
 }
 
 /**
- * A place in a block: the entry it stands on, by offsets into the array that was given. One cursor
- * serves any number of blocks and allocates only where a key is longer than all before.
+ * A position in a block: the current entry, as offsets into the given array. One cursor serves any number of blocks,
+ * and allocates only for a key longer than all before.
  */
 export class BlockCursor {
   /** The array that the block is in; `valueStart` and the other offsets count from its beginning. */
   bytes: Uint8Array = EMPTY_BYTES;
-  /** True while the cursor stands on an entry; the fields below mean something only then. */
+  /** True while the cursor is on an entry. The fields below are valid only then. */
   isValid = false;
-  /** True where `searchBlock` met the very key. */
+  /** True if `searchBlock` found exactly the key. */
   exact = false;
   /** The key is the first `keyLength` of these bytes; overwritten by the next move. */
   keyBytes: Uint8Array = new Uint8Array(256);
@@ -178,7 +178,7 @@ export class BlockCursor {
   private sequenceOffset = 0;
   private varintEnd = 0;
 
-  /** Takes up the block content in `block[start, end)`, standing on no entry yet. */
+  /** Opens the block content in `block[start, end)`, with no current entry yet. */
   open(block: Uint8Array, start: number, end: number): void {
     this.isValid = false;
     this.exact = false;
@@ -194,7 +194,7 @@ export class BlockCursor {
     if (restartCount === 0 && this.entriesEnd !== start) throw damaged("restart count", end - 4);
   }
 
-  /** Stands on the first entry of the block content in `block[start, end)`; false where it is empty. */
+  /** Moves to the first entry of the block content in `block[start, end)`. Returns false if it is empty. */
   seekToFirst(block: Uint8Array, start: number, end: number): boolean {
     this.open(block, start, end);
     return this.next();
@@ -289,10 +289,10 @@ function damaged(what: string, offset: number): DecodeError {
 }
 
 /**
- * Moves `cursor` to the first entry with a key >= `key` in the block content in `block[start, end)`; false
- * where there is none. `cursor.exact` tells whether the keys are equal.
+ * Moves `cursor` to the first entry with a key >= `key` in the block content in `block[start, end)`; false if there is
+ * none. `cursor.exact` tells whether the keys are equal.
  *
- * @throws DecodeError where the bytes are not a block
+ * @throws DecodeError if the bytes are not a block
  */
 export function searchBlock(
   block: Uint8Array,
@@ -340,7 +340,7 @@ function lastRestartBefore(block: Uint8Array, key: Uint8Array, cursor: BlockCurs
   return cursor.restartOffset(low);
 }
 
-/** True where the key of the restart just read sorts before `key`. */
+/** True if the key of the restart just read sorts before `key`. */
 function isSuffixBefore(block: Uint8Array, key: Uint8Array, cursor: BlockCursor): boolean {
   const { suffixStart, unshared } = cursor;
   const limit = unshared < key.length ? unshared : key.length;

@@ -1,6 +1,6 @@
 /**
- * Blocked bloom filter (Putze, Sanders, Singler, "Cache-, Hash- and Space-Efficient Bloom Filters"):
- * 64-byte lines, all bits of a key in one line, so a probe touches one cache line.
+ * Blocked Bloom filter (Putze, Sanders, Singler, "Cache-, Hash- and Space-Efficient Bloom Filters"): 64-byte lines, all
+ * bits of a key in one line, so a probe touches one cache line.
  *
  *   line    = floor(h3 * line count / 2^32)
  *   six bits = 9 bits each: h2[0..9) h2[9..18) h2[18..27) and the same of f = h0 ^ rotateLeft(h1, 16)
@@ -53,7 +53,7 @@ export function bloomAdd(filter: Uint8Array, h0: number, h1: number, h2: number,
   setBit(filter, line, (folded >>> 18) & 511);
 }
 
-/** False only where the key was never added; an empty filter knows nothing and says true. */
+/** False only if the key was never added. An empty filter always returns true. */
 export function bloomMayContain(
   filter: Uint8Array,
   h0: number,

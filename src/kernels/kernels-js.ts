@@ -1,7 +1,7 @@
 /**
- * The kernels in plain TypeScript. `hashKeyJs` is what clients on any runtime place keys with, what the WASM kernel is
- * compared with, and what long input goes to; `crc32Js` runs where the runtime has none of its own. 64-bit words are
- * two 32-bit halves.
+ * The kernels in plain TypeScript. `hashKeyJs` places keys in clients on any runtime, is the reference for the WASM
+ * kernel, and handles long input. `crc32Js` is used if the runtime has no native CRC. 64-bit words are two 32-bit
+ * halves.
  *
  * - murmur3 x64 128: Austin Appleby, public domain, github.com/aappleby/smhasher, seed 0
  * - CRC-32: IEEE 802.3, reflected polynomial 0xEDB88320

@@ -1,6 +1,6 @@
 /**
  * The kernels of `wasm/`: one instance, created synchronously when this module is loaded, with a linear memory that
- * never grows (its map: `wasm/assembly/memory-map.ts`). A call copies its bytes in, crosses once, and reads the answer
+ * never grows (its map: `wasm/assembly/memory-map.ts`). A call copies its bytes in, crosses once, and reads the result
  * from the RESULT words; nothing is kept there between calls.
  */
 
@@ -21,7 +21,7 @@ const instance = new WebAssembly.Instance(
   new WebAssembly.Module(Uint8Array.fromBase64(KERNELS_WASM_BASE64)),
   {},
 );
-// What `wasm/assembly/index.ts` exports; the differential tests call every one of them.
+// The exports of `wasm/assembly/index.ts`. The differential tests call every one of them.
 const exports = instance.exports as unknown as Exports;
 const { hashKey: hashInput, sipHash24: macInput } = exports;
 const KEY = exports.KEY.value as number;
@@ -40,8 +40,8 @@ function copyIn(target: number, bytes: Uint8Array, start: number, end: number): 
 }
 
 /**
- * MurmurHash3 x64 128 of `bytes[start, end)`: ring position and bloom filter bits from one pass. Input beyond the 64
- * KiB of INPUT goes to the twin.
+ * MurmurHash3 x64 128 of `bytes[start, end)`: ring position and Bloom filter bits from one pass. Input beyond the 64
+ * KiB of INPUT goes to `hashKeyJs`.
  *
  * @param target receives [h1 low, h1 high, h2 low, h2 high]; length at least 4
  */

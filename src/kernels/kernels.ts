@@ -1,7 +1,6 @@
 /**
- * The kernels as everybody calls them, each in the implementation that the bench found to be the fastest
- * (`bench/kernels.ts`, its table is in README.md of this folder). Workers and the simulation load this same module.
- * Blocks have a file of their own, `block-kernels.ts`.
+ * The public kernels, each in the implementation that the bench found fastest (`bench/kernels.ts`; its table is in
+ * README.md of this folder). Workers and the simulation load this same module. Blocks are in `block-kernels.ts`.
  */
 
 import { createXXHash128 } from "hash-wasm";
@@ -23,7 +22,7 @@ export function stateDigest(bytes: Uint8Array): Uint8Array {
 
 let crc32Fastest: (bytes: Uint8Array) => number = crc32Js;
 
-/** Puts the checksum of the runtime in place of the portable one; only `src/bun` can name it. Results stay the same. */
+/** Replaces the portable checksum with the runtime's, which only `src/bun` may import. The results are the same. */
 export function useNativeCrc32(native: (bytes: Uint8Array) => number): void {
   crc32Fastest = native;
 }

@@ -23,7 +23,7 @@ export class ByteStore {
     this.used = Math.max(this.used, offset + bytes.length);
   }
 
-  /** What is cut off reads as zeros if the file grows again. */
+  /** Truncated bytes read as zeros if the file grows again. */
   resize(size: number): void {
     this.reserve(size);
     if (size < this.used) this.buffer.fill(0, size, this.used);

@@ -22,12 +22,12 @@ export interface SimClockOptions {
   readonly driftPpm?: number;
 }
 
-/** What a machine has of a clock. */
+/** A machine's hardware clock. */
 export class SimQuartz {
   /** Of the wall clock. */
   offsetMs: number;
   private rate: number;
-  /** It showed `sinceMs` then; after the machine was put to sleep it is the time at which that ends. */
+  /** The quartz showed `sinceMs` at this time. If the machine was put to sleep, it is the time of waking. */
   private sinceUs = 0;
   private sinceMs = 0;
   /** All sleep of the machine, to the end of the last one. */
@@ -47,7 +47,7 @@ export class SimQuartz {
     return this.asleepMs - Math.max(0, this.sinceUs - timeUs) / 1000;
   }
 
-  /** It stands still from `timeUs` on, for so long. A machine that is put to sleep twice wakes with the later end. */
+  /** Stops the quartz at `timeUs` for `forMs`. A machine that is put to sleep twice wakes at the later time. */
   sleep(timeUs: number, forMs: number): void {
     this.sinceMs = this.msAt(timeUs);
     const fromUs = Math.max(timeUs, this.sinceUs);
@@ -60,7 +60,7 @@ export class SimQuartz {
     return Math.floor(this.sinceUs + ((ms - this.sinceMs) * 1000) / this.rate);
   }
 
-  /** From `timeUs` on it runs so much faster or slower. */
+  /** Changes the drift from `timeUs` on. */
   setDrift(timeUs: number, ppm: number): void {
     this.sinceMs = this.msAt(timeUs);
     this.sinceUs = Math.max(timeUs, this.sinceUs);
@@ -74,7 +74,7 @@ export class SimClock implements Clock {
   private readonly scheduler: SimScheduler;
   private readonly owner: SimProcess;
   private readonly quartz: SimQuartz;
-  /** What the quartz showed when the process began. */
+  /** The quartz reading when the process started. */
   private readonly beganMs: number;
   private readonly sleptBeforeMs: number;
 
@@ -115,7 +115,7 @@ export class SimClock implements Clock {
     return new Promise((resolve) => this.after(delayMs, resolve));
   }
 
-  /** Somebody sets the wall clock: forward, or back. */
+  /** Steps the wall clock forward or back. */
   step(byMs: number): void {
     this.quartz.offsetMs += byMs;
   }
@@ -125,7 +125,7 @@ export class SimClock implements Clock {
     this.quartz.setDrift(this.scheduler.nowUs(), ppm);
   }
 
-  /** Where the quartz has become slower meanwhile the rest is waited for. */
+  /** If the quartz has slowed down meanwhile, the timer waits for the remainder. */
   private at(timeUs: number, dueMs: number, callback: () => void): Timer {
     let rest: Timer | undefined;
     const timer = this.scheduler.at(timeUs, this.owner, "timer", () => {

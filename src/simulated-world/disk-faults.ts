@@ -1,8 +1,8 @@
 /**
- * What goes wrong with a simulated disk, and when: the knobs that a test or a fault schedule turns.
+ * The faults of a simulated disk: the knobs that a test or a fault schedule sets.
  *
- * All of them are off at first. They belong to the machine, not to the process: a restart does not heal a disk, except
- * that a scheduled crash and scheduled failures are over when the life that they were meant for is.
+ * All are off at first. They belong to the machine, not to the process, so a restart does not heal a disk. Only a
+ * scheduled crash and scheduled failures end with the process that they were meant for.
  */
 import { assert } from "../base/assert.ts";
 import type { DiskErrorKind } from "../ports/disk.ts";
@@ -38,8 +38,8 @@ export interface DiskCall {
 }
 
 /**
- * A failing `append` leaves a prefix drawn by seed, a failing sync does a part of its work. Only
- * `too-many-files` is no failed sync of a directory: it could not be opened.
+ * A failing `append` leaves a random prefix, and a failing sync does part of its work. For a directory,
+ * `too-many-files` is not a failed sync: it could not be opened.
  */
 export type DiskFault = DiskErrorKind | "misdirected";
 
@@ -59,17 +59,17 @@ export class DiskFaults {
   isReadOnly = false;
   /** How long a sync takes, drawn uniformly; "never" = a stuck device, the promise does not settle. */
   syncDelayMs: { readonly min: number; readonly max: number } | "never" = { min: 0, max: 0 };
-  /** Set where the files do not fit into memory (`page-cache.ts`). */
+  /** Set if the files do not fit into memory (`page-cache.ts`). */
   cold: ColdDisk | undefined = undefined;
   private planned: PlannedFault[] = [];
 
-  /** The `nth` call of `kind` from now (1 = the next) meets `fault`, once. */
+  /** The `nth` call of `kind` from now (1 = the next) fails with `fault`, once. */
   failNth(kind: DiskCallKind | "any", nth: number, fault: DiskFault): void {
     assert(nth >= 1, "the next call is the first");
     this.planned.push({ kind, callsLeft: nth, fault });
   }
 
-  /** Counts one call and says what it meets. */
+  /** Counts one call and returns its fault, if any. */
   meet(kind: DiskCallKind): DiskFault | undefined {
     let met: DiskFault | undefined;
     for (const plan of this.planned) {

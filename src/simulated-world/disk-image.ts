@@ -1,5 +1,5 @@
 /**
- * What is on a simulated machine's disk, and what is only in its page cache.
+ * The contents of a simulated machine's disk and page cache.
  *
  *   Inode       visible bytes (what reads and maps see)     durable bytes + ordered pending writes
  *   Namespace   visible names (what open and list see)      durable names + ordered pending operations
@@ -26,7 +26,7 @@ export class Inode {
   badRanges: ByteRange[] = [];
   /** Has had more than one name. */
   hasLinks = false;
-  /** Pending items ever made durable or dropped; tells how many of those seen by a sync are still there. */
+  /** The number of pending items ever made durable or dropped. It tells how many of those seen by a sync remain. */
   settledCount = 0;
 
   constructor(bytes?: Uint8Array) {
@@ -45,12 +45,15 @@ export class Inode {
     this.pending.push({ kind: "resize", size });
   }
 
-  /** The count to hand to `settle` so that it covers what is pending now. */
+  /** The mark to pass to `settle` so that it covers the items that are pending now. */
   mark(): number {
     return this.settledCount + this.pending.length;
   }
 
-  /** Makes the first `reached` items pending at `mark` durable; the rest is forgotten while readers still see it. */
+  /**
+   * Makes the first `reached` items pending at `mark` durable; the rest never reaches the disk, but stays visible to
+   * readers.
+   */
   settle(mark: number, reached: number): void {
     const count = Math.max(0, mark - this.settledCount);
     const settled = this.pending.splice(0, count);
@@ -58,7 +61,7 @@ export class Inode {
     for (const item of settled.slice(0, reached)) applyWrite(this.durable, item);
   }
 
-  /** Forgets the page cache: reads see the device again, with what is still pending on top. */
+  /** Drops the page cache. Reads then see the device, with the pending writes on top. */
   dropCache(): void {
     this.visible = new ByteStore(this.durable.slice());
     for (const item of this.pending) applyWrite(this.visible, item);
@@ -100,12 +103,12 @@ const FREED_BYTES_MAX = 65_536;
 const FREED_FILES_MAX = 8;
 
 export class DiskImage {
-  /** What tells its files from copies of them, which look alike. */
+  /** Distinguishes its files from copies of them, which look alike. */
   identity = "simulated";
   readonly visible: Names;
   readonly durable: Names;
   pending: PendingName[] = [];
-  /** Content of files that were removed for good, the last few: what a new file's blocks may still hold. */
+  /** The content of the last few removed files, which a new file's blocks may still hold. */
   readonly freed: Uint8Array[];
 
   /** All of `names` is durable. */
@@ -121,8 +124,8 @@ export class DiskImage {
   }
 
   /**
-   * Makes the first `reached` operations durable, as far as they are of `directory`; its others are forgotten while
-   * everybody still sees them.
+   * Makes those of the first `reached` operations durable that concern `directory`. Its other operations never reach
+   * the disk, but stay visible.
    */
   syncDirectory(directory: string, reached = this.pending.length): void {
     const stay: PendingName[] = [];
@@ -145,17 +148,17 @@ export class DiskImage {
     return sum;
   }
 
-  /** Paths of what is in `directory`, in the order in which it came. */
+  /** The paths in `directory`, in order of creation. */
   childrenOf(directory: string): string[] {
     return [...this.visible.keys()].filter((path) => parentOf(path) === directory);
   }
 
-  /** Nothing that was done to the entries of `directory` is pending. */
+  /** No operation on the entries of `directory` is pending. */
   isSynced(directory: string): boolean {
     return !this.pending.some((operation) => touches(operation, directory));
   }
 
-  /** An independent twin, for runs that branch off one state. */
+  /** An independent copy, for runs that branch off one state. */
   copy(): DiskImage {
     const twins = new Map<Inode, Inode>();
     const twin = (entry: Entry): Entry => {
@@ -185,7 +188,9 @@ export class DiskImage {
   }
 }
 
-/** Applies only what fits: an operation whose file is no longer under that name has been overtaken by a later one. */
+/**
+ * Applies only the part that is still valid: a file that is no longer under that name was moved by a later operation.
+ */
 export function applyName(names: Names, operation: PendingName): void {
   if (operation.kind === "link") {
     names.set(operation.path, operation.entry);

@@ -1,5 +1,5 @@
 /**
- * What a disk holds after the power went.
+ * Computes the contents of a disk after a power loss.
  *
  * Profile `strict` promises only what POSIX does. Each file with pending writes ends as one of: nothing of them; a
  * prefix, cut at any byte; any subset of their 512 B or 4 KiB sectors; its new size over zeros or over stale data,
@@ -136,7 +136,7 @@ function applySectors(store: ByteStore, pending: readonly UnsyncedWrite[], prng:
   }
 }
 
-/** The size arrived before the data did. What lay in those sectors before is zeros or a removed file's bytes. */
+/** The size became durable before the data. Those sectors hold zeros or a removed file's bytes. */
 function applyGrowth(
   store: ByteStore,
   pending: readonly UnsyncedWrite[],
@@ -174,7 +174,9 @@ function fillFrom(target: Uint8Array, stale: Uint8Array, prng: Prng): void {
   for (let i = 0; i < target.length; i++) target[i] = stale[(start + i) % stale.length]!;
 }
 
-/** What lay on the disk where a new file grew: a file removed before. Blocks of a living file are never given away. */
+/**
+ * The old content of the blocks into which a file grew: a removed file. Blocks of an existing file are never reused.
+ */
 function staleBytes(image: DiskImage, prng: Prng): Uint8Array {
   return image.freed.length === 0 ? new Uint8Array(0) : prng.pick(image.freed);
 }

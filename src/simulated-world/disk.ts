@@ -52,12 +52,12 @@ export interface SimDiskOptions {
   readonly faults?: DiskFaults;
 }
 
-/** What the process on the machine lends to its disk. */
+/** The interface from a simulated disk to its process. */
 export interface SimDiskHost {
   readonly clock: Clock;
-  /** Called with each call before it has its effect; one that ends this life ends it at that call. */
+  /** Called before each call takes effect. If it kills the process, the process dies at that call. */
   readonly onCall: (call: DiskCall) => void;
-  /** Called once, when this life ends. */
+  /** Called once, when the process dies. */
   readonly onDeath: () => void;
 }
 
@@ -69,7 +69,7 @@ export class SimDisk implements Disk {
   /** Every call of this life, in order. */
   readonly calls: DiskCall[] = [];
   callCount = 0;
-  /** By `read`, in this life. */
+  /** The bytes that `read` has returned to this process. */
   bytesRead = 0;
   private clock: Clock | undefined;
   private host: SimDiskHost | undefined;
@@ -86,7 +86,7 @@ export class SimDisk implements Disk {
     this.faults = options.faults ?? new DiskFaults();
   }
 
-  /** Nothing fits, so that a store on a cold disk always asks. */
+  /** Zero, so that a store on a cold disk always checks the page cache. */
   get cacheBytes(): number | undefined {
     return this.faults.cold && 0;
   }
@@ -152,7 +152,7 @@ export class SimDisk implements Disk {
     this.image.perform({ kind: "unlink", path, entry: this.inodeAt("unlink", path) });
   }
 
-  /** At once: the caller must not care when it happens. */
+  /** Unlinks at once, because the caller must not depend on the timing. */
   unlinkSoon(path: string): Promise<void> {
     this.unlink(path);
     return Promise.resolve();
@@ -185,7 +185,7 @@ export class SimDisk implements Disk {
     return entry === undefined || entry === "directory" ? -1 : entry.visible.length;
   }
 
-  /** An image goes from life to life as a whole; nobody copies files out of it. */
+  /** An image passes from process to process as a whole, and no files are copied out of it. */
   fileIdentity(path: string): string {
     failOn(this.enter("sizeOf", path), "look at", path);
     this.inodeAt("look at", path);
@@ -239,30 +239,32 @@ export class SimDisk implements Disk {
     return this.deathReason !== "";
   }
 
-  /** kill -9: what was written stays in the page cache, and pending. Returns the next life's disk. */
+  /** kill -9: written data stays in the page cache, and pending. Returns the disk for the next process. */
   kill(): SimDisk {
     this.die("the process was killed");
     return this.nextLife(this.image);
   }
 
-  /** Returns the next life's disk, on what survived. */
+  /** Returns the disk for the next process, with the data that survived. */
   powerLoss(profile: PowerLossProfile = "strict", prng: Prng = this.prng): SimDisk {
     this.die("the power went");
     return this.nextLife(losePower(this.image, prng, profile));
   }
 
-  /** Tells the disk of a new life whose it is. */
+  /** Attaches the disk to its new process. */
   attach(host: SimDiskHost): void {
     this.host = host;
     this.clock = host.clock;
   }
 
-  /** A twin on a copy of the image, without the faults: branches of one state, old snapshots. This life goes on. */
+  /**
+   * A disk on a copy of the image, without the faults, for branching runs and old snapshots. This process continues.
+   */
   copy(): SimDisk {
     return new SimDisk({ prng: this.prng.fork("copy"), image: this.image.copy() });
   }
 
-  /** Ends this life. Returns what to throw. */
+  /** Kills this process, and returns the error to throw. */
   die(reason: string): SimCrash {
     if (!this.isDead) {
       this.deathReason = reason;
@@ -288,7 +290,7 @@ export class SimDisk implements Disk {
     return this.faults.meet(kind);
   }
 
-  /** How many of the first of `count` pending items a sync makes durable that meets `fault`. */
+  /** The number of the `count` pending items that a sync with `fault` makes durable. */
   reachedBy(fault: DiskFault | undefined, count: number): number {
     return fault === undefined || fault === "misdirected" ? count : this.prng.between(0, count);
   }
@@ -320,7 +322,7 @@ export class SimDisk implements Disk {
     this.openFiles--;
   }
 
-  /** The device and its lasting faults stay the same; what was planned for the old life is over. */
+  /** The device and its lasting faults stay the same. Faults planned for the old process are cleared. */
   private nextLife(image: DiskImage): SimDisk {
     this.faults.clearPlanned();
     const prng = this.prng.fork(`life/${this.prng.u32()}`);
@@ -415,7 +417,7 @@ class SimDiskFile implements DiskFile {
     return bytes.length;
   }
 
-  /** No call that is counted or can fail, and neither is `prefetch`. */
+  /** This call is not counted and cannot fail, like `prefetch`. */
   isCached(offset: number, length: number): boolean {
     this.requireOpen();
     return this.disk.pageCache?.ask(this.inode, offset, length) ?? true;
@@ -426,7 +428,7 @@ class SimDiskFile implements DiskFile {
     this.disk.pageCache?.prefetch(this.inode, offset, length);
   }
 
-  /** Writes what the fault and the quota let through, then fails if that was not all. */
+  /** Writes as much as the fault and the quota allow, then fails if that was not all. */
   append(bytes: Uint8Array): void {
     const fault = this.enter("append");
     this.requireWritable("append to");

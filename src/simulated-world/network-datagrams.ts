@@ -1,4 +1,4 @@
-/** Datagrams between simulated machines: copies of bytes that take their time, or do not arrive. */
+/** Datagrams between simulated machines, which are copied, delayed or lost. */
 import {
   type DatagramCounters,
   type Datagrams,
@@ -7,14 +7,14 @@ import {
 } from "../ports/transport.ts";
 import type { SimTransport } from "./network-link.ts";
 
-/** On their way to one socket or in its buffer, which fills while its process is paused; more are dropped. */
+/** The limit of datagrams in flight to one socket or in its buffer, which fills while its process is paused. */
 const WAITING_MAX = 4096;
-/** What a receiver finds that looks at the bytes after its call. */
+/** Overwrites the buffer after delivery, to expose a receiver that keeps it. */
 const POISON = 0xdb;
 
 export class SimDatagrams implements Datagrams {
   readonly counters: DatagramCounters = { sent: 0, received: 0, failed: 0 };
-  /** Whose address and process are its own, too. */
+  /** The transport whose address and process this socket shares. */
   private readonly endpoint: SimTransport;
   private receiver: ((bytes: Uint8Array, from: PeerAddress) => void) | undefined;
   private isClosed = false;

@@ -3,11 +3,11 @@
  *
  *   send -> [ lane: in order, each after its delay ] -> [ inbox of the other process ] -> message()
  *
- * A lane whose path is cut, in either direction, since acknowledgements take the other one, keeps its parcels and tries
- * again, as TCP does; after some time, a draw of the seed, it gives up and its own end hears of it. The other end hears
- * only when it sends something to an end that is no more: the answer to that is a reset.
+ * If a lane's path is cut in either direction (acknowledgements use the other one), it keeps its parcels and retries,
+ * as TCP does. After a random time it gives up and notifies its own end. The other end finds out only when it sends to
+ * the closed end and gets a reset.
  *
- * The wire is a process of its own that never dies or pauses; what the two ends hear, they hear in events of theirs.
+ * The wire is a separate process that never dies or pauses. The two ends are notified in events of their own processes.
  */
 import { assert } from "../base/assert.ts";
 import {
@@ -29,13 +29,13 @@ export interface SimMachine {
   readonly hasPower: boolean;
 }
 
-/** What lies between machines. */
+/** The network between machines. */
 export interface Network {
   readonly scheduler: SimScheduler;
-  /** Carries what is under way, and stands for the systems of all machines: nothing stops it. */
+  /** Carries the traffic in flight, and stands for the operating systems of all machines. Nothing stops it. */
   readonly wire: SimProcess;
   machineAt(address: PeerAddress): string | undefined;
-  /** What listens there; nothing when the process is dead. */
+  /** The listener at the address; `undefined` if its process is dead. */
   portsAt(address: PeerAddress): SimPorts | undefined;
   path(from: string, to: string): SimPath;
   /** Nothing gets from one to the other. */
@@ -43,13 +43,13 @@ export interface Network {
   later(delayUs: number, owner: SimProcess, label: string, run: () => void): void;
 }
 
-/** Of one life of one node. */
+/** The ports of one process. */
 export interface SimPorts {
   readonly transport: SimTransport;
   readonly datagrams: { arrive(bytes: Uint8Array, from: PeerAddress): void };
 }
 
-/** What the buffers of two systems hold before `bufferedBytes` grows. */
+/** The capacity of both kernels' socket buffers, beyond which `bufferedBytes` grows. */
 const SOCKET_BYTES = 256 * 1024;
 const RETRY_US_MIN = 200_000;
 const RETRY_US_MAX = 1_000_000;
@@ -57,7 +57,7 @@ const GIVE_UP_MS_MIN = 5_000;
 const GIVE_UP_MS_MAX = 15_000;
 
 type Parcel =
-  /** The answer to a hello, always first from the side that accepted. */
+  /** The response to a hello, always first from the side that accepted. */
   | { readonly kind: "welcome"; readonly bytes: Uint8Array; readonly dueUs: number }
   | { readonly kind: "message"; readonly bytes: Uint8Array; readonly dueUs: number }
   /** `bytes` is empty. */
@@ -73,7 +73,7 @@ class SimDirection {
   private lastDueUs = 0;
   private isMoving = false;
   private retryUs = RETRY_US_MIN;
-  /** When it gives up; -1 while nothing is in its way. */
+  /** When the lane gives up; -1 while it is not blocked. */
   private giveUpUs = -1;
 
   constructor(from: SimLinkEnd, to: SimLinkEnd) {
@@ -92,7 +92,7 @@ class SimDirection {
     if (!this.isMoving) this.move();
   }
 
-  /** What is under way is lost. */
+  /** Drops the parcels in flight. */
   clear(): void {
     this.parcels = [];
     this.waitingBytes = 0;
@@ -125,11 +125,11 @@ class SimDirection {
 
   private hand(): void {
     const head = this.parcels[0];
-    // What this event was for may have been overtaken by the end of the link.
+    // The link may have ended since this event was scheduled.
     if (head === undefined || head.dueUs > this.network.scheduler.nowUs()) return;
     this.parcels.shift();
     this.waitingBytes -= head.bytes.length;
-    // An end that is no more answers with a reset.
+    // A closed end responds with a reset.
     if (!this.to.take(head)) this.from.endSoon("reset by the peer");
   }
 
@@ -148,7 +148,7 @@ class SimDirection {
   }
 }
 
-/** One end, in the hands of one process. */
+/** One end of a link, which belongs to one process. */
 export class SimLinkEnd implements Link {
   readonly endpoint: SimTransport;
   isOpen = false;
@@ -162,7 +162,7 @@ export class SimLinkEnd implements Link {
   private readonly onWelcome: (hello: Uint8Array) => void;
   private readonly onEnded: (reason: string) => void;
 
-  /** @param onEnded called with the end of a link that never was open as well */
+  /** @param onEnded also called if the link ends before it was open */
   constructor(
     endpoint: SimTransport,
     onWelcome: (hello: Uint8Array) => void,
@@ -191,7 +191,7 @@ export class SimLinkEnd implements Link {
     this.joined().lane.add("welcome", hello.slice());
   }
 
-  /** Open from now on, for the owner as well. */
+  /** Opens the link and hands it to its process. */
   begin(open: (link: Link) => LinkEvents): void {
     this.isOpen = true;
     const events = open(this);
@@ -213,14 +213,14 @@ export class SimLinkEnd implements Link {
     if (this.isOpen && this.endpoint.owner.isAlive) this.finish("closed");
   }
 
-  /** Gives up before the welcome has come. The other side may have let us in meanwhile. */
+  /** Gives up before the welcome has arrived. The other side may have accepted meanwhile. */
   abandon(): void {
     this.isOver = true;
     this.endpoint.links.delete(this);
     if (this.peer !== undefined) this.sendEnd();
   }
 
-  /** The process has died: its system ends the link properly, or (`isSilent`) nobody is left to do so. */
+  /** The process has died. Its operating system closes the link, or (`isSilent`) is gone too. */
   die(isSilent: boolean): void {
     this.isOver = true;
     this.isOpen = false;
@@ -234,7 +234,7 @@ export class SimLinkEnd implements Link {
     network.later(0, owner, `link ends: ${reason}`, () => this.end(reason));
   }
 
-  /** Takes a parcel from the wire; false when there is nobody to take it. */
+  /** Accepts a parcel from the wire. Returns false if this end is closed. */
   take(parcel: Parcel): boolean {
     if (this.isOver) return parcel.kind === "end";
     this.inbox.push(parcel);
@@ -262,7 +262,7 @@ export class SimLinkEnd implements Link {
     this.end(reason);
   }
 
-  /** What was under way comes before the end, or is overtaken by it: both happen. */
+  /** Parcels in flight either arrive before the close or are lost. Both cases occur. */
   private sendEnd(): void {
     const { network, machine } = this.endpoint;
     const { lane, peer } = this.joined();
@@ -289,7 +289,7 @@ export class SimLinkEnd implements Link {
 
 type Accept = (hello: Uint8Array, from: PeerAddress) => AcceptedLink | RefusedLink;
 
-/** Whom one simulated process connects to, and whom it lets in. */
+/** The outgoing and incoming connections of one simulated process. */
 export class SimTransport implements Transport {
   readonly network: Network;
   readonly machine: SimMachine;
@@ -347,7 +347,7 @@ export class SimTransport implements Transport {
     return !this.isClosed && this.owner.isAlive;
   }
 
-  /** In an event of this process: somebody has called. */
+  /** Handles an incoming connection, in an event of this process. */
   answer(client: SimLinkEnd, hello: Uint8Array, refuse: (error: Error) => void): void {
     if (this.isClosed) return refuse(new Error("connection refused"));
     const answer = this.accept(hello, client.endpoint.address);
@@ -365,7 +365,7 @@ export class SimTransport implements Transport {
   }
 }
 
-/** One attempt to connect: one round trip, or no answer at all. */
+/** One attempt to connect: one round trip, or no response at all. */
 class Dial {
   private readonly endpoint: SimTransport;
   private readonly to: PeerAddress;
@@ -415,7 +415,7 @@ class Dial {
     this.settle(error);
   }
 
-  /** The call has arrived at the machine; its system answers where no process does. */
+  /** The connection attempt has reached the machine. Its operating system refuses it if no process listens. */
   private ring(target: string, hello: Uint8Array): void {
     const { network } = this.endpoint;
     const refuse = (error: Error): void => this.reply(target, error);

@@ -1,5 +1,5 @@
 /**
- * The way from one machine to another, in one direction: how long it takes and what goes wrong on it.
+ * The network path from one machine to another, in one direction: its latency and its faults.
  *
  * Every kind of fault draws from a stream of its own, once for each datagram or message while it is switched on,
  * whatever the other faults have decided: taking one fault away does not shift the others.
@@ -11,12 +11,12 @@ const LATENCY_US_MAX = 500;
 /** How far a reordered datagram falls behind. */
 const REORDER_US_MAX = 20_000;
 const DUPLICATE_US_MAX = 50_000;
-/** What a lost segment costs a link: it is sent again. */
+/** The cost of a lost segment on a link, which retransmits it. */
 const RETRANSMIT_US = 200_000;
 /** A datagram that would wait longer for a narrow path is dropped. */
 const QUEUE_US_MAX = 1_000_000;
 
-/** Chances are 0..1 for each datagram; links, which are reliable, only get later. */
+/** Chances are 0..1 for each datagram. Links are reliable, and are only delayed. */
 export interface PathFaults {
   readonly lossChance?: number;
   /** Added to each. */
@@ -27,11 +27,11 @@ export interface PathFaults {
   readonly reorderChance?: number;
   /** One byte of it is changed. Datagrams only: links have checksums. */
   readonly corruptChance?: number;
-  /** What passes in a second, datagrams and links together; 0 or left out for no bound. */
+  /** The bandwidth for datagrams and links together; 0 or omitted for unlimited. */
   readonly bytesPerSecond?: number;
 }
 
-/** What becomes of one datagram: one entry for each copy that arrives. */
+/** The fate of one datagram, with one delay for each copy that arrives. */
 export interface DatagramFate {
   readonly delaysUs: readonly number[];
   readonly isCorrupt: boolean;
@@ -41,7 +41,7 @@ export class SimPath {
   faults: PathFaults = {};
   /** How many faults cut this path just now. */
   blockCount = 0;
-  /** When a narrow path has let through what waits for it. */
+  /** When a bandwidth-limited path will have drained its queue. */
   private freeUs = 0;
   private readonly streams = new Map<string, Prng>();
   private readonly prng: Prng;
@@ -78,7 +78,7 @@ export class SimPath {
     return this.latencyUs("link-latency") + this.extraUs("link-") + (isLost ? RETRANSMIT_US : 0);
   }
 
-  /** How long a message waits for those before it, and takes itself, where the path is narrow. */
+  /** A message's queueing and transmission time on a bandwidth-limited path. */
   transferUs(nowUs: number, bytes: number): number {
     const { bytesPerSecond = 0 } = this.faults;
     const ownUs = bytesPerSecond > 0 ? Math.ceil((bytes * 1_000_000) / bytesPerSecond) : 0;
@@ -86,7 +86,7 @@ export class SimPath {
     return this.freeUs - nowUs;
   }
 
-  /** Has a narrow path so much to do that it drops datagrams? */
+  /** Is the queue of a bandwidth-limited path so long that it drops datagrams? */
   isFull(nowUs: number): boolean {
     return (this.faults.bytesPerSecond ?? 0) > 0 && this.freeUs > nowUs + QUEUE_US_MAX;
   }

@@ -6,9 +6,9 @@
  *   world.run(5_000);
  *   heal();
  *
- * Faults are set between machines, by name, in one direction each; the ports belong to processes and die with them.
- * What kills a process decides what the others see of it: a killed one's system ends its links at once or, if the seed
- * says so, is gone as well; after a power loss nobody answers until the machine is back.
+ * Faults are set between machines, by name, in one direction each. Ports belong to processes and die with them. How a
+ * process dies decides what the others see: after a kill, its operating system closes its links at once or, depending
+ * on the seed, is gone as well. After a power loss the machine does not respond until it is back.
  */
 import { assert } from "../base/assert.ts";
 import { HutchError } from "../base/errors.ts";
@@ -27,10 +27,10 @@ export type Heal = () => void;
 export class SimNetwork implements Network {
   readonly scheduler: SimScheduler;
   readonly wire = new SimProcess("network");
-  /** The last of each address: a call to that of a dead process reaches its machine. */
+  /** The latest ports at each address. A connection to a dead process still reaches its machine. */
   private readonly ports = new Map<PeerAddress, SimPorts & PeerPorts>();
   private readonly paths = new Map<string, Map<string, SimPath>>();
-  /** Machines that answer nothing until their next life binds. */
+  /** Machines that do not respond until their next process binds. */
   private readonly silent = new Set<string>();
   private readonly heals = new Set<Heal>();
   private defaults: PathFaults = {};
@@ -86,7 +86,7 @@ export class SimNetwork implements Network {
     return this.cut([[from, to]], `block ${from}>${to}`);
   }
 
-  /** Machines of different groups do not hear each other; those in no group hear everybody. */
+  /** Machines of different groups cannot reach each other. Those in no group reach all. */
   partition(...groups: readonly (readonly string[])[]): Heal {
     const pairs = groups.flatMap((group) =>
       groups.filter((other) => other !== group).flatMap((other) => pairsOf(group, other)),

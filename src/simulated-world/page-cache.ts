@@ -9,7 +9,7 @@ import type { Prng } from "../base/prng.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Inode } from "./disk-image.ts";
 
-/** Small, as the tables of a simulation are. */
+/** Small, like the SSTables of a simulation. */
 const PAGE_BYTES = 256;
 
 /** Drawn uniformly. */
@@ -21,7 +21,7 @@ interface Duration {
 export interface ColdDisk {
   /** How long a prefetch takes. */
   readonly fetchMs: Duration;
-  /** How long a page stays; left out for ever. */
+  /** How long a page stays cached; for ever if omitted. */
   readonly keptMs?: Duration;
 }
 
@@ -32,12 +32,12 @@ interface Stay {
 }
 
 export class SimPageCache {
-  /** Questions that were answered with "no". */
+  /** The number of `ask` calls that missed. */
   missCount = 0;
   prefetchedBytes = 0;
   /** Reads that had to wait for the device. */
   blockingReadCount = 0;
-  /** Hears of each of them, so that a test can take the stack. */
+  /** Called for each of them, so that a test can capture the stack. */
   onBlockingRead: ((path: string) => void) | undefined;
   readonly #cold: ColdDisk;
   readonly #clock: Clock;

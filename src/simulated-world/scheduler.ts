@@ -30,13 +30,13 @@ const EVENTS_PER_INSTANT_MAX = 100_000;
 const CALLS_PER_EVENT_MAX = 5_000_000;
 const EVENTS_WAITING_MAX = 10_000_000;
 
-/** One life of one simulated process. Events of a dead one are dropped when their time comes. */
+/** One simulated process. The events of a dead one are dropped when they are due. */
 export class SimProcess {
   readonly name: string;
   isAlive = true;
-  /** As after SIGSTOP, no event of it runs before then; what was due meanwhile runs then, in its order. */
+  /** As after SIGSTOP, none of its events runs before this time. Those due meanwhile run then, in order. */
   pausedUntilUs = 0;
-  /** Virtual time that each event of it takes: a slow processor. */
+  /** The virtual time that each of its events takes, which models a slow CPU. */
   eventCostUs = 0;
   private readonly deathListeners: (() => void)[] = [];
 
@@ -190,8 +190,8 @@ interface SimEvent {
 }
 
 /**
- * What is to happen, in order of time, tie break and sequence; the next event is the last of the list, where one more
- * costs least.
+ * The pending events, ordered by time, tie break and sequence. The next event is last in the list, where insertion is
+ * cheapest.
  *
  * The tie break is a draw of the seed, so that events of one instant are met in different orders under different seeds;
  * the sequence makes the order total.

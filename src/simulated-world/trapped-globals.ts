@@ -1,9 +1,9 @@
 /**
- * What a simulation must not touch, by where it lives: real time, chance, other threads, the machine and its files,
- * what depends on the garbage collector, and what depends on the machine's language and time zone.
+ * The globals that a simulation must not touch, by location: real time, randomness, other threads, the machine and its
+ * files, and anything that depends on the garbage collector, the locale or the time zone.
  *
- * A place is a path from the global object, or from a module of the runtime ("node:fs.promises"). What a runtime does
- * not have is skipped.
+ * A place is a path from the global object, or from a module of the runtime ("node:fs.promises"). A place that the
+ * runtime lacks is skipped.
  *
  * Beyond the reach of any trap, and left to the rule of the source (test/tidy.test.ts):
  *
@@ -19,7 +19,7 @@ export const ALL = "all";
 export type Members = readonly string[] | typeof ALL;
 
 export const TRAPPED: readonly (readonly [place: string, members: Members])[] = [
-  // Timers, and what else waits in real time.
+  // Timers, and everything else that waits in real time.
   [
     "global",
     [
@@ -49,7 +49,7 @@ export const TRAPPED: readonly (readonly [place: string, members: Members])[] = 
   ["Atomics", ["wait", "waitAsync"]],
   ["node:timers", ["setTimeout", "setInterval", "setImmediate"]],
   ["node:timers/promises", ALL],
-  // Compiled beside the loop; instances made at once are fine.
+  // These compile in the background. Synchronous instantiation is fine.
   ["WebAssembly", ["compile", "compileStreaming", "instantiate", "instantiateStreaming"]],
 
   // Clocks. `Date()` and `new Date()` are trapped in traps.ts.
@@ -58,7 +58,7 @@ export const TRAPPED: readonly (readonly [place: string, members: Members])[] = 
   ["performance.__proto__", ALL],
   ["Temporal.Now", ALL],
 
-  // Chance.
+  // Randomness.
   ["Math", ["random"]],
   ["crypto.__proto__", ["getRandomValues", "randomUUID"]],
   ["crypto.subtle.__proto__", ALL],

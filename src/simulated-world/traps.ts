@@ -1,6 +1,6 @@
 /**
  * While a simulation runs, everything that would let the real world in (trapped-globals.ts) throws `NONDETERMINISM` and
- * names who called.
+ * names the caller.
  *
  *   const restore = installTraps();   // at each entry of the loop: some microseconds
  *   Math.random();                    // throws: Cannot call Math.random inside a simulation: called at ...
@@ -29,7 +29,7 @@ interface Site {
 }
 
 const world = globalThis as unknown as Holder;
-/** Found once: what the runtime has does not change. */
+/** Computed once, because the runtime's globals do not change. */
 const SITES: readonly Site[] = [...TRAPPED.flatMap(sitesAt), dateSite()];
 
 /** Names of everything that is trapped, for tests. */
@@ -38,7 +38,7 @@ export const trappedNames = (): readonly string[] =>
     sitesAt([place, members]).map(({ name }) => nameOf(place, name)),
   );
 
-/** Returns what puts everything back. */
+/** Returns a function that restores the originals. */
 export function installTraps(): () => void {
   const before = SITES.map(({ holder, name }) => holder[name]);
   for (const { holder, name, trap } of SITES) holder[name] = trap;
@@ -67,7 +67,7 @@ function siteOf(place: string, holder: Holder, name: string): Site {
   return { holder, name, trap };
 }
 
-/** Accessors, and what is locked, stay as they are. */
+/** Accessors and read-only properties stay as they are. */
 function isTrappable(holder: Holder, name: string): boolean {
   const property = Object.getOwnPropertyDescriptor(holder, name);
   return (

@@ -15,7 +15,7 @@ import { SimCrash } from "./crash.ts";
 /** How long a job takes to start, drawn uniformly up to this. */
 const DELAY_MS_MAX = 1;
 
-/** Of a job: its function is about to run, has returned, has thrown. */
+/** The stages of a job: its function is about to run, has returned, or has thrown. */
 export type JobStage = "begins" | "ends" | "fails";
 
 export interface SimWorkersOptions extends JobEnvironment {

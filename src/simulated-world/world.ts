@@ -33,7 +33,7 @@ const CLOCK_OFFSET_MS_MAX = 50;
 const CLOCK_DRIFT_PPM_MAX = 100;
 
 export interface SimWorldOptions {
-  /** What workers can run. */
+  /** The jobs that workers can run. */
   readonly jobs?: JobTable;
 }
 
@@ -81,11 +81,11 @@ export class SimWorld {
   }
 }
 
-/** One life of a node: everything that dies with its process. */
+/** One process of a node, with everything that dies with it. */
 interface Life {
   readonly owner: SimProcess;
   readonly clock: SimClock;
-  /** A stream for each life, so that a node that was restarted does not repeat itself. */
+  /** A separate stream for each process, so that a restarted node does not repeat itself. */
   readonly random: Random;
   readonly disk: SimDisk;
   readonly workers: SimWorkers;
@@ -98,14 +98,14 @@ export class SimNode implements SimMachine {
   hasPower = true;
   /** How many processes this machine has started. */
   epoch = 0;
-  /** Hears each call of the disk before it has its effect. A process that is ended in here ends at that call. */
+  /** Called before each disk call takes effect. A process that is killed in here dies at that call. */
   onDiskCall: ((call: DiskCall) => void) | undefined;
   onJob: ((kind: string, stage: JobStage) => void) | undefined;
   private readonly world: SimWorld;
   private readonly prng: Prng;
   private readonly quartz: SimQuartz;
   private life: Life;
-  /** What the next process will find; set while none runs. */
+  /** The disk for the next process. Set while none runs. */
   private nextDisk: SimDisk | undefined;
 
   constructor(world: SimWorld, name: string, clock?: SimClockOptions) {
@@ -151,7 +151,10 @@ export class SimNode implements SimMachine {
     this.nextDisk = this.disk.kill();
   }
 
-  /** SIGSTOP, and SIGCONT `forMs` later: what was due runs then. The system takes what the network brings. */
+  /**
+   * SIGSTOP, and SIGCONT `forMs` later, when the due events run. The operating system buffers network traffic
+   * meanwhile.
+   */
   pause(forMs: number): void {
     const { scheduler } = this.world;
     const { owner } = this.life;
@@ -170,12 +173,12 @@ export class SimNode implements SimMachine {
     this.pause(forMs);
   }
 
-  /** Every event of the process in this life takes `eventCostMs` from now on; 0 makes the processor fast again. */
+  /** From now on every event of this process takes `eventCostMs`. 0 restores full speed. */
   slowDown(eventCostMs: number): void {
     this.life.owner.eventCostUs = Math.ceil(eventCostMs * 1000);
   }
 
-  /** The process is busy for so much longer: its next event waits. */
+  /** Keeps the process busy for `forMs` more, which delays its next event. */
   work(forMs: number): void {
     const { owner } = this.life;
     owner.pausedUntilUs =

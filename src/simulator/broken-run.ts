@@ -1,10 +1,10 @@
-/** Something did not come to be that has to, or a node ended that must not. */
+/** A required condition was not reached, or a node exited unexpectedly. */
 export class BrokenRun extends Error {
   override readonly name = "BrokenRun";
-  /** In short, equal for runs that are broken in the same way. */
+  /** A short description, which is equal for runs that fail in the same way. */
   readonly what: string;
 
-  /** What is known of it. */
+  /** The details. */
   readonly how: string;
 
   /** @param words the end of the logs */

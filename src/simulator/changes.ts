@@ -1,6 +1,6 @@
 /**
- * Carries out the changes of a plan: what people do to a cluster that serves. Each waits until it may: as long as disks
- * were lost and are not replaced yet, no other disk is lost on purpose, because nothing promises anything beyond that.
+ * Carries out a plan's changes, which are operator actions on a serving cluster. Each waits until it is allowed: no
+ * disk is destroyed while an earlier loss is unrepaired, because no guarantee covers that.
  */
 import { Prng } from "../base/prng.ts";
 import type { DiskLoss } from "../checkers/amnesty.ts";
@@ -11,16 +11,16 @@ import { SimOperator } from "./operator.ts";
 import type { Change, ChangeKind } from "./plan.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** Those after which there is a disk less that knows what it knew. */
+/** The changes that lose the data of a disk. */
 const LOSSES: readonly ChangeKind[] = ["remove", "fence", "replace", "wipe", "damage", "restore"];
-/** Those after which a node is out of the ring. */
+/** The changes that take a node out of the layout. */
 const DEPARTURES: readonly ChangeKind[] = ["leave", "remove", "fence", "replace", "wipe"];
-/** Copies that buckets want; with fewer nodes nobody leaves. */
+/** The replication factor. No node leaves if fewer would remain. */
 const N = 3;
 const NODES_MAX = 6;
 const LOOK_EVERY_MS = 100;
 const LIFE_MS_MIN = 1000;
-/** A change that may not begin within this time is left out; one that has begun is waited for so long by the next. */
+/** A change that cannot begin within the first limit is skipped. The second limits the wait for one that has begun. */
 const BEGIN_MS_MAX = 20_000;
 const FOLLOW_MS_MAX = 60_000;
 
@@ -29,9 +29,9 @@ export class Changes {
   readonly departures: { fromMs: number; untilMs: number }[] = [];
   /** Indexes of nodes whose tables were damaged. */
   readonly damaged = new Set<number>();
-  /** What nobody ever agreed to. */
+  /** The changes that no node ever accepted. */
   readonly refused: string[] = [];
-  /** Nodes that leave: clients turn to others. */
+  /** Nodes that are leaving. Clients avoid them. */
   readonly leaving = new Set<number>();
   private readonly cluster: SimCluster;
   private readonly troubles: Troubles;
@@ -46,7 +46,7 @@ export class Changes {
     this.operator = new SimOperator(cluster);
   }
 
-  /** Settles when all have ended. */
+  /** Resolves when all changes have ended. */
   async run(changes: readonly Change[]): Promise<void> {
     const begun: Promise<void>[] = [];
     for (const change of changes) {
@@ -58,7 +58,7 @@ export class Changes {
     await Promise.all(begun);
   }
 
-  /** Nothing new is begun. */
+  /** No further change begins. */
   end(): void {
     this.isOver = true;
   }
@@ -102,7 +102,7 @@ export class Changes {
     this.troubles.tell(`${what} of ${this.cluster.names[index]} is refused`);
   }
 
-  /** The node that it happens to, when it may; `undefined` where it never may. */
+  /** Waits until the change is allowed and picks its node. Returns `undefined` if it is never allowed. */
   private async choose(kind: ChangeKind, prng: Prng): Promise<number | undefined> {
     const { cluster, troubles } = this;
     const endMs = cluster.nowMs + BEGIN_MS_MAX;
@@ -119,7 +119,7 @@ export class Changes {
   private mayBegin(kind: ChangeKind): boolean {
     const { cluster, troubles } = this;
     const staying = cluster.present.length - this.leaving.size - troubles.held.size;
-    // Force overrules whatever else is decided at the same time.
+    // A forced change overrides any concurrent decision.
     const others = [...this.underWay];
     if (others.some((other) => other.kind === "fence")) return false;
     if (kind === "fence" && others.length > 0) return false;
@@ -182,7 +182,7 @@ export class Changes {
     this.losses.push({ atMs, known: knownWithout(cluster, index), isSilent });
   }
 
-  /** A disk goes, or what is on it; the node is held until it, or somebody in its place, has what it should. */
+  /** Destroys a disk or its contents. The node is held until it, or its replacement, has recovered the data. */
   private async lose(kind: ChangeKind, index: number, prng: Prng): Promise<void> {
     const { troubles } = this;
     troubles.held.add(index);
@@ -225,8 +225,8 @@ export class Changes {
   }
 
   /**
-   * It is declared dead and is not: it was away, or is even there. It must not come back. Until it has ended it may
-   * acknowledge what it alone has.
+   * Removes a node that is not dead: it is only down, or even running. It must not rejoin. Until it exits, it may
+   * acknowledge writes that only it has.
    */
   private async fence(index: number, prng: Prng): Promise<void> {
     const { cluster, operator } = this;
@@ -239,13 +239,13 @@ export class Changes {
     if (isAway) cluster.restart(index);
     await this.until(() => !cluster.isUp(index));
     cluster.goes(index);
-    // It may have gone long before all others have followed (seeds 70496 and 70805).
+    // The node may have exited long before all others have adopted the layout (seeds 70496 and 70805).
     this.noteLoss(index, false, cluster.goneMs.get(index));
   }
 
   /**
-   * The disk is put back to what it was some time ago. The process was another one then, and its peers know that; or it
-   * was the same, and nothing tells the node that it lacks what it has taken since.
+   * Rolls the disk back to an earlier state. Either the node has restarted since then, and its peers know that, or it
+   * has not, and nothing tells it that it has lost writes.
    */
   private async restore(index: number, prng: Prng): Promise<void> {
     const { cluster } = this;
@@ -263,14 +263,14 @@ export class Changes {
     cluster.powerLoss(index);
     cluster.machines[index]!.replaceDisk(image);
     await cluster.sleep(prng.between(0, 500));
-    // Lives are told apart by the second in which they begin: no disk is put back faster than that.
+    // Generations are distinguished by their start second, and no real disk is rolled back faster than that.
     const tooSoonMs = noticedMs + LIFE_MS_MIN - cluster.nowMs;
     if (tooSoonMs > 0) await cluster.sleep(tooSoonMs);
     cluster.restart(index);
     await this.until(() => this.isMember(index));
   }
 
-  /** Nobody waits for it any more: no active layout names it. */
+  /** No active layout includes the node, so no other node waits for it. */
   private isOut(index: number): boolean {
     const { cluster } = this;
     const name = cluster.names[index]!;

@@ -1,10 +1,10 @@
 /**
- * Clients of a cluster, simulated or real: each does the steps of its plan, one at a time, through any node, and writes
- * down what it was told.
+ * Clients of a simulated or real cluster. Each runs the steps of its plan, one at a time, through any node, and records
+ * the responses.
  *
- * They mix what the contract offers: puts with and without a context, deletes, reads; levels and dictionaries;
- * sessions; `If-None-Match`; retries under an `Idempotency-Key` on another node. Every value names its client and its
- * number, so a value tells who wrote it.
+ * They mix the features of the API: puts with and without a context, deletes, reads; levels and dictionaries; sessions;
+ * `If-None-Match`; retries under an `Idempotency-Key` on another node. Every value names its client and its number, so
+ * a value identifies its writer.
  */
 import { messageOf } from "../base/errors.ts";
 import type { Waited } from "../checkers/calm.ts";
@@ -27,15 +27,15 @@ export interface Answer {
   readonly text: string;
 }
 
-/** What a client hears: an answer, that nobody listens there, or nothing because the node died. */
+/** The result of a request: a response, a refused connection, or no response because the node crashed. */
 export type Heard = Answer | "refused" | "lost";
 
-/** What clients know of a cluster. */
+/** A cluster as clients see it. */
 export interface ClientWorld {
   readonly nowMs: number;
   /** By index. */
   readonly names: readonly string[];
-  /** Indexes of the nodes that are of the cluster. */
+  /** The indexes of the cluster's nodes. */
   readonly present: readonly number[];
   sleep(forMs: number): Promise<void>;
   /** One request to one node. Never rejects. */
@@ -60,13 +60,13 @@ export function propertiesOf({
 }
 
 const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
-/** From here on a client resolves instead of adding. */
+/** From this number of siblings on, a client resolves them instead of adding more. */
 const SIBLINGS_MANY = 6;
 const GIVE_UP_MS = 2000;
-/** Of an `Idempotency-Key`. */
+/** The maximum length of an `Idempotency-Key`. */
 const KEY_CHARACTERS_MAX = 60;
 
-/** `"lost"` where a node says nothing for long after its time. */
+/** Returns `"lost"` if the node has not responded long after the timeout. */
 export function ask(
   world: ClientWorld,
   node: number,
@@ -87,16 +87,16 @@ export interface ClientRunOptions {
   readonly history: History;
   readonly plan: PlannedClient;
   readonly buckets: readonly BucketKind[];
-  /** When it stops, whatever is left of the plan. */
+  /** When the client stops, even if steps remain. */
   readonly untilMs: number;
   readonly waits: Waited[];
-  /** Nodes that requests go to; all that are of the cluster where it is left out, or names none. */
+  /** The nodes that requests go to. If omitted or empty, all nodes of the cluster. */
   targets?(): readonly number[];
-  /** When `node` stood still or was down since `sinceMs`. */
+  /** Was `node` paused or down since `sinceMs`? */
   wasDisturbed(node: number, sinceMs: number): boolean;
 }
 
-/** What it remembers of a key. */
+/** A client's last knowledge of a key. */
 interface Memory {
   token: string;
   siblings: number;
@@ -240,7 +240,7 @@ export class ClientRun {
     return targets[draw % targets.length]!;
   }
 
-  /** The first good answer stays: later ones are its replays. */
+  /** The first successful response is kept, because later ones are replays of it. */
   private note(operation: Operation, attempt: Attempt, heard: Heard): void {
     const outcome = outcomeOf(operation, attempt);
     const before = operation.attempts.length > 1 ? operation.outcome : "fail";
@@ -272,9 +272,9 @@ function codeOf({ status, text, headers }: Answer): string {
   return (JSON.parse(text) as { code: string }).code;
 }
 
-/** Answers that these clients may get; any other is a failure of the run. */
+/** The refusals that these clients may get. Any other fails the run. */
 const REFUSALS: readonly number[] = [409, 412, 503, 507];
-/** Judged later (`checkDamage`): a damaged copy is answered for by the others. */
+/** Checked later by `checkDamage`: the other replicas must respond for a corrupt one. */
 const DAMAGED = "data-corrupt";
 
 function outcomeOf(operation: Operation, { status, code, node, detail }: Attempt): Outcome {
@@ -316,7 +316,7 @@ function countIn(counts: string, name: string): number {
 export const FINAL_TRIES = 20;
 export const FINAL_RETRY_MS = 500;
 
-/** A read at ALL, by somebody who has no past; tried again while nodes still doubt that the others are back. */
+/** A read at ALL without session or context. It is retried while nodes still consider others down. */
 export async function finalRead(
   world: ClientWorld,
   history: History,

@@ -1,6 +1,6 @@
 /**
- * How the nodes of a simulated cluster are set up: small, so that flushes, compactions and everything that takes its
- * time happen within seconds.
+ * The configuration of simulated nodes. Sizes are small, so that flushes, compactions and other slow events happen
+ * within seconds.
  */
 import type { Config, KnobKey } from "../config.ts";
 import { loadConfig } from "../config/load-config.ts";
@@ -13,11 +13,11 @@ import type { ColdDisk } from "../simulated-world/page-cache.ts";
 export type Flags = Partial<Record<KnobKey, string>>;
 
 export interface SimClusterOptions {
-  /** That found it; `SimCluster.add` brings more. */
+  /** The number of founding nodes. `SimCluster.add` adds more. */
   readonly nodes?: number;
-  /** Nodes are dealt to so many racks in turn. */
+  /** Nodes are assigned to this many racks round-robin. */
   readonly racks?: number;
-  /** So many nodes, one after the other, have one host; 1 unless it is said. */
+  /** The number of consecutive nodes that share a host. Default 1. */
   readonly nodesPerHost?: number;
   readonly flags?: Flags;
   /** Offset and drift of each machine's clock; drawn from the seed where left out. */
@@ -28,17 +28,19 @@ export interface SimClusterOptions {
   readonly basePort?: number;
   /** Peer addresses that are given as seeds instead of the nodes' own. */
   readonly seeds?: readonly string[];
-  /** Of the cluster, 32 bytes: what goes on between nodes is sealed with it. */
+  /** The cluster key, 32 bytes, which encrypts and authenticates traffic between nodes. */
   readonly key?: Uint8Array;
-  /** Of each node, besides what its machine has: whom it lets in, whom it tells what it does, whom it reaches. */
+  /**
+   * Each node's ports in addition to those of its machine, such as authentication, tracing and outbound connections.
+   */
   readonly ports?: (
     machine: SimNode,
   ) => Pick<NodePorts, "access" | "tracer" | "outbound" | "memory" | "auditSink">;
-  /** Hears every record in a message between nodes as it arrives. */
+  /** Receives every record in a message between nodes as it arrives. */
   readonly tap?: Tap;
-  /** Set where the tables do not fit into the memory of the machines. */
+  /** Set if the SSTables do not fit into the memory of the machines. */
   readonly cold?: ColdDisk;
-  /** Lines of the logs that come with an error. */
+  /** The number of log lines included in an error. */
   readonly words?: number;
 }
 
@@ -73,7 +75,7 @@ export function configOf(
   return loadConfig({ environment: {}, flags: all }).config;
 }
 
-/** As an operator does when none of a node's seeds is there any more: those that are. */
+/** If none of a node's seeds exists any more, replaces them with the current nodes, as an operator would. */
 export function withLivingSeeds(config: Config, others: readonly Config["peer"][]): Config {
   const isThere = others.some(({ port }) => config.seeds.some((seed) => seed.port === port));
   return isThere ? config : { ...config, seeds: others };

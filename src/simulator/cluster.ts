@@ -7,12 +7,12 @@
  *   cluster.crash(0);
  *   cluster.request(1, "/v1/kv/b/key", { method: "PUT", body: "x" });
  *   cluster.restart(0);
- *   cluster.quiesce();                                 // everybody serving again, one layout, no hint left
+ *   cluster.quiesce();                                 // all nodes serving again, one layout, no hint left
  *   const late = cluster.add();                        // one more, which joins; see `operator.ts`
  *
  * Nodes are n1..nk on machines of the same names; indexes count from 0 and are never used again. A request goes through
- * the node's real Hono application, in an event of the node's process: a paused node answers later, a dead one refuses,
- * one that dies meanwhile does not answer.
+ * the node's real Hono application, in an event of the node's process: a paused node responds later, a dead one
+ * refuses, one that dies meanwhile does not respond.
  */
 import { zstdCompression } from "../bun/compression.ts";
 import { messageOf } from "../base/errors.ts";
@@ -47,11 +47,11 @@ interface Life {
   readonly ended: PromiseWithResolvers<"lost">;
 }
 
-/** A client is this far away from every node. */
+/** The network delay between a client and any node. */
 const CLIENT_DELAY_MS = 0.2;
 const FORM_MS_MAX = 30_000;
 const QUIESCE_MS_MAX = 180_000;
-/** Within this time gossip hears of every death and every return, and links to dead processes are given up. */
+/** Within this time gossip detects every crash and restart, and connections to dead processes are dropped. */
 const NOTICE_MS = 2000;
 const LOOK_EVERY_MS = 250;
 
@@ -64,16 +64,16 @@ export class SimCluster {
   readonly failures: string[] = [];
   /** Clients and the nemesis: no fault touches them. */
   readonly outside = new SimProcess("outside");
-  /** Indexes of those that left the cluster for ever: they left, were removed, or are destroyed. */
+  /** Indexes of the nodes that are permanently gone: they left, were removed, or were destroyed. */
   readonly gone = new Set<number>();
   readonly goneMs = new Map<number, number>();
-  /** Why nodes ended by themselves, other than by leaving; only of those in `mayEnd`, others are failures. */
+  /** Why nodes exited by themselves, other than by leaving. That is a failure for nodes outside `mayEnd`. */
   readonly endings = new Map<number, unknown>();
-  /** Indexes of nodes that are expected to end. */
+  /** Indexes of nodes that are expected to exit. */
   readonly mayEnd = new Set<number>();
   /** Indexes of nodes whose disk is about to fail them. */
   readonly mayFail = new Set<number>();
-  /** Indexes of nodes that have found something on their disk that cannot be. */
+  /** Indexes of nodes that have found corruption on their disk. */
   readonly foundDamaged = new Set<number>();
   /** Processes that were started again. */
   readonly recoveries = { kills: 0, powerLosses: 0 };
@@ -98,7 +98,7 @@ export class SimCluster {
     return Array.from({ length: nodes }, (_, i) => `127.0.0.1:${basePort + i}`);
   }
 
-  /** Of the first node; knobs that concern all are the same for all. */
+  /** The configuration of the first node. Cluster-wide knobs are the same on all nodes. */
   get config(): Config {
     return this.configs[0]!;
   }
@@ -112,14 +112,14 @@ export class SimCluster {
     return index;
   }
 
-  /** One more node, on an empty disk; it asks those that are there to be let in. Returns its index. */
+  /** Adds a node with an empty disk, which asks the existing nodes to join. Returns its index. */
   add(flags: Flags = {}, name = `n${this.names.length + 1}`): number {
     const index = this.equip(name, this.addresses(), flags);
     this.start(index);
     return index;
   }
 
-  /** Where somebody of the cluster may be met. */
+  /** The peer addresses of the cluster's nodes. */
   private addresses(): readonly string[] {
     return this.present.map((i) => this.peerAddress(i));
   }
@@ -134,9 +134,9 @@ export class SimCluster {
     this.gone.add(index);
   }
 
-  // Life and death.
+  // Starting and stopping nodes.
 
-  /** Begins a process; `node(i)` is there when it has its cluster. */
+  /** Starts a process. `node(i)` is available once it has found its cluster. */
   start(index: number): void {
     const machine = this.machines[index]!;
     machine.disk.faults.syncDelayMs = SYNC_DELAY_MS;
@@ -153,7 +153,7 @@ export class SimCluster {
     );
   }
 
-  /** Hears what happens at nodes, and the triggers of it (`triggers.ts`). */
+  /** Receives the events at nodes, and their triggers (`triggers.ts`). */
   set onHappening(listener: ((happening: Happening) => void) | undefined) {
     this.triggers.listener = listener;
   }
@@ -180,7 +180,7 @@ export class SimCluster {
 
   private failed(index: number, life: Life, thrown: unknown): void {
     if (this.lives[index] !== life || !this.machines[index]!.isUp) return;
-    // It died with its last word, and finds at its start that it has left.
+    // The node crashed right after its final acknowledgement, and finds at its start that it has left.
     const isGone = messageOf(thrown).includes("this node left the cluster");
     if (isGone) this.goes(index);
     const isAbsent = messageOf(thrown).includes("want --rejoin rebuild");
@@ -192,7 +192,7 @@ export class SimCluster {
     if (!isGone && !isExcused) this.failures.push(`${this.names[index]}: ${messageOf(thrown)}`);
     this.endings.set(index, thrown);
     this.crash(index);
-    // An operator who reads why it does not start does the same.
+    // An operator who reads the error message would do the same.
     if (isAbsent) this.restart(index, { rejoin: "rebuild" });
   }
 
@@ -203,7 +203,7 @@ export class SimCluster {
       await node.drain();
       await node.close();
     } catch (thrown) {
-      // It is killed while it ends; its machine knows.
+      // The process was killed during its shutdown, which its machine has recorded.
       if (!(thrown instanceof SimCrash)) throw thrown;
     }
     if (this.lives[index] === life) this.crash(index);
@@ -255,7 +255,7 @@ export class SimCluster {
     life?.ended.resolve("lost");
   }
 
-  /** A new process, with `flags` instead of those it had where they are given. */
+  /** Starts a new process. `flags`, if given, replace its previous ones. */
   restart(index: number, flags?: Flags): void {
     const peers = this.present.filter((i) => i !== index).map((i) => this.configs[i]!.peer);
     this.configs[index] =
@@ -267,13 +267,13 @@ export class SimCluster {
     this.start(index);
   }
 
-  /** The machine burns: nobody comes back from it. */
+  /** Destroys the machine for good. */
   destroy(index: number): void {
     if (this.isUp(index)) this.powerLoss(index);
     this.goes(index);
   }
 
-  /** SIGTERM: the promise settles when the process has ended in order. */
+  /** SIGTERM. Resolves when the process has shut down cleanly. */
   async stop(index: number): Promise<void> {
     const node = this.node(index);
     await node.drain();
@@ -288,7 +288,7 @@ export class SimCluster {
     return this.ask(index, new Request(`http://localhost${path}`, init), readAnswer);
   }
 
-  /** What `read` makes of a node's answer, as far as its process lives so long. */
+  /** Applies `read` to a node's response, if its process lives that long. */
   ask<T>(
     index: number,
     request: Request,
@@ -307,12 +307,12 @@ export class SimCluster {
     return Promise.race([answer, life.ended.promise]);
   }
 
-  /** Settles when the process that runs there now has ended. */
+  /** Resolves when the node's current process has ended. */
   ended(index: number): Promise<"lost"> {
     return this.lives[index]?.ended.promise ?? Promise.resolve("lost");
   }
 
-  /** The same from outside the loop of the simulation; there has to be an answer. */
+  /** `send` from outside the simulation loop. Throws if there is no response. */
   request(index: number, path: string, init: RequestInit = {}): Answer {
     const heard = this.world.runUntil(this.send(index, path, init));
     if (typeof heard !== "string") return heard;
@@ -339,15 +339,15 @@ export class SimCluster {
     return this.world.scheduler.nowMs();
   }
 
-  // Calm.
+  // Recovery from faults.
 
   heal(): void {
     this.world.network.healAll();
   }
 
-  /** Waits until every node is up and serving in the eyes of every other, and nobody keeps a hint. */
+  /** Waits until every node sees every other as up and serving, and no hints remain. */
   quiesce(limitMs = QUIESCE_MS_MAX): void {
-    // What nobody has noticed yet looks like rest.
+    // A failure that no node has detected yet would look like quiescence.
     this.world.run(NOTICE_MS);
     this.waitFor(
       "the cluster comes to rest",
@@ -379,7 +379,7 @@ export class SimCluster {
     return states.every((state) => state.layouts.length === 1 && state.hash === hash);
   }
 
-  /** Is it of the layout that reads use, and has it caught up, in its own eyes? */
+  /** Is the node in the read layout and, in its own view, caught up? */
   isServing(index: number): boolean {
     const { view } = this.clusterOf(index);
     return view.isServing(view.self) && view.readLayout.members.some(({ id }) => id === view.self);
@@ -402,7 +402,7 @@ export class SimCluster {
     return this.hintsAt(this.present[0]!).reduce((sum, { count }) => sum + count, 0);
   }
 
-  /** What all nodes keep, as this one has heard of it. */
+  /** The hints on all nodes, as this node reports them. */
   hintsAt(index: number): readonly HeldHints[] {
     return this.json<{ targets: HeldHints[] }>(index, "/v1/admin/hints").targets;
   }
@@ -411,7 +411,7 @@ export class SimCluster {
     return this.json<Explanation>(index, `/v1/kv/${bucket}/${key}?explain=1`);
   }
 
-  /** The digest of the key's state at each owner; throws where one cannot be asked. */
+  /** The digest of the key's state on each replica. Throws if one is unreachable. */
   stateOf(index: number, bucket: string, key: string): readonly string[] {
     return this.explain(index, bucket, key).owners.map(({ node, reachable, stateHash }) => {
       if (!reachable) throw this.broken(`${node} cannot be asked for ${bucket}/${key}`);
@@ -419,7 +419,7 @@ export class SimCluster {
     });
   }
 
-  /** Indexes of the owners of a key, in ring order. */
+  /** Indexes of the replicas of a key, in ring order. */
   ownersOf(bucket: string, key: string, asked = this.present[0]!): readonly number[] {
     const path = `/v1/cluster/ring?key=${bucket}/${key}`;
     const { owners } = this.json<{ owners: string[] }>(asked, path);
@@ -431,7 +431,7 @@ export class SimCluster {
     return new BrokenRun(what, `${how}${how === "" ? "" : ", "}${place}`, this.lastWords());
   }
 
-  /** The end of the logs, without the small talk. */
+  /** The end of the logs, without debug lines. */
   lastWords(count = this.options.words ?? 30): string {
     return this.world.log
       .filter(({ level }) => level !== "debug")
@@ -454,7 +454,7 @@ async function readAnswer(response: Response): Promise<Answer> {
   return { status, headers, text: await response.text() };
 }
 
-/** With a key they are sealed as those of a real node are; the tap is on the node's side and hears what was opened. */
+/** With a key, traffic is encrypted as on a real node. The tap is on the node's side and sees plaintext. */
 export function peerPortsOf(
   machine: SimNode,
   address: PeerAddress,

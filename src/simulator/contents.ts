@@ -1,6 +1,6 @@
 /**
- * What simulated nodes hold, read from inside: every record, every hint, every Merkle tree beside the same tree made of
- * a full read. For judges, who see more than any client can.
+ * Reads the contents of simulated nodes directly: every record, every hint, and every Merkle tree next to one computed
+ * from a full scan. This is for checkers, which see more than any client can.
  */
 import { utf8Text } from "../base/bytes.ts";
 import { attempt, CorruptionError } from "../base/errors.ts";
@@ -28,7 +28,7 @@ const EVERYTHING = new Uint8Array(0);
 /** A sweep comes round within this time. */
 const COLLECTION_MS = 2000;
 
-/** Of a node that is up. */
+/** The node must be up. */
 export function contentsOf(cluster: SimCluster, index: number): NodeContents {
   const { coordinator, view, antiEntropy, local } = cluster.clusterOf(index);
   const records = new Map<string, HeldRecord>();
@@ -73,7 +73,7 @@ function placeOf(internalKey: Uint8Array): string {
   return `${bucket}/${utf8Text(key) ?? key.toHex()}`;
 }
 
-/** All copies and trees that are not as they should be, once everybody is up and nothing is under way. */
+/** All replicas and trees that are wrong, once all nodes are up and the cluster is quiescent. */
 export function differencesIn(cluster: SimCluster): Violation[] {
   const nodes = cluster.present.map((i) => contentsOf(cluster, i));
   const owners = ownersIn(cluster);
@@ -86,13 +86,13 @@ export function differencesIn(cluster: SimCluster): Violation[] {
   ];
 }
 
-/** The owners of each partition, ids, by the one layout that is active. */
+/** The ids of each partition's replicas in the one active layout. */
 export function ownersIn(cluster: SimCluster): (partition: number, n: number) => readonly string[] {
   const { layout } = cluster.clusterOf(cluster.present[0]!).view;
   return (partition, n) => preferenceList(layout, partition).slice(0, n);
 }
 
-/** Does anybody hold a state of which everything was dead long enough, by its own clock and some, to be collected? */
+/** Does any node hold a state that, by its own clock plus a margin, should have been garbage-collected? */
 export function hasAnythingDead(cluster: SimCluster, gcDelayMs: number): boolean {
   return cluster.present.some((index) => {
     const diedBeforeMs = cluster.machines[index]!.clock.wallMs() - gcDelayMs - COLLECTION_MS;
@@ -100,23 +100,23 @@ export function hasAnythingDead(cluster: SimCluster, gcDelayMs: number): boolean
   });
 }
 
-/** Does anybody lack something that damage took? */
+/** Does any node still have lost ranges? */
 export function hasLosses(cluster: SimCluster): boolean {
   return cluster.present.some((i) => cluster.node(i).inside.store.stats().lostRanges > 0);
 }
 
-/** What the disks of all nodes but one know of each key: in records, and in hints for any node. */
+/** The versions of each key on all nodes but one, in records and in hints for any node. */
 export function knownWithout(cluster: SimCluster, lost: number): ReadonlyMap<string, Seen> {
   const others = cluster.present.filter((index) => index !== lost && cluster.isStarted(index));
   return knownAt(cluster, others);
 }
 
-/** What each disk knows of each key, as far as its node is up. */
+/** The versions of each key on each running node. */
 export function holdingsOf(cluster: SimCluster): Holdings {
   const known = new Map<string, ReadonlyMap<string, Seen>>();
   for (const index of cluster.present) {
     if (!cluster.isStarted(index)) continue;
-    // What a damaged disk knows nobody can say before it is healed.
+    // The contents of a corrupt disk are unknown until it is healed.
     const held = attempt(CorruptionError, () => knownAt(cluster, [index]));
     if (held !== undefined) known.set(cluster.names[index]!, held);
   }
@@ -148,7 +148,7 @@ export function* recordsAt(
   const iterator = snapshot.iterator();
   for (iterator.seek(EVERYTHING); iterator.isValid; iterator.next()) {
     const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd } = iterator;
-    // What is the node's own has a lower mark than any bucket.
+    // A node's own entries have a lower mark than any bucket.
     if (keyBytes[keyStart + PARTITION_BYTES]! <= HINT_KEY_MARK) continue;
     yield [keyBytes.slice(keyStart, keyEnd), valueBytes.slice(valueStart, valueEnd)];
   }

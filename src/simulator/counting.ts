@@ -1,11 +1,11 @@
 /**
- * Clients that count together, with PATCH. Each increments keys that the others increment, too, through any node; what
- * had no answer is sent again under its `Idempotency-Key`, and now and then what had one.
+ * Clients that increment shared counters with PATCH, through any node. A request without a response is retried under
+ * its `Idempotency-Key`, and so is an occasional one that had a response.
  *
- *   acknowledged  <=  the count at rest  <=  acknowledged, and once more for each attempt that nobody knows of
+ *   acknowledged  <=  the count at rest  <=  acknowledged, plus one increment for each indeterminate attempt
  *
- * In the strict bucket two quorums meet, so an acknowledged increment is known to the node that is asked again. In the
- * other one the two sides of a broken network may each take it.
+ * In the strict bucket any two quorums intersect, so a retry finds an acknowledged increment. In the other bucket, both
+ * sides of a network partition may apply it.
  */
 import type { Violation } from "../checkers/history.ts";
 import type { Prng } from "../base/prng.ts";
@@ -77,7 +77,7 @@ export class Counting {
       const heard = await this.#send(path, step, node, idempotencyKey);
       const isDone = typeof heard !== "string" && heard.status === 200;
       const isOpen = heard === "lost" || (typeof heard !== "string" && heard.status === 504);
-      // An acknowledged one that is repeated in the strict bucket meets a node that knows it.
+      // In the strict bucket, the retry of an acknowledged increment reaches a node that knows it.
       if (!(isKnown && bucket.strict) && (isOpen || (isKnown && isDone))) doubts++;
       isKnown ||= isDone;
     }
@@ -95,7 +95,7 @@ export class Counting {
     return ask(world, node, path, { method: "PATCH", headers, body }, step.timeoutMs);
   }
 
-  /** When all is at rest. */
+  /** Call this when the cluster is quiescent. */
   async check(): Promise<Violation[]> {
     const violations: Violation[] = [];
     for (const [path, { least, most }] of this.#bounds) {
@@ -107,7 +107,7 @@ export class Counting {
     return violations;
   }
 
-  /** NaN where nobody tells. */
+  /** Returns NaN if no read succeeds. */
   async #read(path: string): Promise<number> {
     const world = this.#world;
     for (let tries = 0; tries < FINAL_TRIES; tries++) {

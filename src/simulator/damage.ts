@@ -1,4 +1,4 @@
-/** What a medium does to the tables of one simulated node. */
+/** Media faults in the SSTables of one simulated node. */
 import { attempt, CorruptionError } from "../base/errors.ts";
 import { Prng } from "../base/prng.ts";
 import {
@@ -27,7 +27,7 @@ export const TABLE_DAMAGES = [
 ] as const;
 export type TableDamage = (typeof TABLE_DAMAGES)[number];
 
-/** Files of tables on a node's disk. */
+/** The SSTable files on a node's disk. */
 export function tablesOf(cluster: SimCluster, index: number): string[] {
   const paths = cluster.machines[index]!.disk.image.visible.keys();
   return [...paths].filter((path) => path.endsWith(".sst")).sort();
@@ -44,7 +44,7 @@ export function damageTable(
   const entry = image.visible.get(path);
   if (entry === undefined || entry === "directory") return;
   const bytes = entry.durable.slice();
-  // It is being written: there is nothing on the disk yet that could rot, or not all of it.
+  // The file is still being written, so it is not completely on disk yet.
   if (!hasFooter(bytes)) return;
   if (how === "missing") {
     image.visible.delete(path);

@@ -1,4 +1,4 @@
-/** What a disk of a simulated machine is when nothing is wrong with it. */
+/** The parameters of a healthy simulated disk. */
 import { Prng } from "../base/prng.ts";
 import type { DiskFaults } from "../simulated-world/disk-faults.ts";
 import type { ColdDisk } from "../simulated-world/page-cache.ts";
@@ -14,7 +14,7 @@ export function drawColdDisks(seed: string): { readonly cold?: ColdDisk } {
   return new Prng(`cold/${seed}`).chance(COLD_CHANCE) ? { cold: COLD_DISK } : {};
 }
 
-/** Full, or without descriptors: nobody has to start on it. */
+/** The disk is full or out of file descriptors, so a node may fail to start on it. */
 export function isStarved({ quotaBytes, openFilesMax }: DiskFaults): boolean {
   return quotaBytes < ROOMY_BYTES || openFilesMax < Infinity;
 }

@@ -1,7 +1,7 @@
 /**
- * Draws what goes wrong in one run: some faults at instants, some at the n-th time that something happens. Every fault
- * has a stream of its own, so that leaving a kind out does not shift the others; each seed leaves some kinds out,
- * because faults also hide one another.
+ * Draws the faults of one run: some at fixed times, and some at the n-th occurrence of an event. Every fault has its
+ * own random stream, so that omitting a kind does not shift the others. Each seed omits some kinds, because faults can
+ * also mask one another.
  */
 import type { Prng } from "../base/prng.ts";
 import { FAULT_KINDS, type Fault, type FaultKind, SYNC_KINDS } from "./plan.ts";
@@ -20,12 +20,12 @@ export interface FaultDraws {
   readonly areAll: boolean;
   /** The chance of a kind to strike at instants. */
   readonly timedChance: number;
-  /** Faults that wait for something to happen, at most. */
+  /** The maximum number of faults that an event triggers. */
   readonly triggeredMax: number;
 }
 
 const ALL_CRASH_CHANCE = 0.15;
-/** A cluster that is never up for longer than it takes to start answers nobody, and proves nothing. */
+/** A cluster that is never up for longer than its startup serves no requests, and proves nothing. */
 const ALL_CRASH_EVERY_MS_MIN = 4000;
 /**
  * These strike once in a run, at an instant, and last for seconds: a node needs so long to notice them. A flood costs
@@ -36,22 +36,22 @@ const LASTING_CHANCES: Partial<Record<FaultKind, number>> = {
   "cut link": 0.3,
   flood: 0.1,
 };
-/** Of the run. */
+/** The duration, in percent of the run. */
 const STUTTER_PERCENT = [40, 80] as const;
 const TIMED_PER_KIND_MAX = 3;
 const FOR_MS_MIN = 100;
-/** What happens at a step and is over when the step is hardly hurts it, unless the node dies of it. */
+/** A transient fault at one step hardly affects that step, unless it kills the node. */
 const DEADLY: readonly FaultKind[] = ["crash", "power loss", "torn"];
 const DEADLY_CHANCE = 0.6;
 /** A node dies at one of its next calls of the disk, or the call fails. */
 const CALLS_MAX = 40;
-/** As bad as a quartz gets, and some: with the offsets it stays within `drift-max`. */
+/** Somewhat worse than any real oscillator. With the offsets, skew stays within `drift-max`. */
 const DRIFT_PPM_MAX = 2000;
 const JOURNALED_CHANCE = 0.25;
-/** Most syncs are of the log. These are the others, on which more depends. */
+/** Most syncs are of the write-ahead log. These are the others, on which more depends. */
 const RARE_SYNCS = ["manifest-sync", "flush-install", "compaction-install", "dir-sync"] as const;
 const RARE_SYNC_CHANCE = 0.3;
-/** How often what waits for something rare strikes only at an instant. */
+/** The chance that a timed fault repeats instead of striking once. */
 const EVERY_CHANCE = 0.05;
 
 export function drawFaults(prng: Prng, draws: FaultDraws): Fault[] {

@@ -1,8 +1,8 @@
 /**
- * Draws the plan of one run from a seed. What options do not say the seed decides.
+ * Draws the plan of one run from a seed, which decides everything that the options leave open.
  *
- *   fixed      five nodes, mostly, that stay; clocks seconds apart; deletions are kept for days
- *   changing   three to five nodes that others join and leave, that lose disks; deletions are collected after seconds
+ *   fixed      five nodes, mostly, that stay; clocks seconds apart; tombstones are kept for days
+ *   changing   three to five nodes with joins, departures and lost disks; tombstones are collected after seconds
  */
 import { Prng } from "../base/prng.ts";
 import type { Flags } from "./cluster-config.ts";
@@ -21,27 +21,27 @@ import {
 import { DEFAULT_WORKLOAD, type Workload, drawClient } from "./workload.ts";
 
 export interface DrawOptions {
-  /** How many found the cluster. */
+  /** The number of founding nodes. */
   readonly nodes?: number;
   readonly racks?: number;
   readonly clients?: number;
   readonly durationMs?: number;
-  /** Clients that count together, on a ring that stays; the seed decides where left out. */
+  /** Clients that increment shared counters, only with a fixed layout. If omitted, the seed decides. */
   readonly counters?: number;
-  /** Wins over the workload's. */
+  /** Overrides the workload's value. */
   readonly keysPerBucket?: number;
   /** The kinds that may occur, all of them in this run; the seed picks of all kinds where left out. */
   readonly faults?: readonly FaultKind[];
-  /** Empty: the ring stays as it is. The seed decides where left out. */
+  /** If empty, the layout is fixed. If omitted, the seed decides. */
   readonly changes?: readonly ChangeKind[];
   readonly knobs?: Flags;
   readonly workload?: Workload;
 }
 
 const CHANGING_CHANCE = 0.5;
-/** Of the rings that stay, so many meet gray failures only, and are judged on their progress. */
+/** The share of fixed-layout runs that have only gray failures, and are checked for progress. */
 const GRAY_CHANCE = 0.15;
-/** Of the run, that a fault lasts at most. */
+/** The longest fault, as a share of the run. */
 const LONG_SHARE = 0.3;
 /** The least that the relations of the knobs allow. */
 const CHANGING_KNOBS: Flags = {
@@ -54,8 +54,8 @@ const CHANGING_KNOBS: Flags = {
 };
 const FIXED_KNOBS: Flags = { hintBytesMax: "64KiB" };
 /**
- * A node that was away for longer than max-absence, 7 s there, is refused, by design. A disk that takes nothing keeps
- * the mark of being alive from being written, and may be followed by a death.
+ * By design, a node that was down for longer than max-absence, here 7 s, is refused. A disk that accepts no writes also
+ * blocks the liveness mark, and a crash may follow.
  */
 const ABSENCES = { diskForMsMax: 2000, forMsMax: 3500 };
 /** Two clocks are never further apart than `drift-max`: beyond it merges are refused, by design. */
@@ -120,8 +120,8 @@ function drawSize(prng: Prng, isChanging: boolean): { nodes: number; racks: numb
 }
 
 /**
- * What mends copies also hides what went wrong with them, so in some runs there is less of it: exchanges that come
- * seldom, no hints, keys that nobody reads for a while.
+ * Repair also hides what went wrong with replicas, so some runs have less of it: rare anti-entropy, no hints, or keys
+ * that are not read for a while.
  */
 function drawKnobs(prng: Prng, isChanging: boolean): Flags {
   const repairIntervalMs = prng.pick(["1s", "1s", "4s", "15s"]);

@@ -13,13 +13,13 @@ const STUTTER_EVERY_MS = 1000;
 const LOOK_EVERY_MS = 50;
 const CALLS_DEFAULT = 10;
 const DELAY_MS_DEFAULT = 100;
-/** A node that has not met the sync that fails by then loses its power. */
+/** A node that has not reached the failing sync by then loses power. */
 const SYNC_ERROR_MS_MAX = 1000;
-/** Those that died together come back within this time of each other, in any order. */
+/** Nodes that crashed together restart within this time of each other, in any order. */
 const RETURN_MS_MAX = 3000;
-/** A full disk takes so many bytes more. */
+/** A full disk accepts this many more bytes. */
 const ROOM_BYTES = 2048;
-/** What is open stays open; hardly anything can be opened. */
+/** Open files stay open, but hardly any more can be opened. */
 const FEW_FILES = 3;
 
 export class FaultActs {
@@ -105,7 +105,7 @@ export class FaultActs {
     this.cluster.after(forMs, () => this.troubles.bringBack(index));
   }
 
-  /** It goes down by itself soon; until then nobody else touches it. */
+  /** The node will soon go down by itself. Until then no other fault touches it. */
   private backWhenDown({ forMs }: Fault, index: number, whenDown: () => void): void {
     const { cluster, troubles } = this;
     troubles.held.add(index);
@@ -143,7 +143,7 @@ export class FaultActs {
     cluster.after(STUTTER_EVERY_MS, () => this.stutter(fault, index, untilMs));
   }
 
-  /** It ends with the process that it has struck. */
+  /** The flood ends with the process that it targets. */
   private flood({ forMs, delayMs = DELAY_MS_DEFAULT }: Fault, index: number): void {
     const { cluster, troubles } = this;
     const [node, untilMs] = [cluster.node(index), cluster.nowMs + forMs];
@@ -196,7 +196,7 @@ export class FaultActs {
       case "sync error":
         return this.failSync(fault, index);
       default:
-        // Nothing but a new life helps.
+        // Only a restart helps.
         troubles.held.add(index);
         troubles.disturbed(index, forMs);
         disk.faults.syncDelayMs = "never";
@@ -208,7 +208,10 @@ export class FaultActs {
     }
   }
 
-  /** The node has to end by it. Then the machine may lose its power, and with it what only the page cache holds. */
+  /**
+   * The failure must stop the node. The machine may then lose power, and with it the data that is only in the page
+   * cache.
+   */
   private failSync(fault: Fault, index: number): void {
     const { cluster } = this;
     const { calls = CALLS_DEFAULT, sync = "sync", error = "io", chance } = fault;
@@ -248,7 +251,7 @@ export class FaultActs {
       case "cut link":
         return network.partition([names[0]!], [names[1] ?? others[0]!]);
       case "bridge":
-        // The one in the middle is in neither part, and hears both.
+        // The middle node is in neither part, and reaches both.
         return network.partition(
           names.slice(0, names.length >> 1),
           names.slice((names.length >> 1) + 1),

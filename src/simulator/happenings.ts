@@ -1,5 +1,5 @@
 /**
- * What happens at the nodes of a simulated cluster, by name, so that a fault can strike at the n-th time that it does:
+ * Names the events at the nodes of a simulated cluster, so that a fault can strike at the n-th occurrence of one:
  *
  *   log EVENT                     a line of the log
  *   KIND, KIND DETAIL             a message of another node arrives: `read`, `merge handoff`, `repair collect`,
@@ -12,11 +12,10 @@
  *   job KIND, job KIND ends       a worker begins a job, or has ended it; `job KIND fails`
  *
  * FILE is `log`, `table`, `manifest`, `current`, `identity`, `alive`, `lock`, `directory` or `other`, with `.tmp` while
- * it is being written and `.corrupt` when it is put aside.
+ * it is being written and `.corrupt` when it is quarantined.
  *
- * A fault that strikes at a call of the disk from within its listener does so before the call has any effect: a node
- * that is killed there never makes it. Whatever else happens is under way already; there, faults strike in an event of
- * their own right after.
+ * A fault that strikes from the listener of a disk call does so before the call has any effect, so a node killed there
+ * never makes it. Other events are already in progress, so their faults strike in a separate event right after.
  */
 import { COLLECT } from "../cluster/tombstones/collect-messages.ts";
 import type { PeerReply, PeerRequest } from "../cluster/peers/peer-messages.ts";
@@ -34,14 +33,14 @@ import {
 } from "../storage/file-names.ts";
 
 export interface Happening {
-  /** Of the node. */
+  /** The index of the node. */
   readonly index: number;
   readonly event: string;
-  /** A listener that ends the node now ends it at that call, before it has its effect. */
+  /** A listener that kills the node now does so before the call has its effect. */
   readonly isDiskCall: boolean;
 }
 
-/** `logger`, and somebody who hears the names of the events. */
+/** Wraps `logger` so that `tell` also receives the names of the events. */
 export function tellingLogger(logger: Logger, tell: (event: string) => void): Logger {
   return loggerTo((level, event, fields) => {
     logger[level](event, fields);
@@ -91,7 +90,7 @@ export function fileClass(path: string): string {
   return numbered === undefined ? (NAMED[path] ?? "other") : NUMBERED[numbered.kind];
 }
 
-/** What a node says of a disk that does not hold what it should. */
+/** The log events that report corruption on disk. */
 const DAMAGES: ReadonlySet<string> = new Set([
   "log table_damaged",
   "log table_quarantined",

@@ -1,4 +1,4 @@
-/** All that is asked of one run when it is over: every invariant that a history and the disks can tell. */
+/** Checks a finished run against every invariant that its history and the disks can show. */
 import { wallMsOfHlc } from "../causality/hlc.ts";
 import { type Holdings, checkAcknowledged } from "../checkers/acknowledged.ts";
 import { Amnesty } from "../checkers/amnesty.ts";
@@ -31,7 +31,7 @@ export interface Evidence {
   readonly changes: Changes;
   readonly troubles: Troubles;
   readonly waits: readonly Waited[];
-  /** What the disks held, whenever a node had come back. */
+  /** Snapshots of the disks, taken whenever a node had restarted. */
   readonly looks: readonly Holdings[];
   /** A read of every key at ALL, after everything has healed. */
   readonly finals: readonly Operation[];
@@ -74,7 +74,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
   return { violations, burnt };
 }
 
-/** The longest that are drawn. A written plan may have longer ones, with which a node is as good as dead. */
+/** The longest delays that are drawn. A handwritten plan may have longer ones, which make a node effectively dead. */
 const GRAY_DELAYS_MS: Partial<Record<FaultKind, number>> = {
   "slow node": 3,
   "slow disk": 400,
@@ -89,7 +89,8 @@ function isGray({ faults, changes }: Plan): boolean {
 }
 
 /**
- * A disk that nobody has damaged is whole after every death: no start finds a table missing or a log with holes (S9).
+ * A disk that was not corrupted on purpose is intact after every crash: no start finds a missing SSTable or holes in
+ * the write-ahead log (S9).
  */
 function checkWhole(cluster: SimCluster, { damaged }: Changes): Violation[] {
   return [...cluster.foundDamaged]
@@ -113,13 +114,13 @@ function checkGone(cluster: SimCluster): Violation[] {
 }
 
 /**
- * One old owner that has let go before the coordinator has is enough for a 504 of such a write (docs/limitations.md).
+ * Such a write gets HTTP 504 if one old replica drops its partition before the coordinator learns of that
+ * (docs/limitations.md).
  */
 const wantsEverybody = (level: string): boolean => level === "ALL" || level.includes("w=3");
 
 /**
- * Where nothing goes wrong nobody is refused; a change of the ring alone costs nobody a request, unless disks go with
- * it.
+ * Without faults no request is refused. A layout change alone fails no request either, unless disks are lost with it.
  */
 function checkAvailable({ plan, history, changes }: Evidence): Violation[] {
   if (plan.faults.length > 0 || changes.losses.length > 0) return [];

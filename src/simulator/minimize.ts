@@ -1,13 +1,13 @@
 /**
- * Making lists and numbers smaller while something holds of them: the two halves of shrinking.
+ * Minimises lists and numbers while a predicate holds: the two halves of shrinking.
  *
  * A list: delta debugging, as in Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input" (2002), by
- * complements only. All of it is left out, then halves, quarters ... and single items. From the end: what comes later
- * depends on what came before.
+ * complements only. It removes the whole list, then halves, quarters ... and single items. It starts at the end,
+ * because later items depend on earlier ones.
  *
- * `isEnough` is asked about smaller lists only, and the result is either the whole list or one that it said yes to.
+ * `isEnough` is called only with smaller lists, and the result is either the whole list or one that it accepted.
  *
- * @param sizeLeast items that go together at least: fewer questions, and more items that are left
+ * @param sizeLeast the smallest piece to remove; a larger one means fewer calls, and more remaining items
  */
 export function minimize<T>(
   items: readonly T[],
@@ -24,15 +24,15 @@ export function minimize<T>(
   return kept;
 }
 
-/** Up to here numbers are counts, of which one less is something else. */
+/** Numbers up to this are counts, for which one less makes a difference. */
 const COUNTED_ONE_BY_ONE = 16;
 
-/** Below a percent, or a hundredth of a millisecond, there is only nothing. */
+/** Below a percent, or a hundredth of a millisecond, only zero is tried. */
 const NEXT_TO_NOTHING = 0.01;
 
 /**
- * What to try instead of a number, the smallest first; closer to zero by at least an eighth, or with fewer digits.
- * Empty for what is as simple as can be.
+ * Simpler candidates for a number, smallest first: closer to zero by at least an eighth, or with fewer digits. Empty if
+ * the number cannot be simplified.
  */
 export function simplerNumbers(value: number, least = 0): readonly number[] {
   if (value < 0) return simplerNumbers(-value, least).map((simpler) => -simpler);
@@ -53,7 +53,7 @@ function floorOf(value: number, isWhole: boolean): number {
   return isWhole ? Math.floor(value) : shorter(value, 2);
 }
 
-/** Its first digits. */
+/** Truncates a number to its first digits. */
 function shorter(value: number, digits: number): number {
   if (value === 0) return 0;
   const unit = 10 ** (Math.floor(Math.log10(value)) + 1 - digits);

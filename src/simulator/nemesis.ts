@@ -1,10 +1,10 @@
 /**
- * Carries out the faults of a plan: each at its instant, again and again, or at the n-th time that something happens,
- * and mends what it broke after its time.
+ * Injects the faults of a plan: at a fixed time, periodically, or at the n-th occurrence of an event. It heals each
+ * fault after its duration.
  *
- * A run in which nothing works proves nothing: no more nodes are down at once than the plan allows, and never half of
- * them, but for a fault that is about that; nobody is touched who is down already or whose disk somebody else has taken
- * out. What is not allowed when its time comes is left out.
+ * A run in which nothing works proves nothing. So no more nodes are down at once than the plan allows, and never half
+ * of them, except in a fault meant to do that. A node that is already down, or held by another action, is not touched.
+ * A fault that is not allowed at its time is skipped.
  */
 import { FaultActs } from "./fault-acts.ts";
 import type { Happening } from "./happenings.ts";
@@ -12,7 +12,7 @@ import type { Fault, Plan } from "./plan.ts";
 import type { SimCluster } from "./cluster.ts";
 import { Troubles } from "./troubles.ts";
 
-/** Faults that take a node down; of others that wait for their end in one, too. */
+/** Faults that take a node down, at once or when they end. */
 const KILLS: ReadonlySet<Fault["kind"]> = new Set([
   "crash",
   "power loss",
@@ -83,8 +83,8 @@ export class Nemesis {
       if (trap.on !== event || trap.left <= 0) continue;
       trap.left--;
       if (trap.left > 0) continue;
-      // At the call itself, which has no effect yet; otherwise in an event of its own: what is under way at this step
-      // has no end.
+      // A disk call is struck before it has any effect. Any other step is still in progress, so the fault gets its own
+      // event.
       if (isDiskCall) this.strike(trap.fault, index);
       else this.cluster.after(0, () => this.strike(trap.fault, index));
     }
@@ -99,7 +99,7 @@ export class Nemesis {
     this.acts.begin(fault, victims);
   }
 
-  /** Indexes into the cluster as it is now, each once; where something has happened, that node first. */
+  /** Distinct indexes into the current cluster. The node of a triggering event comes first. */
   private victimsOf({ nodes }: Fault, at: number | undefined): number[] {
     const { present } = this.cluster;
     const victims = new Set<number>(at === undefined ? [] : [at]);

@@ -1,7 +1,6 @@
 /**
- * Changes the ring of a simulated cluster by the REST interface, as people do: nodes leave, are removed, get other
- * weights. A request that is refused because something else is under way, or that nobody answers, is sent
- * again, to another node.
+ * Changes the layout of a simulated cluster through the REST API, as an operator does: nodes leave, are removed, or get
+ * other weights. A request that conflicts with a running change, or gets no response, is retried on another node.
  */
 import { Prng } from "../base/prng.ts";
 import type { Answer } from "./clients.ts";
@@ -11,8 +10,8 @@ const AGAIN_MS = 500;
 const LOOK_EVERY_MS = 100;
 const TRIES_MAX = 60;
 /**
- * People wait so long for a vote before they overrule it: with a member dead and another that has forgotten its
- * promises there may be no majority.
+ * An operator waits this long for a vote before forcing it. With one member dead and another that has lost its
+ * promises, there may be no majority.
  */
 const PATIENCE_MS = 15_000;
 const JSON_TYPE = { "Content-Type": "application/json" };
@@ -26,14 +25,14 @@ export class SimOperator {
     this.prng = new Prng(`operator/${cluster.seed}`);
   }
 
-  /** Settles when some node has agreed; the job goes on. False where nobody ever has. */
+  /** Resolves when a node has accepted the request, while the job continues. Returns false if no node ever does. */
   leave(index: number): Promise<boolean> {
-    // It may have gone, on disk too, and be killed before its process has ended.
+    // The node may have durably left, and be killed before its process exits.
     this.cluster.mayEnd.add(index);
     return this.change(index, "leave", {});
   }
 
-  /** Of a node that is dead, or that is declared to be with `force`. */
+  /** Removes a node that is dead, or is declared dead with `force`. */
   async remove(index: number, options: { readonly force?: boolean } = {}): Promise<boolean> {
     this.cluster.mayEnd.add(index);
     return this.change(index, "remove", options);
@@ -57,7 +56,7 @@ export class SimOperator {
     return false;
   }
 
-  /** Applies what is staged, whatever the members say. */
+  /** Forces the staged changes, regardless of the vote. */
   async overrule(): Promise<void> {
     const { cluster } = this;
     const up = cluster.present.filter((i) => cluster.isStarted(i));
@@ -65,7 +64,7 @@ export class SimOperator {
     await this.post("/v1/cluster/layout/apply", { version: nextVersion, force: true }, -1);
   }
 
-  /** Waits until it is so; overrules what keeps it from being so after a while. */
+  /** Waits until `isSo` holds, and forces the staged changes if that takes too long. */
   async follow(isSo: () => boolean, limitMs: number): Promise<void> {
     const { cluster } = this;
     const startMs = cluster.nowMs;
@@ -86,7 +85,7 @@ export class SimOperator {
       const isForced = action === "remove" && cluster.nowMs > startMs + PATIENCE_MS;
       const answer = await this.post(path, isForced ? { ...body, force: true } : body, index);
       if (answer?.status === 202) return true;
-      // Taken by a request before this one, whose answer was lost.
+      // An earlier request, whose response was lost, has succeeded.
       if (answer?.status === 404 || isOutside(answer)) return true;
       if (action === "leave" && cluster.gone.has(index)) return true;
       await cluster.sleep(AGAIN_MS);

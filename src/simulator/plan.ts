@@ -1,6 +1,6 @@
 /**
- * A plan says all that one run of the simulator does: the cluster, what its clients ask, what people do to the ring,
- * and what goes wrong.
+ * A plan fully describes one run of the simulator: the cluster, the clients' requests, the layout changes and the
+ * faults.
  *
  * It is drawn before the run (`draw-plan.ts`) and is JSON: a run is repeated from the plan alone, and a part that is
  * left out shifts none of the others, because every part has its own draws in it, and the world draws each link, disk
@@ -19,7 +19,7 @@ import { isTrigger } from "./triggers.ts";
 
 export const PLAN_FORMAT = 1;
 
-/** What goes wrong with machines, disks and links, with a sentence for people. */
+/** The faults of machines, disks and the network, each with a description. */
 export const FAULT_WORDS = {
   crash: "the process of a node is killed and comes back",
   "power loss": "a machine loses its power, and its disk what was not synced",
@@ -56,10 +56,10 @@ export const GRAY_KINDS: readonly FaultKind[] = [
   "flood",
 ];
 
-/** Of a file from the loop, of a file from a worker or at a start, and of a directory. */
+/** The sync of a file from the event loop, of a file from a worker or at start, and of a directory. */
 export const SYNC_KINDS = ["sync", "syncNow", "syncDirectory"] as const;
 
-/** What people do to a ring and to its disks. */
+/** Operator actions on the layout and on disks. */
 export const CHANGE_WORDS = {
   join: "a node joins",
   leave: "a node hands over what it has and leaves",
@@ -83,7 +83,7 @@ export const bucketSchema = z.strictObject({
   conflicts: z.enum(["siblings", "lww"]),
   blindPut: z.enum(["supersede", "sibling"]),
   strict: z.boolean(),
-  /** Copies; 3 where it is left out. */
+  /** The replication factor; 3 if omitted. */
   n: z.int().min(1).max(7).optional(),
   /** Further properties, as in `PUT /v1/buckets/{bucket}`. */
   properties: z.record(z.string(), z.unknown()).optional(),
@@ -93,7 +93,7 @@ const retrySchema = z.strictObject({ afterMs: ms, node: count, timeoutMs: ms });
 
 const stepSchema = z.strictObject({
   kind: z.enum(["put", "delete", "get"]),
-  /** Since the step before has ended. */
+  /** The pause after the previous step. */
   afterMs: ms,
   /** An index into `buckets`. */
   bucket: count,
@@ -110,7 +110,7 @@ const stepSchema = z.strictObject({
   ttlMs: ms,
   /** Bytes that the value has at least. */
   bytes: count,
-  /** With an `Idempotency-Key`: sent again after an unknown outcome. */
+  /** The retries after an unknown outcome, under an `Idempotency-Key`. */
   retries: z.array(retrySchema),
   /** The first of the retries is sent after a known outcome too. */
   isRepeated: z.boolean(),
@@ -123,7 +123,7 @@ const clientSchema = z.strictObject({
   steps: z.array(stepSchema),
 });
 
-/** One of those that count together (`counting.ts`). */
+/** A client that increments shared counters (`counting.ts`). */
 const counterSchema = z.strictObject({
   name: z.string().min(1),
   steps: z.array(
@@ -135,9 +135,9 @@ const counterSchema = z.strictObject({
       key: z.string().min(1),
       amount: count,
       timeoutMs: ms,
-      /** Each is asked as long as there was no answer. */
+      /** These nodes are tried in turn until there is a response. */
       nodes: z.array(count).min(1),
-      /** They are asked after an answer, too. */
+      /** They are also tried after a response. */
       isRepeated: z.boolean(),
     }),
   ),
@@ -156,9 +156,9 @@ const faultSchema = z.strictObject({
   kind: z.enum(FAULT_KINDS),
   when: whenSchema,
   forMs: ms,
-  /** The nodes it hits; of one that waits for something, the first is the node at which that happens. */
+  /** The nodes that the fault hits. For a triggered fault, the first is the node of the event. */
   nodes: z.array(count),
-  /** Of a bad link: for each datagram and message. */
+  /** For a bad link: the faults of each datagram and message. */
   paths: z
     .strictObject({
       lossChance: chance,
@@ -167,22 +167,22 @@ const faultSchema = z.strictObject({
       corruptChance: chance,
       delayMs: ms,
       jitterMs: ms,
-      /** What a path carries; 0, the default, is without limit. */
+      /** The bandwidth of a path. The default, 0, is unlimited. */
       bytesPerSecond: count.optional(),
     })
     .optional(),
-  /** Of a clock step: how far the clock is from the right time afterwards. */
+  /** For a clock step: how far the clock is from the right time afterwards. */
   offsetMs: z.number().optional(),
-  /** Of a clock that drifts: parts per million that it runs fast or, negative, slow. */
+  /** For clock drift: parts per million that it runs fast or, negative, slow. */
   driftPpm: z.number().min(-500_000).max(500_000).optional(),
-  /** Of a power loss: the disk keeps the order of names and of growth, as ext4 does by default. */
+  /** For a power loss: the disk keeps the order of names and of growth, as ext4 does by default. */
   isJournaled: z.boolean().optional(),
   /** Calls of the disk before it fails or the node dies. */
   calls: count.optional(),
-  /** Of a sync error: what kind of sync fails, and why it says so; `sync` and `io` where they are left out. */
+  /** For a sync error: the kind of sync that fails, and its error. The defaults are `sync` and `io`. */
   sync: z.enum(SYNC_KINDS).optional(),
   error: z.enum(["io", "no-space"]).optional(),
-  /** What each sync of a slow disk, event of a slow node, stop of a stutter or record of a flood takes. */
+  /** The duration of each sync of a slow disk, event of a slow node, pause of a stutter, or record of a flood. */
   delayMs: ms.optional(),
   /** The stream that the rest is drawn from. */
   chance: z.string(),
@@ -190,10 +190,10 @@ const faultSchema = z.strictObject({
 
 const changeSchema = z.strictObject({
   kind: z.enum(CHANGE_KINDS),
-  /** After the one before has ended or, where `isAlongside`, has begun. */
+  /** The pause after the previous change has ended or, if `isAlongside`, has begun. */
   pauseMs: ms,
   isAlongside: z.boolean(),
-  /** The stream that the rest is drawn from, when it is known what there is to choose from. */
+  /** The random stream for the remaining choices, which are made when the options are known. */
   chance: z.string(),
 });
 
@@ -225,7 +225,7 @@ export type Step = PlannedClient["steps"][number];
 export type Fault = Plan["faults"][number];
 export type Change = Plan["changes"][number];
 
-/** @throws HutchError `usage` that names the first place which is not as it should be */
+/** @throws HutchError `usage` that names the first invalid place */
 export function readPlan(text: string): Plan {
   let json: unknown;
   try {

@@ -7,7 +7,7 @@ const RETURN_MS_MAX = 30_000;
 const LOOK_EVERY_MS = 1000;
 const IDLE = /^hutch_admission_waiting 0$/m;
 
-/** To be called when the cluster is at rest. */
+/** Call this when the cluster is quiescent. */
 export function checkRecovered(cluster: SimCluster): Violation[] {
   const standsAside = (index: number): boolean => {
     const { aside, id } = cluster.clusterOf(index).local;

@@ -1,4 +1,7 @@
-/** Steps of a run that need nothing but the cluster: buckets before, rings, reads and stories after. */
+/**
+ * The steps of a run that need only the cluster: creating buckets before it, and reading layouts, keys and histories
+ * after it.
+ */
 import type { History, Operation, Violation } from "../checkers/history.ts";
 import { finalRead, propertiesOf } from "./clients.ts";
 import type { SimCluster } from "./cluster.ts";
@@ -6,7 +9,7 @@ import type { PlannedBucket } from "./plan.ts";
 
 const JSON_BODY = { "Content-Type": "application/json" };
 const LINES_MAX = 20;
-/** Keys whose whole story is told. */
+/** The number of keys whose whole history is printed. */
 const STORIES_MAX = 3;
 const SPREAD_MS_MAX = 10_000;
 
@@ -23,7 +26,7 @@ export function makeBuckets(cluster: SimCluster, buckets: readonly PlannedBucket
   cluster.waitFor("all know the buckets", areKnown, SPREAD_MS_MAX);
 }
 
-/** A read at ALL of every key that anybody has touched. */
+/** A read at ALL of every key that a client has used. */
 export function readAll(cluster: SimCluster, history: History): Operation[] {
   const places = new Map(history.operations.map((own) => [`${own.bucket.name}/${own.key}`, own]));
   return [...places.values()].map(({ bucket, key }) =>
@@ -31,7 +34,7 @@ export function readAll(cluster: SimCluster, history: History): Operation[] {
   );
 }
 
-/** The ring as each node tells it. */
+/** The layout as each node reports it. */
 export function ringsOf(cluster: SimCluster): Map<string, string> {
   return new Map(
     cluster.present.map((i) => {

@@ -1,12 +1,12 @@
 /**
- * One run of a plan: a cluster, clients, changes and faults; then everything heals, comes to rest, and is judged from
- * outside, by the history, and from inside, by what lies on the disks.
+ * One run of a plan: a cluster, clients, changes and faults. Then the faults heal, the cluster quiesces, and the run is
+ * checked from outside by its history, and from inside by the contents of the disks.
  *
- *   form -> buckets -> clients, changes, faults -> heal -> rest, copies and trees equal, nothing dead left -> read
+ *   form -> buckets -> clients, changes, faults -> heal -> rest, replicas and trees equal, nothing dead left -> read
  *     every key at ALL -> judge
  *
- * The run says what is broken and never throws for it: a cluster that does not come to rest, a node that ends by itself
- * and an answer that nobody may get are violations like any other.
+ * A run reports violations and never throws for them. A cluster that does not quiesce, a node that exits by itself and
+ * a forbidden response are violations like any other.
  */
 import { messageOf } from "../base/errors.ts";
 import { type HeldHints, type Waited, checkHintBytes } from "../checkers/calm.ts";
@@ -30,7 +30,7 @@ import { drawColdDisks } from "./disks.ts";
 export interface RunOptions {
   /** Lines of the logs that come with a violation. Default 30. */
   readonly words?: number;
-  /** What goes on between nodes is sealed with this key of the cluster; the plan holds with and without. */
+  /** The cluster key that encrypts traffic between nodes. A plan is valid with and without one. */
   readonly key?: Uint8Array;
 }
 
@@ -111,7 +111,7 @@ class Run {
     const { cluster, history, waits, plan, changes } = this;
     const { troubles } = this.nemesis;
     const untilMs = cluster.nowMs + plan.durationMs;
-    // Where nothing goes wrong clients ask nodes that say that they are ready, and no request may fail.
+    // Without faults, clients use only nodes that report ready, and no request may fail.
     const isCalm = plan.faults.length === 0;
     const targets = (): readonly number[] =>
       cluster.present.filter(
@@ -159,7 +159,7 @@ class Run {
     this.waitForEquality();
   }
 
-  /** Waits. Where copies never become equal, everything that is known of the difference is told. */
+  /** Waits for the replicas to converge. If they never do, it reports all known differences. */
   private waitForEquality(): void {
     const { cluster, violations } = this;
     const areEqual = (): boolean =>
@@ -238,9 +238,9 @@ const LOOK_EVERY_MS = 200;
 const LOOKS_MAX = 1000;
 
 /**
- * Looks at what all disks of a simulated cluster know while a run is under way, for `checkers/acknowledged.ts`: as soon
- * as a node is back, before others have mended what it may have forgotten, and now and then besides, because a hint can
- * be gone from one disk before it is on the next.
+ * Takes snapshots of all disks of a simulated cluster during a run, for `checkers/acknowledged.ts`. It does so as soon
+ * as a node restarts, before repair hides any loss, and also periodically, because a hint could leave one disk before
+ * it is on the next.
  */
 class DisksWatch {
   readonly looks: Holdings[] = [];
@@ -259,7 +259,7 @@ class DisksWatch {
     this.cluster.after(NOTICE_EVERY_MS, () => this.begin());
   }
 
-  /** Nobody is away any more, and nothing is under way. */
+  /** Call this when all nodes are up and the cluster is quiescent. */
   end(): void {
     this.isOver = true;
   }

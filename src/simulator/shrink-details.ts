@@ -1,19 +1,19 @@
 /**
- * What is not needed of the single steps, faults and changes, and what is simpler than it has to be.
+ * Shrinks the details of single steps, faults and changes.
  *
  *   plain        a level that is the default's, no retries, no context ...: all of them at once, then fewer
  *                (`minimize.ts`)
  *   simpler      numbers that are halved, lists without one of their items, a fault that strikes once instead of again
  *                and again: one place after the other
  *
- * A place is a path in the plan's JSON. What comes out is JSON too: `planSchema` says whether it is a plan.
+ * A place is a path in the plan's JSON. The result is JSON too, and `planSchema` decides whether it is a plan.
  */
 import { simplerNumbers } from "./minimize.ts";
 import type { Plan, Step } from "./plan.ts";
 
 export type Path = readonly (string | number)[];
 
-/** A place, and what it holds where nobody has asked for anything; `undefined` for something that can be left out. */
+/** A place and its default value; `undefined` for a field that can be omitted. */
 export interface PlainPlace {
   readonly path: Path;
   readonly value: unknown;
@@ -31,7 +31,7 @@ const PLAIN_STEP = {
   startsSession: false,
 } satisfies Partial<Step>;
 
-/** What a fault may be without. */
+/** The optional fields of a fault. */
 const FAULT_EXTRAS = ["paths", "offsetMs", "driftPpm", "isJournaled", "calls", "delayMs"] as const;
 
 /** Everything that is not plain yet. */
@@ -63,7 +63,7 @@ function under(path: Path, plain: Readonly<Record<string, unknown>>): PlainPlace
   return Object.entries(plain).map(([name, value]) => ({ path: [...path, name], value }));
 }
 
-/** Places that `simplerAt` knows something simpler for; places in what it has to say come after it. */
+/** The places that `simplerAt` can simplify. A place comes before the places inside it. */
 export function simplifiable(plan: Plan): readonly Path[] {
   const faults = plan.faults.flatMap((fault, at) =>
     [
@@ -82,10 +82,10 @@ export function simplifiable(plan: Plan): readonly Path[] {
   return [["racks"], ["downAtOnceMax"], ...faults, ...changes, ...steps];
 }
 
-/** Below these a number says something else. */
+/** Below these minimums a number changes its meaning. */
 const LEAST: Readonly<Record<string, number>> = { racks: 1, downAtOnceMax: 1, nth: 1, everyMs: 1 };
 
-/** What to try at this place instead, the simplest first. */
+/** The candidates for this place, simplest first. */
 export function simplerAt(plan: Plan, path: Path): readonly unknown[] {
   const value = valueAt(plan, path);
   const name = String(path.at(-1));
@@ -103,7 +103,7 @@ function namesNode(path: Path): boolean {
   return path.at(-1) === "node" || path.at(-2) === "nodes";
 }
 
-/** Strikes of one that strikes again and again that are tried as the only one. */
+/** The number of occurrences of a periodic fault that are each tried alone. */
 const STRIKES_TRIED_MAX = 16;
 
 function onceInstead({ durationMs }: Plan, when: unknown): readonly unknown[] {
@@ -138,7 +138,7 @@ export function withValue(plan: Plan, path: Path, value: unknown): unknown {
   return withPlain(plan, [{ path, value }]);
 }
 
-/** In place; nothing where the place has gone with one above it. */
+/** Mutates the plan. Does nothing if the place was removed with its parent. */
 function put(plan: unknown, path: Path, value: unknown): void {
   const parent = valueAt(plan, path.slice(0, -1));
   if (typeof parent !== "object" || parent === null) return;

@@ -1,6 +1,6 @@
 /**
- * Plans with fewer of something: faults, changes, clients, steps, nodes, buckets, keys, knobs. What is kept keeps its
- * place and, as far as it is known beforehand, its time. Each function takes the plan and what is to be kept of it, in
+ * Plans with fewer faults, changes, clients, steps, nodes, buckets, keys or knobs. The remaining items keep their
+ * position and, as far as it is known in advance, their time. Each function takes the plan and the items to keep, in
  * order.
  */
 import type { Fault, Plan, Step } from "./plan.ts";
@@ -9,7 +9,7 @@ export function indexesOf(items: readonly unknown[]): readonly number[] {
   return items.map((_, index) => index);
 }
 
-/** The next of those that are kept waits, too, for what is left out before it. */
+/** Each kept item inherits the waits of the items removed before it. */
 function kept<Wait extends string, Item extends Readonly<Record<Wait, number>>>(
   items: readonly Item[],
   wait: Wait,
@@ -39,7 +39,7 @@ export function stepsOf({ clients }: Plan): readonly StepPlace[] {
   return clients.flatMap(({ steps }, client) => steps.map((_, step) => ({ client, step })));
 }
 
-/** Without what would begin after the end: it is in no run. */
+/** Removes everything that would begin after the end of the run. */
 export function withoutTheRest(plan: Plan): Plan {
   const { durationMs } = plan;
   const clients = plan.clients.map((client) => {
@@ -61,10 +61,10 @@ export function withSteps(plan: Plan, places: readonly StepPlace[]): Plan {
   return { ...plan, clients };
 }
 
-/** As many copies as there are by default: fewer nodes than these are another cluster. */
+/** The default replication factor. A cluster with fewer nodes behaves differently. */
 const NODES_USUAL = 3;
 
-/** Down to the usual ones at once if that will do; below, one at a time. */
+/** Tries the usual number of nodes first. Below it, removes one node at a time. */
 export function fewerNodes(nodes: number): readonly number[] {
   const least = nodes > NODES_USUAL ? NODES_USUAL : Math.max(1, nodes - 1);
   return Array.from({ length: nodes - least }, (_, more) => least + more);

@@ -1,12 +1,11 @@
 /**
- * Cutting the time in which nothing happens out of a plan, for all of its parts at once: what happens together still
- * does.
+ * Cuts idle time out of a plan, in all its parts at once, so that concurrent events stay concurrent.
  *
  *   before   put ........ crash ............... back .. get ......... the end
  *   after    put .. crash ............... back .. get ......... the end
  *
- * Times are those of the plan: how long steps and changes take is known only afterwards, so a cut may part what ran
- * together. The run of the candidate says so.
+ * The times are those of the plan. The duration of steps and changes is known only afterwards, so a cut may separate
+ * events that overlapped. Running the candidate shows that.
  */
 import type { Fault, Plan } from "./plan.ts";
 
@@ -29,7 +28,7 @@ export function gapsOf(plan: Plan): readonly Gap[] {
   return ordered.slice(1).map((untilMs, at) => ({ fromMs: ordered[at]!, untilMs }));
 }
 
-/** What the steps of each client wait, and the changes. */
+/** The waits of each client's steps, and of the changes. */
 function waitsOf({ clients, changes }: Plan): readonly (readonly number[])[] {
   return [
     ...clients.map(({ steps }) => steps.map(({ afterMs }) => afterMs)),
@@ -37,7 +36,7 @@ function waitsOf({ clients, changes }: Plan): readonly (readonly number[])[] {
   ];
 }
 
-/** From when until when each of them waits. */
+/** The start and end of each wait. */
 function spans(waitsMs: readonly number[]): readonly (readonly [number, number])[] {
   let nowMs = 0;
   return waitsMs.map((waitMs) => {
@@ -53,7 +52,7 @@ function spans(waitsMs: readonly number[]): readonly (readonly [number, number])
  */
 export function squeezed(plan: Plan, { fromMs, untilMs }: Gap, cutMs: number): Plan {
   const startMs = Math.max(fromMs, untilMs - Math.floor(cutMs));
-  /** What is left of a wait that begins at `beganMs`. */
+  /** The remainder of a wait that begins at `beganMs`. */
   const left = (beganMs: number, waitMs: number): number => {
     const overlapMs = Math.min(beganMs + waitMs, untilMs) - Math.max(beganMs, startMs);
     return overlapMs > 0 ? Math.max(0, waitMs - overlapMs) : waitMs;
@@ -74,7 +73,7 @@ export function squeezed(plan: Plan, { fromMs, untilMs }: Gap, cutMs: number): P
   };
 }
 
-/** One that waits for something has no place in time. */
+/** A triggered fault has no fixed time. */
 function squeezedFault(fault: Fault, left: (beganMs: number, waitMs: number) => number): Fault {
   const { when } = fault;
   if ("on" in when) return fault;

@@ -1,5 +1,5 @@
 /**
- * From a plan that breaks an invariant to one in which nothing can be left out.
+ * Shrinks a plan that violates an invariant to a minimal one.
  *
  *   1  the end of the run, so that all that follows is quicker
  *   2  faults, changes, clients, steps: lists, by delta debugging (`minimize.ts`); the pause of a step that goes is
@@ -8,10 +8,10 @@
  *   4  details back to what is plain; numbers halved; the time in which nothing happens (`shrink-details.ts`,
  *      `shrink-time.ts`)
  *
- * and from the start again until a whole round has changed nothing. The first round takes away large pieces only, so
- * that single steps are tried in a small cluster for a short time. A candidate counts only if it breaks an invariant
- * that all plans before it have broken: shrinking a lost write never ends with a slow answer. Every candidate is a plan
- * (`planSchema`), no candidate is run twice, and nothing here is left to chance: the same start has the same end.
+ * These passes repeat until a whole round changes nothing. The first round removes only large pieces, so that single
+ * steps are tried in a small cluster and a short run. A candidate counts only if it violates an invariant that all
+ * earlier plans have violated, so shrinking a lost write never ends with a slow response. Every candidate is a valid
+ * plan (`planSchema`), none is run twice, and the search is deterministic.
  */
 import { assert } from "../base/assert.ts";
 import { HutchError } from "../base/errors.ts";
@@ -31,7 +31,7 @@ import { type Verdict, breaksAlike } from "./verdict.ts";
 
 /** One candidate that was run. */
 export interface ShrinkStep {
-  /** What was made smaller. */
+  /** The part of the plan that was shrunk. */
   readonly pass: string;
   /** So far, this one included. */
   readonly runs: number;
@@ -40,11 +40,11 @@ export interface ShrinkStep {
   readonly plan: Plan;
 }
 
-/** Of the first round: no piece of a list is smaller than its share of so many. */
+/** In the first round, a list is split into at most about this many pieces. */
 const COARSE_PIECES = 16;
 
 export interface ShrinkOptions {
-  /** Candidates that are run at the most; the smallest so far is the result then. */
+  /** The maximum number of candidates to run. The smallest so far is then the result. */
   readonly runsMax: number;
   onStep?(step: ShrinkStep): void;
 }
@@ -57,7 +57,7 @@ export interface Shrunk {
 
 /**
  * @param verdict of `plan`; has violations
- * @param run what a plan comes to; the same for the same plan
+ * @param run runs a plan, deterministically
  *
  * @example
  * const verdict = runPlan(plan);
@@ -82,7 +82,7 @@ class Search {
   runs = 0;
   /** The first verdict with those of its violations that all kept candidates share. */
   private wanted: Verdict;
-  /** At most `runsMax` plans that do not break alike, as JSON. */
+  /** At most `runsMax` plans that do not fail in the same way, as JSON. */
   private readonly refuted = new Set<string>();
   private pieces = Infinity;
   private readonly run: (plan: Plan) => Verdict;
@@ -102,7 +102,7 @@ class Search {
     this.pieces = Infinity;
   }
 
-  /** @returns whether anything has become smaller, and more may */
+  /** @returns whether the plan has shrunk and runs remain */
   fineRound(): boolean {
     const before = this.plan;
     this.lists();
@@ -173,7 +173,7 @@ class Search {
     );
   }
 
-  /** The value at `path`, again and again, as long as something simpler will do. */
+  /** Simplifies the value at `path` repeatedly, as long as the plan still fails. */
   private simplify(pass: string, path: readonly (string | number)[]): void {
     const again = (): boolean =>
       simplerAt(this.plan, path).some((value) =>
@@ -182,7 +182,7 @@ class Search {
     while (valueAt(this.plan, path) !== undefined && again()) continue;
   }
 
-  /** From the end: what is cut there moves nothing else. */
+  /** Starts at the end, because a cut there moves nothing else. */
   private time(): void {
     for (let at = gapsOf(this.plan).length - 1; at >= 0; at--) {
       const again = (): boolean => {
@@ -198,7 +198,7 @@ class Search {
     }
   }
 
-  /** @returns whether it is a plan that breaks alike; it is the smallest so far then */
+  /** @returns whether the candidate is a plan that fails in the same way, and so the smallest so far */
   private attempt(pass: string, candidate: unknown): boolean {
     if (!this.hasRuns) return false;
     const parsed = planSchema.safeParse(candidate);
@@ -214,7 +214,7 @@ class Search {
     return isKept;
   }
 
-  /** `undefined` for a plan that no cluster can be made of: knobs that go together only with some that are left out. */
+  /** Returns `undefined` if the plan's configuration is invalid, because its knobs depend on some that were removed. */
   private verdictOf(plan: Plan): Verdict | undefined {
     try {
       return this.run(plan);

@@ -1,6 +1,6 @@
 /**
- * A plan for people: the cluster in a line or two, then what goes wrong and what is done to the ring in order of time,
- * then what the clients do.
+ * Describes a plan in readable form: the cluster in a line or two, then the faults and layout changes in order of time,
+ * then the clients' steps.
  *
  *   3 nodes, 10 s, at most 1 down at once
  *   faults
@@ -11,7 +11,7 @@
  */
 import type { Change, Fault, Plan, PlannedClient, Step } from "./plan.ts";
 
-/** What shrinking makes smaller. */
+/** The sizes that shrinking reduces. */
 export interface PlanSizes {
   readonly faults: number;
   readonly changes: number;
@@ -33,7 +33,7 @@ export function sizesOf({ faults, changes, clients, nodes, durationMs }: Plan): 
   };
 }
 
-/** Up to here each step has a line of its own. */
+/** Up to this number, each step has its own line. */
 const STEPS_TOLD_MAX = 30;
 
 export function tellPlan(plan: Plan): readonly string[] {
@@ -59,7 +59,7 @@ function clusterLines({ nodes, racks, durationMs, downAtOnceMax, buckets, knobs 
   ];
 }
 
-/** In order of time; those that wait for something come last, in the order of the plan. */
+/** In order of time. Triggered faults come last, in the order of the plan. */
 function byTime(one: Fault, other: Fault): number {
   const [from, to] = [beganMsOf(one), beganMsOf(other)];
   return from === to ? 0 : from - to;

@@ -1,5 +1,5 @@
 /**
- * What faults may wait for, by the names that plans write, and what they stand for (`happenings.ts`).
+ * The triggers of faults, by their names in plans, and the events that they stand for (`happenings.ts`).
  *
  *   { "on": "manifest-switch", "nth": 3 }     the third time that any node is about to rename its CURRENT
  *   { "on": "disk sync log", "nth": 40 }      a plan may also name a happening itself
@@ -15,11 +15,11 @@ import type { SimNode } from "../simulated-world/world.ts";
 import { diskCallName, type Happening, jobName, messageNames } from "./happenings.ts";
 
 interface Trigger {
-  /** For people. */
+  /** A description. */
   readonly what: string;
   readonly on: string;
   readonly after?: string;
-  /** How far a plan counts: about as often as it happens in a run of seconds. */
+  /** The highest `nth` that is drawn: about the number of occurrences in a run of seconds. */
   readonly nthMax: number;
 }
 
@@ -89,7 +89,7 @@ export const TRIGGERS = {
   "collect-phase-2": { what: "it is to be forgotten", on: "collect drop", nthMax: 20 },
   "suspect-asked": { what: "is a suspect state known here?", on: "repair held", nthMax: 6 },
 
-  // The ring.
+  // Layout changes.
   vote: { what: "a layout is put to the vote", on: "exchange propose", nthMax: 6 },
   join: { what: "a node asks to be let in", on: "exchange join", nthMax: 6 },
   "layout-spread": { what: "a layout travels", on: "exchange layout", nthMax: 100 },
@@ -110,7 +110,7 @@ export const TRIGGER_NAMES = Object.keys(TRIGGERS) as TriggerName[];
 const RAW =
   /^(?:(?:log|job|disk|sent|answer|merge|repair|collect|exchange) .+|[a-z]+(?:-[a-z]+)*)$/;
 
-/** May a plan wait for that? A name of the table, or of a happening. */
+/** Is this the name of a trigger or of a happening? */
 export const isTrigger = (name: string): boolean => name in TRIGGERS || RAW.test(name);
 
 export function drawTrigger(prng: Prng): { on: TriggerName; nth: number } {
@@ -123,7 +123,7 @@ const BY_HAPPENING: ReadonlyMap<string, readonly TriggerName[]> = Map.groupBy(
   TRIGGER_NAMES,
   (name) => TRIGGERS[name].on,
 );
-/** What has to come before some of them. */
+/** The happenings that must precede some triggers. */
 const FIRSTS: ReadonlySet<string> = new Set(
   TRIGGER_NAMES.map((name) => afterOf(name)).filter((after) => after !== undefined),
 );
@@ -133,17 +133,14 @@ function afterOf(name: TriggerName): string | undefined {
   return trigger.after;
 }
 
-/** Hears all happenings of a cluster and tells each by its own name, then by those of its triggers. */
+/** Receives all happenings of a cluster, and emits each under its own name and then under those of its triggers. */
 export class TriggerSource {
   listener: ((happening: Happening) => void) | undefined;
   private readonly indexes = new Map<PeerAddress, number>();
-  /** `index event` of what has come first and has not been followed yet. */
+  /** `index event` of each preceding happening whose trigger has not fired yet. */
   private readonly begun = new Set<string>();
 
-  /**
-   * From now on the disk and the workers of this machine, in all its lives, are heard, and who has sent a message from
-   * that address is known.
-   */
+  /** Starts observing this machine's disk and workers across restarts, and attributes messages from `address` to it. */
   hear(machine: SimNode, index: number, address: PeerAddress): void {
     this.indexes.set(address, index);
     machine.onDiskCall = (call) => {

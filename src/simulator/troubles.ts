@@ -1,10 +1,10 @@
 /**
- * What is wrong with a simulated cluster on purpose, and since when: which nodes are not to blame, what was done, and
- * in which states of the cluster it struck.
+ * Tracks the faults injected into a simulated cluster: which nodes are excused and since when, what was done, and in
+ * which cluster states.
  */
 import type { SimCluster } from "./cluster.ts";
 
-/** Those that the table of coverage counts. */
+/** The cluster states that the coverage table counts. */
 export const STATES = [
   "calm",
   "a node is down",
@@ -14,10 +14,10 @@ export const STATES = [
   "the net is cut",
 ] as const;
 
-/** It takes nodes so long to hear of deaths and returns, and to bring the missing up to date. */
+/** The time that nodes need to detect crashes and restarts, and to catch up. */
 const NOTICE_MS = 3000;
 
-/** A node was not itself: nobody is blamed for what it answered late then. */
+/** A period in which a node was impaired, so that its late responses are excused. */
 export interface Disturbance {
   readonly index: number;
   readonly fromMs: number;
@@ -34,7 +34,7 @@ export class Troubles {
   readonly counts = new Map<string, number>();
   /** The same by `kind x state`. */
   readonly coverage = new Map<string, number>();
-  /** Nodes that are down, or are not to be touched, because somebody does something to them. */
+  /** Nodes that are down or must not be touched, because a fault or change is acting on them. */
   readonly held = new Set<number>();
   private readonly cluster: SimCluster;
   private readonly disturbances: Disturbance[] = [];
@@ -87,7 +87,7 @@ export class Troubles {
     return this.cuts.filter(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs < untilMs).length;
   }
 
-  /** Was the node not itself at any time between `sinceMs` and now? */
+  /** Was the node impaired at any time between `sinceMs` and now? */
   wasDisturbed(index: number, sinceMs: number): boolean {
     const { nowMs } = this.cluster;
     return this.disturbances.some(
@@ -102,14 +102,14 @@ export class Troubles {
     );
   }
 
-  /** Starts it again, unless somebody else has, or it has left meanwhile. */
+  /** Restarts the node, unless it is already up, is held, or has left. */
   bringBack(index: number): void {
     const { cluster } = this;
     if (cluster.isUp(index) || cluster.gone.has(index) || this.held.has(index)) return;
     cluster.restart(index);
   }
 
-  /** Waits until all nodes are up. One that stood still finds out only then that its disk has failed it. */
+  /** Waits until all nodes are up. A paused node detects a disk failure only when it resumes. */
   bringAllBack(): void {
     const { cluster } = this;
     const areUp = (): boolean => {

@@ -1,4 +1,4 @@
-/** What came of one run of a plan. */
+/** The result of one run of a plan. */
 import type { Violation } from "../checkers/history.ts";
 import type { Plan } from "./plan.ts";
 
@@ -7,7 +7,7 @@ export interface Figures {
   readonly ok: number;
   readonly failed: number;
   readonly unknown: number;
-  /** Versions that were given out. */
+  /** The number of versions that were assigned. */
   readonly dots: number;
   /** Acknowledged writes that were on lost disks only. */
   readonly burnt: number;
@@ -34,7 +34,7 @@ export interface Verdict {
   readonly trace: string;
 }
 
-/** Broken in the same way: what shrinking must keep. */
+/** Did both runs violate a common invariant? Shrinking must preserve that. */
 export function breaksAlike(one: Verdict, other: Verdict): boolean {
   const kinds = new Set(one.violations.map(({ invariant }) => invariant));
   return other.violations.some(({ invariant }) => kinds.has(invariant));

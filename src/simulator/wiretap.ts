@@ -1,7 +1,7 @@
 /**
- * Listens on the links between simulated nodes: every message is decoded once more on its arrival, and what it says of
- * records is passed on. So a dot that stands for two values is found wherever it travels, also where no client ever
- * reads it (S5). The messages are passed on too, for faults that strike at one of them.
+ * Taps the links between simulated nodes: every message is decoded a second time on arrival, and its records are passed
+ * on. So a dot that stands for two values is found even if no client ever reads it (S5). The messages are passed on
+ * too, as triggers for faults.
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
@@ -10,10 +10,10 @@ import type { PeerReply, PeerRequest } from "../cluster/peers/peer-messages.ts";
 import { FrameReader, VERSIONS } from "../cluster/peers/peer-protocol.ts";
 import type { Link, LinkEvents, PeerAddress, PeerPorts } from "../ports/transport.ts";
 
-/** Hears each record that arrives somewhere. */
+/** Receives each record that arrives at any node. */
 export type Tap = (record: Record, kind: string) => void;
 
-/** Hears each message that arrives here, before it is handled, and whose it is. */
+/** Receives each inbound message and its sender, before it is handled. */
 export type OnMessage = (
   body: PeerRequest | PeerReply,
   isReply: boolean,
@@ -61,7 +61,7 @@ function tell(message: Uint8Array, tap: Tap, onMessage: OnBody): void {
     onMessage(body, frames.isReply);
     if (!("record" in body) || body.record.length === 0) continue;
     const decode = (): Record => decodeRecord(body.record);
-    // A read may also have asked for the memory of an `Idempotency-Key`, whose bytes are something else.
+    // A read may also return the record of an `Idempotency-Key`, which has another format.
     const record = body.kind === "record" ? attempt(DecodeError, decode) : decode();
     if (record !== undefined) tap(record, body.kind);
   }

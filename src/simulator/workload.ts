@@ -1,6 +1,7 @@
 /**
- * What clients ask of a cluster, as shares, and the steps that are drawn from it. Users describe their own buckets and
- * habits in a file of this form (`hutch sim --workload`); whatever it leaves out is as in the runs of the project.
+ * A workload gives the shares of the clients' request kinds, from which their steps are drawn. Users describe their own
+ * buckets and access patterns in a file of this form (`hutch sim --workload`). Omitted fields have the project's
+ * defaults.
  */
 import { z } from "zod";
 import type { Prng } from "../base/prng.ts";
@@ -45,19 +46,19 @@ export const workloadSchema = z.strictObject({
     .min(1)
     .default([...BUCKETS]),
   keysPerBucket: z.int().min(1).max(10_000).default(3),
-  /** Of operations, that go to the first key of their bucket whatever else is drawn. */
+  /** The share of operations that go to the first key of their bucket, whatever else is drawn. */
   hotKeyShare: share.default(0),
-  /** Of operations, that read. */
+  /** The share of operations that are reads. */
   readShare: share.default(0.45),
-  /** Of writes, that delete. */
+  /** The share of writes that are deletes. */
   deleteShare: share.default(0.2),
-  /** Of writes of a key that the client knows, with its context. */
+  /** The share of writes that send the key's context, if the client has one. */
   contextShare: share.default(0.5),
-  /** Of puts, with `If-None-Match: *` where there is no context. */
+  /** The share of puts with `If-None-Match: *`, if there is no context. */
   conditionalShare: share.default(0.15),
-  /** Of puts, with an `Idempotency-Key`, sent again after unknown outcomes. */
+  /** The share of puts that have an `Idempotency-Key`, and are retried after an unknown outcome. */
   retryShare: share.default(0.3),
-  /** Of clients, with sessions. */
+  /** The share of clients that use sessions. */
   sessionShare: share.default(0.6),
   /** Times to live of puts, of which one is drawn; 0 = none. */
   ttlsMs: durations.default([0]),
@@ -80,7 +81,7 @@ const NEW_SESSION_CHANCE = 0.02;
 const REPEAT_CHANCE = 0.2;
 const RETRIES_MAX = 2;
 const PAUSE_MS_MIN = 5;
-/** What an operation takes on average: steps are drawn for the whole duration, and those not reached are left. */
+/** The mean duration of an operation. Steps are drawn for the whole run, and those not reached are ignored. */
 const OPERATION_MS = 4;
 export const STEPS_PER_CLIENT_MAX = 100_000;
 const NODE_DRAWS = 1000;

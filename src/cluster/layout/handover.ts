@@ -4,7 +4,7 @@
  *
  *   run           Pushes the missing records of each local partition to each node that replicates it in the newest
  *                 layout but not in the read layout. If the replica set shrinks, it pushes to each remaining replica,
- *                 may have been the others): push what that node lacks. Every old owner does so, so what arrives is
+ *                 because the removed ones may have formed a write's quorum. All old replicas push, so the target gets
  *                 the union of their data. A node begins with the partitions of which it is the first live replica. By
  *                 the time it gets to the rest, other nodes have moved most of that data.
  *   dropForeign   Deletes, in chunks, the partitions that this node replicates in no active layout, and likewise single
