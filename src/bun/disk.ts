@@ -12,6 +12,7 @@ import { assert } from "../base/assert.ts";
 import { type Disk, DiskError, type DiskFile, type DiskLock, DiskTrust } from "../ports/disk.ts";
 import { calling, changing, diskErrorOf, syncing } from "./disk-errors.ts";
 import { lockDescriptor } from "./disk-lock.ts";
+import { syncCalls } from "./durable-sync.ts";
 import { FileMaps } from "./file-maps.ts";
 import { machineMemory } from "./memory-guard.ts";
 import { PageCache } from "./page-cache.ts";
@@ -124,7 +125,7 @@ export class BunDisk implements Disk {
   syncDirectory(directory: string): void {
     const descriptor = this.directoryDescriptor(directory);
     try {
-      syncing(this.trust, "sync directory", directory, () => fs.fsyncSync(descriptor));
+      syncing(this.trust, "sync directory", directory, () => syncCalls.fsyncSync(descriptor));
     } finally {
       this.letGo(descriptor);
     }
@@ -134,7 +135,7 @@ export class BunDisk implements Disk {
     this.trust.require();
     const descriptor = this.directoryDescriptor(directory);
     return new Promise((resolve, reject) => {
-      fs.fsync(descriptor, (failure) => {
+      syncCalls.fsync(descriptor, (failure) => {
         this.letGo(descriptor);
         if (failure) reject(this.trust.lose(diskErrorOf("sync directory", directory, failure)));
         else resolve();
@@ -201,7 +202,7 @@ function refuseLink(path: string, full: string): void {
 function syncDirectoryAt(full: string): void {
   const descriptor = fs.openSync(full, O_RDONLY);
   try {
-    fs.fsyncSync(descriptor);
+    syncCalls.fsyncSync(descriptor);
   } finally {
     fs.closeSync(descriptor);
   }
@@ -285,7 +286,7 @@ class BunDiskFile implements DiskFile {
     this.trust.require();
     this.syncsRunning++;
     return new Promise((resolve, reject) => {
-      fs.fdatasync(descriptor, (failure) => {
+      syncCalls.fdatasync(descriptor, (failure) => {
         this.syncsRunning--;
         if (this.isClosed) this.closeWhenIdle();
         if (failure) reject(this.trust.lose(diskErrorOf("sync", this.path, failure)));
@@ -295,7 +296,7 @@ class BunDiskFile implements DiskFile {
   }
 
   syncNow(): void {
-    syncing(this.trust, "sync", this.path, () => fs.fdatasyncSync(this.open()));
+    syncing(this.trust, "sync", this.path, () => syncCalls.fdatasyncSync(this.open()));
   }
 
   close(): void {

@@ -13,7 +13,6 @@ import {
   constants,
   existsSync,
   fchmodSync,
-  fsyncSync,
   openSync,
   realpathSync,
   renameSync,
@@ -26,6 +25,7 @@ import {
 import { dirname } from "node:path";
 import { gzipSync } from "node:zlib";
 import { base64url, fromBase64url } from "../../base/bytes.ts";
+import { syncCalls } from "../../bun/durable-sync.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 import { Bookmark, type Subject } from "./bookmark.ts";
@@ -188,7 +188,7 @@ class PartFile extends ExportTarget {
 
   override finish(): void {
     if (this.#old !== undefined) fchmodSync(this.#descriptor, this.#old.mode);
-    fsyncSync(this.#descriptor);
+    syncCalls.fsyncSync(this.#descriptor);
     closeSync(this.#descriptor);
     renameSync(this.#part, this.#path);
     this.#bookmark.remove();
