@@ -1,19 +1,13 @@
 /** The machine's clock and timers. */
-import { readFileSync } from "node:fs";
 import { assert } from "../base/assert.ts";
-import { attempt } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
+import { machineSleepMeter } from "./sleep-meter.ts";
 
 /** `setTimeout` takes a signed 32-bit count of milliseconds; what is longer is waited for in legs. */
 const LEG_MS_MAX = 2 ** 31 - 1;
 
-/** Linux: seconds since the machine started, its sleep included. */
-const UPTIME_FILE = "/proc/uptime";
-
 export class BunClock implements Clock {
-  /** By how much the time since boot is ahead of the monotonic clock; it grows in sleep only. */
-  private leadMs = bootLeadMs() ?? 0;
-  private readonly firstLeadMs = this.leadMs;
+  private readonly sleepMeter = machineSleepMeter();
 
   wallMs(): number {
     return Date.now();
@@ -24,9 +18,7 @@ export class BunClock implements Clock {
   }
 
   sleptMs(): number {
-    // Without a descriptor for the file what was known last stands.
-    this.leadMs = bootLeadMs() ?? this.leadMs;
-    return Math.max(0, this.leadMs - this.firstLeadMs);
+    return this.sleepMeter.sleptMs();
   }
 
   after(delayMs: number, callback: () => void): Timer {
@@ -39,14 +31,6 @@ export class BunClock implements Clock {
     if (delayMs === 0) return new Promise((resolve) => void setImmediate(resolve));
     return new Promise((resolve) => this.after(delayMs, resolve));
   }
-}
-
-/** `undefined` where the file cannot be read: on another system, or for want of a descriptor. */
-function bootLeadMs(): number | undefined {
-  return attempt(
-    Error,
-    () => Number.parseFloat(readFileSync(UPTIME_FILE, "latin1")) * 1000 - performance.now(),
-  );
 }
 
 /** Never early: `setTimeout` rounds, so what is left over is waited for again. */
