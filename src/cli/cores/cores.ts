@@ -10,6 +10,7 @@
  * The exit code is 0, or that of the first node that ended otherwise, as `hutch serve` has it.
  */
 import { availableParallelism } from "node:os";
+import { HutchError } from "../../base/errors.ts";
 import { type HttpServer, startHttpServer } from "../../bun/http-server.ts";
 import { createBunLogger, writeToStandardError } from "../../bun/logger.ts";
 import { machineMemory } from "../../bun/memory-guard.ts";
@@ -46,6 +47,7 @@ const FINAL_CODES: readonly number[] = [
 ];
 
 export async function serveCores(options: Options): Promise<void> {
+  requireSharedPorts(process.platform);
   const loaded = configFrom(options);
   const { config } = loaded;
   loaded.warnings.forEach(note);
@@ -70,6 +72,16 @@ export async function serveCores(options: Options): Promise<void> {
   });
   process.exitCode = await machine.run();
   process.exit();
+}
+
+/** Only Linux spreads the connections of one port over several processes. */
+export function requireSharedPorts(platform: string): void {
+  if (platform === "linux") return;
+  throw new HutchError(
+    "bad-config",
+    `Cannot use --cores on "${platform}": only Linux lets several nodes share a port; ` +
+      "want --cores 1, or `hutch cluster` for nodes with a port each",
+  );
 }
 
 /**

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { planCores } from "../../../src/cli/cores/core-plan.ts";
-import { chooseCores, labelled } from "../../../src/cli/cores/cores.ts";
+import { chooseCores, labelled, requireSharedPorts } from "../../../src/cli/cores/cores.ts";
 import { coreFolder, coresIn, loneFolder } from "../../../src/cli/serve/core-folders.ts";
 import { commonNames } from "../../../src/cli/serve/neighbour.ts";
 import { loadConfig } from "../../../src/config/load-config.ts";
@@ -116,4 +116,9 @@ test("each line of the common log says whose it is, and one of JSON stays one", 
     event: "serving",
   });
   expect(labelled("hutch: Cannot start", "n1-2")).toBe("n1-2 | hutch: Cannot start");
+});
+
+test("--cores is refused outside Linux", () => {
+  expect(() => requireSharedPorts("linux")).not.toThrow();
+  expect(() => requireSharedPorts("darwin")).toThrow('Cannot use --cores on "darwin"');
 });
