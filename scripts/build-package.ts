@@ -20,7 +20,6 @@ const source = join(root, "src");
 const DEV = "cli/dev/start.ts";
 /** As in a checkout: `workerd` is told the paths of these files. */
 const PLAIN_FOLDER = "scripts/plain";
-const BUN_VERSION = manifest.packageManager.replace("bun@", "");
 
 /** Fills `folder`, which is emptied first. Rejects with what the bundler complains of. */
 export async function buildPackage(folder: string): Promise<void> {
@@ -57,7 +56,7 @@ function packageManifest(): Readonly<Record<string, unknown>> {
     ...{ name, version, description, license, type: "module" },
     // Taken away by whoever means to publish.
     private: true,
-    engines: { node: ">=20", bun: `>=${BUN_VERSION}` },
+    engines: { node: ">=20", bun: manifest.engines.bun },
     bin: { hutch: "hutch" },
     exports: {
       ".": { bun: "./program/index.js" },
@@ -72,7 +71,7 @@ function packageManifest(): Readonly<Record<string, unknown>> {
       "./next": plain("next", "adapters/next/index"),
       "./package.json": "./package.json",
     },
-    peerDependencies: { bun: `>=${BUN_VERSION}` },
+    peerDependencies: { bun: manifest.engines.bun },
     peerDependenciesMeta: { bun: { optional: true } },
     sideEffects: false,
   };

@@ -17,6 +17,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 import { isolatedDeclarationSync } from "oxc-transform";
+import { BundleSources } from "./build-sources.ts";
 
 const source = join(import.meta.dir, "..", "src");
 export const PLAIN = join(import.meta.dir, "plain");
@@ -48,27 +49,39 @@ const besideClient: BunPlugin = {
   },
 };
 
-/** Fills `folder`, which is emptied first. Rejects with what the bundler complains of. */
-export async function buildPlain(folder: string): Promise<void> {
+const sources = new BundleSources("plain");
+
+export const isPlainCurrent = (): boolean => sources.areUnchanged();
+
+/** Fills `folder`, which is emptied first, and returns the files that it has read. Rejects with what the bundler complains of. */
+export async function buildPlain(folder: string): Promise<string[]> {
+  const inputs = [import.meta.path];
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   for (const [name, [entry, target]] of Object.entries(ENTRIES))
-    writeFileSync(join(folder, `${name}.js`), await bundled(join(source, entry), target));
-  writeDeclarations(join(folder, "types"));
+    writeFileSync(join(folder, `${name}.js`), await bundled(join(source, entry), target, inputs));
+  return [...inputs, ...writeDeclarations(join(folder, "types"))];
 }
 
-async function bundled(entry: string, target: "browser" | "node"): Promise<string> {
-  const { outputs } = await Bun.build({
+async function bundled(
+  entry: string,
+  target: "browser" | "node",
+  inputs: string[],
+): Promise<string> {
+  const { outputs, metafile } = await Bun.build({
     entrypoints: [entry],
     target,
     format: "esm",
     plugins: [besideClient],
+    metafile: true,
   });
+  inputs.push(...Object.keys(metafile!.inputs)); // asked for above
   // The bundler names sources as they lie below the working directory.
   return (await outputs[0]!.text()).replace(/^\/\/ .*?(src\/\S+)$/gm, "// $1");
 }
 
-function writeDeclarations(folder: string): void {
+/** Returns their sources. */
+function writeDeclarations(folder: string): Set<string> {
   const files = new Set(TYPED.map((entry) => join(source, entry)));
   // A set that grows while it is walked is walked to its end.
   for (const file of files) {
@@ -81,6 +94,7 @@ function writeDeclarations(folder: string): void {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, code.replaceAll(/( from "\.[^"]+)\.ts"/g, '$1.js"'));
   }
+  return files;
 }
 
-if (import.meta.main) await buildPlain(PLAIN);
+if (import.meta.main) sources.record(await buildPlain(PLAIN));

@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliCompressSync } from "node:zlib";
+import { BundleSources } from "./build-sources.ts";
 import { dashboardLicences } from "./licences.ts";
 
 const root = join(import.meta.dir, "..");
@@ -17,27 +18,23 @@ const generatedFile = join(root, "src", "http", "admin", "ui-assets.generated.ts
 const FIRST_LINE =
   "// Made by scripts/build-ui.ts, which settles a conflict of a merge here, too\n\n";
 
-/** True where the generated file has what the sources give now. Only that counts: most changes of what is shared with a node change nothing here. */
-export async function isUiCurrent(): Promise<boolean> {
-  let text: string;
-  try {
-    text = readFileSync(generatedFile, "utf8");
-  } catch {
-    return false;
-  }
-  return (await assets()).every((asset) => text.includes(headOf(asset)));
-}
+const sources = new BundleSources("ui");
 
-async function bundle(entry: string): Promise<Uint8Array> {
-  const { outputs } = await Bun.build({
+export const isUiCurrent = (): boolean => sources.areUnchanged();
+
+/** Adds the files that it reads to `inputs`. */
+async function bundle(entry: string, inputs: string[]): Promise<Uint8Array> {
+  const { outputs, metafile } = await Bun.build({
     entrypoints: [join(sourceFolder, entry)],
     root: sourceFolder,
     target: "browser",
     format: "esm",
     minify: true,
+    metafile: true,
     sourcemap: "none",
     define: { "process.env.NODE_ENV": '"production"' },
   });
+  inputs.push(...Object.keys(metafile!.inputs)); // asked for above
   const [output] = outputs;
   if (output === undefined) throw new Error(`Cannot bundle src/ui/${entry}: it has no output`);
   return new Uint8Array(await output.arrayBuffer());
@@ -52,10 +49,14 @@ interface Asset {
 const shortHash = (bytes: Uint8Array): string =>
   createHash("sha256").update(bytes).digest("hex").slice(0, 16);
 
-async function assets(): Promise<readonly Asset[]> {
-  const [script, style] = await Promise.all([bundle("main.tsx"), bundle("style.css")]);
+async function assets(inputs: string[]): Promise<readonly Asset[]> {
+  const [script, style] = await Promise.all([
+    bundle("main.tsx", inputs),
+    bundle("style.css", inputs),
+  ]);
   const scriptPath = `/ui/main-${shortHash(script)}.js`;
   const stylePath = `/ui/style-${shortHash(style)}.css`;
+  inputs.push(join(sourceFolder, "icon.svg"), join(sourceFolder, "index.html"));
   const icon = readFileSync(join(sourceFolder, "icon.svg"));
   const page = readFileSync(join(sourceFolder, "index.html"), "utf8")
     .replace("./main.tsx", scriptPath)
@@ -81,12 +82,15 @@ function literalOf(asset: Asset): string {
 
 /** Bundles and writes the generated file; returns its size. */
 export async function buildUi(): Promise<number> {
-  const rows = (await assets()).map((asset) => `  ${literalOf(asset)},\n`).join("");
+  // The generated file is on the list too, so that an edit or a merge of it is noticed.
+  const inputs = [import.meta.path, generatedFile];
+  const rows = (await assets(inputs)).map((asset) => `  ${literalOf(asset)},\n`).join("");
   const licences = (await dashboardLicences()).replace(/^(?=.)/gm, " ").replace(/^/gm, "//");
   const text = `${FIRST_LINE}${licences}\n\nexport const UI_ASSETS = [\n${rows}] as const;\n`;
   const temporary = `${generatedFile}.${process.pid}`;
   writeFileSync(temporary, text);
   renameSync(temporary, generatedFile);
+  sources.record(inputs);
   return text.length;
 }
 

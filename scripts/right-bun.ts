@@ -4,16 +4,16 @@
 
 import { readFileSync } from "node:fs";
 
-const { packageManager } = JSON.parse(
+const { packageManager, engines } = JSON.parse(
   readFileSync(new URL("../package.json", import.meta.url), "utf8"),
-) as { readonly packageManager: string };
-const wanted = packageManager.replace("bun@", "");
+) as { readonly packageManager: string; readonly engines: { readonly bun: string } };
+const oldest = engines.bun.replace(">=", "");
 
-if (!Bun.semver.satisfies(Bun.version, `>=${wanted}`)) {
+if (!Bun.semver.satisfies(Bun.version, engines.bun)) {
   // `bun run cluster` comes here by its `precluster`.
   const script = process.env["npm_lifecycle_event"]?.replace(/^pre/, "") ?? "setup";
   process.stderr.write(
-    `hutch needs Bun ${wanted} or newer, and this is ${Bun.version}; for this time: npx -y bun@${wanted} run ${script}\n`,
+    `hutch needs Bun ${oldest} or newer, and this is ${Bun.version}; for this time: npx -y ${packageManager} run ${script}\n`,
   );
   process.exit(69);
 }

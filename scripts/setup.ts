@@ -69,7 +69,7 @@ if (!isWasmCurrent()) {
   process.stderr.write("setup: building the wasm kernels\n");
   runBun("scripts/build-wasm.ts");
 }
-if (!(await isUiCurrent())) {
+if (!isUiCurrent()) {
   process.stderr.write("setup: building the dashboard\n");
   runBun("scripts/build-ui.ts");
 }

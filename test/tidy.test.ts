@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
-import { PLAIN, buildPlain } from "../scripts/build-plain.ts";
+import { PLAIN, buildPlain, isPlainCurrent } from "../scripts/build-plain.ts";
 import { isUiCurrent } from "../scripts/build-ui.ts";
 import { isWasmCurrent } from "../scripts/build-wasm.ts";
 import { BUGS } from "./planted/bugs.ts";
@@ -171,11 +171,14 @@ describe("what is built and committed, for those who install from git", () => {
   };
 
   test("is what the sources give now: `bun run build:plain`, `bun run setup`", async () => {
+    const current = { wasm: isWasmCurrent(), ui: isUiCurrent(), plain: isPlainCurrent() };
+    expect(current).toEqual({ wasm: true, ui: true, plain: true });
+    // Another version of the bundler writes other bytes.
+    if (manifest.packageManager !== `bun@${Bun.version}`) return;
     const folder = fs.mkdtempSync(join(tmpdir(), "hutch-plain-"));
     await buildPlain(folder);
     expect(textsIn(PLAIN)).toEqual(textsIn(folder));
     fs.rmSync(folder, { recursive: true });
-    expect([isWasmCurrent(), await isUiCurrent()]).toEqual([true, true]);
   });
 
   test("leaves npm nothing to prepare, for which it would install all that is for development", () => {
@@ -196,7 +199,9 @@ describe("what is built and committed, for those who install from git", () => {
   test("is committed with the sources that it is made of", () => {
     const { stdout } = Bun.spawnSync(["git", "status", "--porcelain"], { cwd: root });
     const changed = stdout.toString().split("\n").filter(Boolean);
-    const built = changed.filter((line) => /\.generated\.ts$|scripts\/plain\//.test(line));
+    const built = changed.filter((line) =>
+      /\.generated\.ts$|scripts\/(plain|bundled)\//.test(line),
+    );
     // In the middle of something there are other changed files as well.
     expect(built.length === changed.length ? built : []).toEqual([]);
   });

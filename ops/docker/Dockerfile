@@ -1,5 +1,5 @@
 # One node of hutch. Build from the root of the checkout:  docker build -f ops/docker/Dockerfile -t hutch .
-FROM docker.io/oven/bun:1.4.5-slim AS build
+FROM docker.io/oven/bun:1.5.0-slim AS build
 WORKDIR /hutch
 COPY package.json bun.lock bunfig.toml ./
 RUN bun install --frozen-lockfile

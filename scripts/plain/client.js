@@ -838,7 +838,7 @@ class Lease {
   #renewIn(ms) {
     this.#cancelRenewal = this.#platform.alarm(ms, () => void (this.#renewing = this.#renew()));
   }
-  async#renew() {
+  async #renew() {
     const platform = this.#platform;
     this.#renewal ??= {
       idempotencyKey: platform.newIdempotencyKey(),
@@ -879,7 +879,7 @@ class Lease {
     if (this.#etag !== etag)
       await this.#giveBack();
   }
-  async#giveBack() {
+  async #giveBack() {
     try {
       await this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });
       return true;
@@ -1056,7 +1056,7 @@ class Upload {
       return false;
     return isAll ? sentBytes < this.#sizeBytes : sentBytes > this.#sizeBytes;
   }
-  async#open() {
+  async #open() {
     const source = this.#source;
     if (source instanceof Uint8Array)
       return piecesOf(source);
@@ -1110,7 +1110,7 @@ class Bucket {
     const request = { method: "GET", path: keyPath(this.name, key) };
     return this.#calls.key(this.name, key, request, options, readRawEntry);
   }
-  async#entry(raw, key, options) {
+  async #entry(raw, key, options) {
     const entry = await entryOf(raw, key, this.#options.codec);
     this.#contexts.set(key, entry.context);
     const resolve = options.resolve ?? this.#options.resolve;
@@ -1242,7 +1242,7 @@ class Bucket {
     const answer = await this.#calls.any(request, isWrite, options, readJson);
     return batchResults(answer, operations, codec);
   }
-  async#write(method, key, options, body) {
+  async #write(method, key, options, body) {
     const context = options.context ?? this.#contexts.get(key);
     const headers = this.#writeHeaders(options, context, method === "PUT");
     const path = keyPath(this.name, key);
@@ -1256,7 +1256,7 @@ class Bucket {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     return writeHeaders(hasValue ? { ...options, context, contentType, idempotencyKey } : { context, ifMatch, ifNoneMatch, idempotencyKey });
   }
-  async#resolve({ key, siblings, context, etag }, resolve, options) {
+  async #resolve({ key, siblings, context, etag }, resolve, options) {
     const { codec } = this.#options;
     if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
       throw new SiblingsError(key, siblings, context);
@@ -1290,7 +1290,7 @@ class Bucket {
       contentEncoding: write.contentEncoding
     };
   }
-  async#page(options, withValues, isWhole) {
+  async #page(options, withValues, isWhole) {
     const query = listQuery(options, withValues);
     const request = { method: "GET", path: bucketPath("kv", this.name), query };
     const read = (response) => readPage(response, isWhole);
@@ -1436,7 +1436,7 @@ class Incoming {
       cancel: end
     }, { highWaterMark: 0 });
   }
-  async#next() {
+  async #next() {
     const piece = await this.#read();
     if (piece === undefined)
       return;
@@ -1446,7 +1446,7 @@ class Incoming {
     this.#options.onProgress?.(this.#place - this.#start, totalBytes);
     return wanted;
   }
-  async#read() {
+  async #read() {
     const { timeoutMs = SILENT_MS } = this.#options;
     while (this.#isOpen && this.#place < this.#end) {
       try {
@@ -1465,7 +1465,7 @@ class Incoming {
     }
     return;
   }
-  async#afterFailure(thrown) {
+  async #afterFailure(thrown) {
     const { platform, pool } = this.#transport.options;
     if (this.#answer !== undefined) {
       this.#answer.cancel();
@@ -1481,7 +1481,7 @@ class Incoming {
     if (pauseMs > 0)
       await sleep(platform, Math.min(pauseMs, PAUSE_MS_MAX), this.#options.signal);
   }
-  async#rest() {
+  async #rest() {
     const etag = this.headers.get("ETag") ?? "";
     const range = `bytes=${this.#place}-${this.#end - 1}`;
     const response = await this.#open({ Range: range, "If-Range": etag });
@@ -1926,7 +1926,7 @@ class RingView {
     const start = this.#turn++ % owners.length;
     return [...owners.slice(start), ...owners.slice(0, start)];
   }
-  async#refresh() {
+  async #refresh() {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     try {
       const cluster = await this.#read("/v1/cluster");
@@ -1938,7 +1938,7 @@ class RingView {
   #read(path) {
     return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
   }
-  async#readRing() {
+  async #readRing() {
     const [ring, { nodes }] = await Promise.all([
       this.#read("/v1/cluster/ring"),
       this.#read("/v1/cluster/nodes")
@@ -1951,7 +1951,7 @@ class RingView {
       owners[partition] = [...ids];
     this.#ring = { layoutVersion: ring.layoutVersion, partitionBits: Math.log2(ring.q), owners };
   }
-  async#meet(id, url) {
+  async #meet(id, url) {
     if (this.#pool.knows(id))
       return;
     const controller = new AbortController;
@@ -2072,7 +2072,7 @@ class Transport {
       }
     }
   }
-  async#afterFailure(running, node, attempt, thrown) {
+  async #afterFailure(running, node, attempt, thrown) {
     const { platform, pool, retries, isRetryingProblems } = this.options;
     const { call, tried, outgoing } = running;
     if (call.signal?.aborted)
@@ -2110,7 +2110,7 @@ class Transport {
     const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN3 * 2 ** attempt, PAUSE_MS_MAX3);
     return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
   }
-  async#attempt(running, node, attempt, read) {
+  async #attempt(running, node, attempt, read) {
     const { platform, pool } = this.options;
     const { request, call, outgoing } = running;
     const budgetMs = this.#budgetMs(running, attempt);

@@ -270,10 +270,10 @@ class PageCache {
       cacheControl: { ...entry.cacheControl, revalidate: REVALIDATE_SECONDS_MIN }
     };
   }
-  async#placeOf(key, isFetch) {
+  async #placeOf(key, isFetch) {
     return isFetch ? ["fetch", key] : ["page", `${await this.#build()}/${key}`];
   }
-  async#build() {
+  async #build() {
     const { fs, serverDistDir } = this.#server;
     const deployment = this.#store.world.variable("NEXT_DEPLOYMENT_ID");
     if (fs === undefined || serverDistDir === undefined)
@@ -358,7 +358,7 @@ class Tags {
     }
     return { expiredMs, staleMs };
   }
-  async#tell() {
+  async #tell() {
     while (this.#untold.size > 0) {
       const told = [...this.#untold].slice(0, TAGS_AT_ONCE);
       const keys = await this.#keysOf(told.map(([tag]) => tag));
@@ -419,7 +419,7 @@ class UseCache {
     if (this.#writing.get(key) === writing)
       this.#writing.delete(key);
   }
-  async#write(key, pending) {
+  async #write(key, pending) {
     try {
       const { value, ...head } = await pending;
       if (head.expire <= 0)
@@ -471,8 +471,8 @@ function nextCache(options = {}, world = nextProcess) {
   };
 }
 var cache = nextCache();
-var next_default = cache;
+var index_default = cache;
 export {
-  next_default as default,
+  index_default as default,
   nextCache
 };

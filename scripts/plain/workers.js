@@ -107,7 +107,7 @@ class KvNamespace {
       throw refusal("LIST", "bad-request", 400, `Invalid limit of ${limit}: want at least 1`);
     return await asKv("LIST", () => this.#list(options, limit));
   }
-  async#list({ prefix, cursor }, limit) {
+  async #list({ prefix, cursor }, limit) {
     const keys = [];
     const range = { prefix: prefix ?? "", start: cursor ?? "", limit: limit + 1 };
     for await (const { key: name, entry } of this.#bucket.entries(range)) {
@@ -129,7 +129,7 @@ class KvNamespace {
     }
     return { keys, list_complete: true, cacheStatus: null };
   }
-  async#read(key, wanted) {
+  async #read(key, wanted) {
     const { type = "text" } = typeof wanted === "string" ? { type: wanted } : wanted;
     if (!Object.hasOwn(READERS, type))
       throw new TypeError(`Cannot get a value as "${type}": want ${Object.keys(READERS).join()}`);
@@ -140,7 +140,7 @@ class KvNamespace {
     const read = async (name) => [name, await this.#readOne(name, type)];
     return new Map(await Promise.all(key.map(read)));
   }
-  async#readOne(key, type) {
+  async #readOne(key, type) {
     checkKey("GET", key);
     const entry = await asKv("GET", () => this.#bucket.getEntry(key, KEEP_SIBLINGS));
     if (entry.kind !== "value")

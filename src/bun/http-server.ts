@@ -24,7 +24,7 @@ export interface HttpServerOptions {
   /** 0 takes a free one. */
   readonly port: number;
   readonly logger: Logger;
-  /** Seconds that a connection may be silent; up to 7 more pass before it is ended. */
+  /** Seconds that a connection may be silent; up to 11 more pass before it is ended. */
   readonly idleTimeout?: number;
   /** Other processes may listen on the same address; the system deals connections out to them. */
   readonly isShared?: boolean;
@@ -54,6 +54,11 @@ export interface HttpServer {
  */
 const BODY_BYTES_MAX = 2 ** 40;
 const IDLE_SECONDS = 10;
+/**
+ * The server's own timeout, which holds until the first request head of a connection is complete. Bun 1.5.0 adds up to
+ * 4 s to it, and Bun 1.4.5 takes 12 s regardless. Each request then sets the idle timeout, which outlasts the response.
+ */
+const FIRST_HEAD_SECONDS = 8;
 /** The runtime looks at its connections so often: one that may be silent for 4 s could be ended at once. */
 const SILENCE_STEP_SECONDS = 4;
 const SILENCE_SECONDS_MAX = 255;
@@ -84,6 +89,7 @@ function listen(
   certificate: HttpServerOptions["certificate"],
 ): Bun.Server<undefined> {
   const { app, hostname, logger } = options;
+  const idleSeconds = allowedSilence(options.idleTimeout ?? IDLE_SECONDS);
   try {
     return Bun.serve({
       hostname,
@@ -92,8 +98,11 @@ function listen(
       development: false,
       reusePort: options.isShared === true,
       maxRequestBodySize: BODY_BYTES_MAX,
-      idleTimeout: allowedSilence(options.idleTimeout ?? IDLE_SECONDS),
-      fetch: (request, timeouts) => app.fetch(request, timeouts),
+      idleTimeout: FIRST_HEAD_SECONDS,
+      fetch: (request, timeouts) => {
+        timeouts.timeout(request, idleSeconds);
+        return app.fetch(request, timeouts);
+      },
       error: (error) => internalProblem(error, logger),
     });
   } catch (thrown) {

@@ -1,6 +1,7 @@
 /**
  * Requests to linked clusters, each with the token that its host is to see and no other one. Connections are kept by
- * the runtime; certificates are checked against those that the machine trusts, and `NODE_EXTRA_CA_CERTS`.
+ * the runtime; certificates are checked against its built-in authorities and `NODE_EXTRA_CA_CERTS`. The system's
+ * authorities count only with `NODE_USE_SYSTEM_CA=1`.
  */
 import { messageOf } from "../base/errors.ts";
 import type { Outbound, OutboundAnswer } from "../ports/outbound.ts";

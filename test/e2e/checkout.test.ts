@@ -98,7 +98,7 @@ describe("./hutch", () => {
     const { exitCode, stderr } = await bare.run([hutch, "--version"]);
     expect([exitCode, stderr]).toEqual([
       69,
-      `hutch: this needs Bun ${Bun.version} or newer, and there is no npm to fetch it with; https://bun.sh has it\n`,
+      `hutch: this needs Bun 1.4.5 or newer, and there is no npm to fetch it with; https://bun.sh has it\n`,
     ]);
     bare.close();
   });
@@ -106,12 +106,17 @@ describe("./hutch", () => {
 
 test("a script of the checkout that is run by an older Bun says in one line which one it needs, and how to have it", async () => {
   const path = join(clone, "package.json");
-  writeFileSync(path, readFileSync(path, "utf8").replace(manifest.packageManager, "bun@99.1.0"));
+  writeFileSync(
+    path,
+    readFileSync(path, "utf8")
+      .replace(manifest.packageManager, "bun@99.2.0")
+      .replace(`"${manifest.engines.bun}"`, '">=99.1.0"'),
+  );
   const { exitCode, stderr } = Bun.spawnSync([process.execPath, "run", "--silent", "cluster"], {
     cwd: clone,
   });
   expect([exitCode, stderr.toString().split("\n")[0]]).toEqual([
     69,
-    `hutch needs Bun 99.1.0 or newer, and this is ${Bun.version}; for this time: npx -y bun@99.1.0 run cluster`,
+    `hutch needs Bun 99.1.0 or newer, and this is ${Bun.version}; for this time: npx -y bun@99.2.0 run cluster`,
   ]);
 });

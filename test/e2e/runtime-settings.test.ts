@@ -2,7 +2,8 @@
 
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
+import manifest from "../../package.json" with { type: "json" };
+import { RUNTIME_SETTINGS, runtimeSettingsOf } from "../../src/cli/serve/runtime-settings.ts";
 import { NodeProcess, withDirectory } from "./node-process.ts";
 
 const environmentOf = (pid) =>
@@ -19,4 +20,10 @@ test("a node runs with them, as the process that was started, and what the user 
     expect(environmentOf(node.child.pid)).toMatchObject({ ...RUNTIME_SETTINGS, ...own });
     expect(await node.end("SIGTERM")).toBe(0);
   });
+});
+
+test("the pinned and the oldest Bun get the settings, and a version that was not tried gets none", () => {
+  for (const version of [manifest.packageManager.slice(4), manifest.engines.bun.slice(2)])
+    expect(runtimeSettingsOf(version)).toHaveProperty("BUN_JSC_useWarmUpMarkedBlocks");
+  for (const version of ["1.4.6", "1.5.1", "2.0.0"]) expect(runtimeSettingsOf(version)).toEqual({});
 });

@@ -42,11 +42,11 @@ interface Connection {
 }
 
 /** Takes so many bytes a second; 0 for none at all. */
-async function connect(bytesPerSecond: number): Promise<Connection> {
+async function connect(bytesPerSecond: number, port = server.port): Promise<Connection> {
   const state = { text: "", bytes: 0, isClosed: false };
   const socket = await Bun.connect({
     hostname: "127.0.0.1",
-    port: server.port,
+    port,
     socket: {
       data(from, data) {
         state.bytes += data.length;
@@ -69,6 +69,22 @@ const head = (line: string, length = 0): string =>
   `${line} HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${length}\r\n\r\n`;
 
 describe("at twice the least rate", () => {
+  // It stands here to wait at the same time as the others.
+  test.concurrent("an unfinished head is cut off while an idle connection stays open", async () => {
+    const app = { fetch: () => new Response("") };
+    const options = { app, hostname: "127.0.0.1", port: 0, logger: silentLogger };
+    const patient = startHttpServer({ ...options, idleTimeout: 255 });
+    const idle = await connect(Infinity, patient.port);
+    idle.write(head("GET /"));
+    while (idle.text === "") await clock.sleep(10);
+    const unfinished = await connect(Infinity, patient.port);
+    unfinished.write("GET / HTTP/1.1\r\n");
+    while (!unfinished.isClosed) await clock.sleep(50);
+    await clock.sleep(100);
+    expect([unfinished.text, idle.isClosed]).toEqual(["", false]);
+    await patient.stop(0);
+  });
+
   test.concurrent("a large value is read to its end", async () => {
     const client = await connect(2 * BYTES_PER_SECOND_MIN);
     client.write(head("GET /v1/kv/demo/large"));

@@ -8,7 +8,7 @@ const COMPRESSED_BYTES_MAX = 150 * 1024;
 
 /** What is tested is made from the sources as they are, also where only this file is run. */
 beforeAll(async () => {
-  if (!(await isUiCurrent())) await buildUi();
+  if (!isUiCurrent()) await buildUi();
 });
 
 describe("the bare address", () => {

@@ -204,7 +204,7 @@ if [ "$1" = run ] && [ "$2" = cluster ]; then shift; exec hutch "$@"; fi
 case "$1" in examples/*) exec "${bun}" "$@";; esac
 echo "bun $*: not of the walk" >&2; exit 99`,
   );
-  write("npx", `if [ "$1 $2" = "-y bun@1.4.5" ]; then shift 2; exec bun "$@"; fi; exit 99`);
+  write("npx", `if [ "$1 $2" = "-y bun@1.5.0" ]; then shift 2; exec bun "$@"; fi; exit 99`);
 }
 
 /** One bash for all commands, so that a variable or an alias of one is there for the next. */

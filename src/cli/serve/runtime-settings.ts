@@ -3,14 +3,21 @@
  * becomes the same program once more (`execve`), with the same number, files and parent, some 20 ms later. What the
  * user has set stays.
  *
- * Under load on two cores they are worth a third more reads, and a tenth more writes. Look at them again with each new
- * Bun.
+ * Under load on two cores they are worth a third more reads, and a tenth more writes.
  */
 import { messageOf } from "../../base/errors.ts";
 import { isExecutable } from "../../bun/own-files.ts";
 import { note } from "../console/terminal.ts";
 
-export const RUNTIME_SETTINGS: Readonly<Record<string, string>> = {
+type Settings = Readonly<Record<string, string>>;
+
+/**
+ * Bun exits at once on a `BUN_JSC_` name that it does not know, and the names change without notice. Add a version only
+ * after a node has run on it with all the settings.
+ */
+const TRIED_VERSIONS: readonly string[] = ["1.4.5", "1.5.0"];
+
+const SETTINGS: Settings = {
   // Freed memory goes back to the system after ten seconds, not at once to be fetched again for the next request.
   MIMALLOC_PURGE_DELAY: "10000",
   // A thread that prepares memory ahead takes 8 % of two cores.
@@ -19,6 +26,12 @@ export const RUNTIME_SETTINGS: Readonly<Record<string, string>> = {
   // later.
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "400000",
 };
+
+export function runtimeSettingsOf(bunVersion: string): Settings {
+  return TRIED_VERSIONS.includes(bunVersion) ? SETTINGS : {};
+}
+
+export const RUNTIME_SETTINGS: Settings = runtimeSettingsOf(Bun.version);
 
 /** Returns where all is set already; otherwise this process begins anew. */
 export function applyRuntimeSettings(): void {
