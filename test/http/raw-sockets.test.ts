@@ -193,8 +193,13 @@ describe("malformed requests", () => {
       const evil = "Host: evil.example\r\n";
       for (const reply of await Promise.all(
         [HOST + HOST, HOST + evil, evil + HOST].map((hosts) => raw(request(hosts))),
-      ))
-        expect([statusOf(reply), reply.text.includes('"code":"bad-request"')]).toEqual([400, true]);
+      )) {
+        // From Bun 1.5.0 on the parser refuses them, and closes the connection without a problem document.
+        const isRefused = Bun.semver.satisfies(Bun.version, ">=1.5.0")
+          ? reply.closed
+          : reply.text.includes('"code":"bad-request"');
+        expect([statusOf(reply), isRefused]).toEqual([400, true]);
+      }
     }
   });
 
