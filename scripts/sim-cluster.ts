@@ -20,6 +20,7 @@ const KIND_RUNS: readonly OwnRun[] = [
   "flood",
   "catch-up",
   "timeouts",
+  "first attempts",
   "slow node",
   "deep store",
 ];

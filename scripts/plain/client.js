@@ -1246,7 +1246,8 @@ class Bucket {
     const context = options.context ?? this.#contexts.get(key);
     const headers = this.#writeHeaders(options, context, method === "PUT");
     const path = keyPath(this.name, key);
-    const request = { method, path, headers, ...body === undefined ? {} : { body } };
+    const hasNewKey = !options.idempotencyKey;
+    const request = { method, path, headers, hasNewKey, ...body === undefined ? {} : { body } };
     const written = await this.#calls.key(this.name, key, request, options, (response) => readWritten(response, key));
     this.#contexts.set(key, context === "" ? "" : written.context);
     return written;
@@ -2115,7 +2116,7 @@ class Transport {
     const { request, call, outgoing } = running;
     const budgetMs = this.#budgetMs(running, attempt);
     const exchange = async (signal) => {
-      const init = requestInit(request, this.#headers(running, budgetMs), signal);
+      const init = requestInit(request, this.#headers(running, attempt, budgetMs), signal);
       const sender = outgoing ?? platform;
       const response = checkedAnswer(await sender.send(addressOf(node.url, request), init), node.url);
       pool.answered(node, response.headers.get("X-Node"));
@@ -2142,14 +2143,15 @@ class Transport {
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
-  #headers({ call }, budgetMs) {
+  #headers({ call, request }, attempt, budgetMs) {
     const { token, isTimeoutTold = false } = this.options;
     const bearer = typeof token === "function" ? token() : token;
     const isChosen = call.timeoutMs !== undefined || isTimeoutTold;
     const isTold = budgetMs < NODE_TIMEOUT_MS || isChosen && budgetMs !== Infinity;
     return {
       Authorization: bearer === undefined || bearer === "" ? undefined : `Bearer ${bearer}`,
-      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined
+      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": attempt === 0 && request.hasNewKey === true ? "first" : undefined
     };
   }
 }

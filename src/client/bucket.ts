@@ -340,7 +340,8 @@ export class Bucket<Value, Input = Value> {
     const context = options.context ?? this.#contexts.get(key);
     const headers = this.#writeHeaders(options, context, method === "PUT");
     const path = keyPath(this.name, key);
-    const request = { method, path, headers, ...(body === undefined ? {} : { body }) };
+    const hasNewKey = !options.idempotencyKey;
+    const request = { method, path, headers, hasNewKey, ...(body === undefined ? {} : { body }) };
     const written = await this.#calls.key(this.name, key, request, options, (response) =>
       readWritten(response, key),
     );

@@ -275,7 +275,12 @@ export class Client {
   ): WireRequest {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, idempotencyKey });
-    return { method, path: keyPath(bucket, key), headers };
+    return {
+      method,
+      path: keyPath(bucket, key),
+      headers,
+      hasNewKey: method !== "PATCH" && !options.idempotencyKey,
+    };
   }
 }
 

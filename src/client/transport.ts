@@ -174,7 +174,7 @@ export class Transport {
     const { request, call, outgoing } = running;
     const budgetMs = this.#budgetMs(running, attempt);
     const exchange = async (signal: AbortSignal | undefined): Promise<Answer> => {
-      const init = requestInit(request, this.#headers(running, budgetMs), signal);
+      const init = requestInit(request, this.#headers(running, attempt, budgetMs), signal);
       const sender = outgoing ?? platform;
       const response = checkedAnswer(
         await sender.send(addressOf(node.url, request), init),
@@ -206,7 +206,7 @@ export class Transport {
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
 
-  #headers({ call }: Running, budgetMs: number): HeaderFields {
+  #headers({ call, request }: Running, attempt: number, budgetMs: number): HeaderFields {
     const { token, isTimeoutTold = false } = this.options;
     const bearer = typeof token === "function" ? token() : token;
     // A read that says nothing special may be answered from what the node keeps ready.
@@ -215,6 +215,7 @@ export class Transport {
     return {
       Authorization: bearer === undefined || bearer === "" ? undefined : `Bearer ${bearer}`,
       "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": attempt === 0 && request.hasNewKey === true ? "first" : undefined,
     };
   }
 }

@@ -33,6 +33,8 @@ export interface WireRequest {
   readonly query?: Query;
   readonly headers?: HeaderFields;
   readonly body?: Uint8Array | string | OutgoingBody;
+  /** Its `Idempotency-Key` was generated for this call, so the first attempt may say that it is the first. */
+  readonly hasNewKey?: boolean;
 }
 
 const KNOWN_CODES: ReadonlySet<string> = new Set([...REST_CODES, ...PROCESS_CODES]);

@@ -8,6 +8,7 @@ import { IDEMPOTENCY_KEY_MARK } from "../causality/retention.ts";
 import type { NodeId } from "../gossip/member.ts";
 import { EMPTY_BYTES, equalBytes } from "../base/bytes.ts";
 import { stateDigest } from "../kernels/kernels.ts";
+import type { WriteDraft } from "../quorum/operation.ts";
 import type { NodeMembership } from "./membership/node-membership.ts";
 import type { LocalNode } from "./node/local-node.ts";
 import { admitted, recordIn, takeState } from "./node/take-state.ts";
@@ -59,6 +60,7 @@ export class NodePeerHandler {
         return this.hint(request);
       case "coordinate":
       case "insist":
+      case "first":
         return this.coordinate(request, budgetMs);
       case "hints-held":
         return this.hintsHeld(request, from);
@@ -127,7 +129,9 @@ export class NodePeerHandler {
   }
 
   private coordinate(message: CoordinateMessage, budgetMs: number): Promise<PeerReply> {
-    const { kind, bucket, key, request, trace } = message;
+    const { kind, bucket, key, trace } = message;
+    const request: WriteDraft = message.request;
+    request.isFirstAttempt = kind === "first";
     if (trace !== undefined) request.trace = trace;
     return this.coordinator
       .coordinate(bucket, key, request, budgetMs, kind === "insist")

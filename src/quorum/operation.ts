@@ -149,6 +149,8 @@ export interface WriteRequest extends ReadRequest {
   readonly condition: Condition;
   /** "" for none. Scope: bucket + key. */
   readonly idempotencyKey: string;
+  /** The client has just generated `idempotencyKey`, and has not sent it before. Only a hint: a proxy may repeat it. */
+  readonly isFirstAttempt?: boolean;
 }
 
 /** A write whose value or options are still to come. */
@@ -172,6 +174,7 @@ export function emptyWrite(
     context: "",
     condition: NO_CONDITION,
     idempotencyKey: "",
+    isFirstAttempt: false,
     consistency,
     timeoutMs,
     session: "",

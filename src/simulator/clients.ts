@@ -179,12 +179,14 @@ export class ClientRun {
     };
     const method = kind === "put" ? "PUT" : "DELETE";
     const init = { method, headers, ...(value && { body: value }) };
-    await this.attempt(operation, step, init);
+    const first = { ...init, headers: { ...headers, "X-Attempt": "first" } };
+    await this.attempt(operation, step, first);
     for (const [i, retry] of retries.entries()) {
       const isWanted = operation.outcome === "ok" && i === 0 && step.isRepeated;
       if (operation.outcome !== "info" && !isWanted) break;
       await this.options.world.sleep(retry.afterMs);
-      await this.attempt(operation, retry, init);
+      // An acknowledged request is repeated as a proxy would repeat it, with all its headers.
+      await this.attempt(operation, retry, isWanted ? first : init);
     }
     this.end(operation);
   }

@@ -90,7 +90,8 @@ export class Counting {
   #send(path: string, step: Step, draw: number, idempotencyKey: string): Promise<Heard> {
     const world = this.#world;
     const node = world.present[draw % world.present.length]!;
-    const headers = { "Idempotency-Key": idempotencyKey };
+    // Every attempt calls itself the first, as the duplicates of a proxy do. That must not matter to a PATCH.
+    const headers = { "Idempotency-Key": idempotencyKey, "X-Attempt": "first" };
     const body = JSON.stringify({ increment: step.amount });
     return ask(world, node, path, { method: "PATCH", headers, body }, step.timeoutMs);
   }

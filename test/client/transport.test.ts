@@ -50,6 +50,15 @@ describe("retries", () => {
     expect(world.sent.slice(6).some(({ url }) => url.startsWith(A))).toBe(true);
   });
 
+  test("only the first attempt under a generated key says that it is the first", async () => {
+    const { world, bucket } = clientOf((_, count) => (count < 3 ? cut() : reply(204, null)));
+    await world.run(bucket.put("k", "v"));
+    await world.run(bucket.put("k", "v", { idempotencyKey: "given" }));
+    await world.run(bucket.delete("k"));
+    const marks = world.sent.map(({ headers }) => headers.get("X-Attempt"));
+    expect(marks).toEqual(["first", null, null, null, "first"]);
+  });
+
   test("all attempts of a write carry one idempotency key, another write another one", async () => {
     const { world, bucket } = clientOf((_, count) => (count < 3 ? cut() : reply(204, null)));
     await world.run(bucket.put("k", "v"));

@@ -7,6 +7,7 @@
  * hutch guards against it twice, and one, because runs are small.
  */
 
+import { ATTEMPTS } from "./attempt-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
@@ -49,6 +50,7 @@ export type OwnRun =
   | "strong retries"
   | "flood"
   | "timeouts"
+  | "first attempts"
   | "catch-up"
   | "slow node"
   | "large"
@@ -592,8 +594,8 @@ const MERGING: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/coordinate-put.ts",
-        find: `      if (request.idempotencyKey !== "") await recallElsewhere(this.node, write, set);`,
-        replace: `      if (request.idempotencyKey !== "")
+        find: `      if (request.idempotencyKey !== "" && !isNew) await recallElsewhere(this.node, write, set);`,
+        replace: `      if (request.idempotencyKey !== "" && !isNew)
         recallElsewhere(this.node, write, set).catch(() => undefined);`,
       },
     ],
@@ -635,6 +637,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SUMMARIES,
   ...TREES,
   ...LOAD,
+  ...ATTEMPTS,
   ...COLD,
   ...LARGE,
   ...LEVELS,

@@ -40,6 +40,7 @@ import type { HuntedRun } from "./hunt.ts";
 import { runStrongRetries } from "../support/strong-retries-run.ts";
 import { runCatchUp } from "../support/catch-up-run.ts";
 import { runTimeouts } from "../support/timeouts-run.ts";
+import { runFirstAttempts } from "../support/first-attempt-run.ts";
 import { runFlood } from "../support/flood-run.ts";
 import { runIngestion } from "../support/ingest-run.ts";
 import { runShipping } from "../support/ship-run.ts";
@@ -109,6 +110,7 @@ const OWN_RUNS = {
   "strong retries": runStrongRetries,
   flood: runFlood,
   timeouts: runTimeouts,
+  "first attempts": runFirstAttempts,
   "catch-up": runCatchUp,
   "slow node": (seed) => runSlowNode(seed),
   large: runLarge,

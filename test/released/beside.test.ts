@@ -14,6 +14,7 @@ import { RELEASES } from "./releases.ts";
 setDefaultTimeout(120_000);
 
 const OLD = 2;
+const MARKED_KEYS = 16;
 const ALL = { "X-Consistency": "ALL" };
 
 /** Releases whose program does not know PATCH. */
@@ -58,6 +59,13 @@ for (const release of releases)
             const put = await ask(cluster.key(writer, "b", "k"), { method: "PUT", body: "x" });
             expect(put).toBe("204 ");
             expect(await ask(cluster.key(reader, "b", "k"))).toBe("200 x");
+          }
+          // Some of these keys have the old node as coordinator, which knows no first attempts.
+          for (let key = 0; key < MARKED_KEYS; key++) {
+            const headers = { "Idempotency-Key": "once", "X-Attempt": "first" };
+            const init = { method: "PUT", body: "x", headers };
+            for (const index of [0, OLD])
+              expect(await ask(cluster.key(index, "b", `marked${key}`), init)).toBe("204 ");
           }
           expect(await count(0)).toMatch(/^501 .*node \\"n3\\" runs an older program/);
 

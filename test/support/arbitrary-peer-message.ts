@@ -97,7 +97,7 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
     side,
   }),
   fc.record({
-    kind: fc.constantFrom("coordinate" as const, "insist" as const),
+    kind: fc.constantFrom("coordinate" as const, "insist" as const, "first" as const),
     bucket: text,
     key: bytes,
     request: writeRequest,

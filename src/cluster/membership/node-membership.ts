@@ -59,7 +59,10 @@ export class NodeMembership implements Mechanism {
     this.guard = new PauseGuard(
       clock,
       (gapMs) => this.paused(gapMs),
-      (lateMs) => this.delay.beat(lateMs),
+      (lateMs) => {
+        this.delay.beat(lateMs);
+        node.steadiness.beat(node.view);
+      },
     );
     this.slowNodes = new SlowNodes(node, this.delay);
     peers.onLate = (peer) => this.slowNodes.wasLate(peer);

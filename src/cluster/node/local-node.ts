@@ -51,6 +51,7 @@ import { LeftOver } from "./left-over.ts";
 import { OperationEpochs } from "./operation-epochs.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
 import { NodeEvents } from "./node-events.ts";
+import { Steadiness } from "./steadiness.ts";
 import { StandAside } from "../peers/stand-aside.ts";
 
 /** The dependencies from which a node is built. */
@@ -94,6 +95,7 @@ export class LocalNode {
   readonly stamps = new WriteStamps();
   readonly buckets: Buckets;
   readonly aside: StandAside;
+  readonly steadiness: Steadiness;
   readonly fences: BucketFences;
   readonly floors: BucketFloors;
   readonly copies: BucketCopies;
@@ -140,6 +142,7 @@ export class LocalNode {
     this.aside = new StandAside(this.clock, (node) =>
       generationOf(this.view.members.get(node)?.record.incarnation ?? 0),
     );
+    this.steadiness = new Steadiness(clock);
     this.fences = new BucketFences(store);
     this.floors = new BucketFloors(store);
     this.copies = new BucketCopies(this.buckets, views);

@@ -7,6 +7,7 @@
  *   hint         flags u8: bit 3 side | target 8 | its incarnation varint | key | record | side key, side value
  *   coordinate   bucket text | key | write (`peer-codec-write.ts`)
  *   insist       as coordinate
+ *   first        as coordinate
  *
  * A field without a width is a byte string with a varint length. The other requests are tables in `peer-messages.ts`.
  */
@@ -61,6 +62,7 @@ export const REQUEST_CODES = {
   strain: 24,
   insist: 25,
   ship: 26,
+  first: 27,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;
@@ -85,6 +87,7 @@ export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
       return encodeHint(writer, request);
     case "coordinate":
     case "insist":
+    case "first":
       return encodeCoordinate(writer, request);
     default:
       return RARE.write(writer, request);
@@ -137,6 +140,8 @@ export function decodeRequest(code: number, reader: ByteReader): PeerRequest | u
       return decodeCoordinate("coordinate", reader);
     case REQUEST_CODES.insist:
       return decodeCoordinate("insist", reader);
+    case REQUEST_CODES.first:
+      return decodeCoordinate("first", reader);
     default:
       return RARE.read(code, reader);
   }

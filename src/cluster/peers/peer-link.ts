@@ -61,6 +61,7 @@ const REPLY_TO: Readonly<Record<FrequentRequest["kind"], PeerReply["kind"]>> = {
   hint: "stored",
   coordinate: "coordinated",
   insist: "coordinated",
+  first: "coordinated",
 };
 
 /** For metrics; only grow, except `waitingBytes`. */

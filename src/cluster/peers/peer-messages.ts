@@ -74,8 +74,11 @@ export interface HintMessage extends Traced {
 
 /** A client's write, for which the receiver assigns the version and which it replicates. */
 export interface CoordinateMessage extends Traced {
-  /** `insist`: all reachable replicas stand aside, and the receiver has to coordinate anyway. Since version 6. */
-  readonly kind: "coordinate" | "insist";
+  /**
+   * `insist`: all reachable replicas stand aside, and the receiver has to coordinate anyway. `first`: no other node has
+   * been offered the write, and its client calls it a first attempt. Both since version 6.
+   */
+  readonly kind: "coordinate" | "insist" | "first";
   readonly bucket: string;
   readonly key: Uint8Array;
   readonly request: WriteRequest;

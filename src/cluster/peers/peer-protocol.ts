@@ -60,6 +60,8 @@ export const LARGE_VERSION = 5;
 export const LINK_VERSION = 5;
 /** The first protocol version that runs the commands of a transaction as one step. The batch format is unchanged. */
 export const STEP_VERSION = 6;
+/** The first protocol version that forwards a first attempt as such. The batch format is unchanged. */
+export const FIRST_ATTEMPT_VERSION = 6;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -41,7 +41,8 @@ export function isTraceable(request: PeerRequest): request is FrequentRequest {
     kind === "merge" ||
     kind === "hint" ||
     kind === "coordinate" ||
-    kind === "insist"
+    kind === "insist" ||
+    kind === "first"
   );
 }
 

@@ -25,6 +25,17 @@ export const IDEMPOTENCY_WINDOW_MS = 600_000;
 const VERSION = 1;
 const DOT_ONLY = 2;
 const DIGEST_BYTES = 16;
+/** A longer value gets a buffer of its own. */
+const SCRATCH_BYTES = 4096;
+const scratch = new ByteWriter(SCRATCH_BYTES);
+
+/** An empty writer for about so many bytes, valid until the next call. */
+function writerFor(bytes: number): ByteWriter {
+  if (bytes > SCRATCH_BYTES) return new ByteWriter(bytes);
+  if (scratch.buffer.length > SCRATCH_BYTES) scratch.buffer = new Uint8Array(SCRATCH_BYTES);
+  scratch.reset();
+  return scratch;
+}
 
 /** The original response. */
 export interface RememberedWrite {
@@ -37,7 +48,7 @@ export interface RememberedWrite {
 }
 
 export function idempotencyKeyOf(internalKey: Uint8Array, idempotencyKey: string): Uint8Array {
-  const writer = new ByteWriter(internalKey.length + idempotencyKey.length + 8);
+  const writer = writerFor(internalKey.length + idempotencyKey.length + 8);
   writer.u32(internalKey.length);
   writer.raw(internalKey);
   writer.raw(utf8(idempotencyKey));
@@ -54,7 +65,7 @@ const KIND_CODES = { put: 1, delete: 2, patch: 3 } as const;
 
 /** Two requests are the same if they would store the same data. */
 export function bodyDigest(request: WriteRequest): Uint8Array {
-  const writer = new ByteWriter(request.value.length + 256);
+  const writer = writerFor(request.value.length + 256);
   writer.u8(KIND_CODES[request.kind]);
   writer.bytes(utf8(request.contentType));
   writer.bytes(utf8(request.contentEncoding));
@@ -66,11 +77,12 @@ export function bodyDigest(request: WriteRequest): Uint8Array {
 
 export function encodeRemembered(request: WriteRequest, remembered: RememberedWrite): Uint8Array {
   const { actor, counter } = remembered;
-  const writer = new ByteWriter(512);
+  const digest = bodyDigest(request);
+  const writer = writerFor(512);
   const isChange = request.kind === "patch";
   writer.u8(isChange ? DOT_ONLY : VERSION);
   writer.u64(remembered.expiresAtMs);
-  writer.raw(bodyDigest(request));
+  writer.raw(digest);
   writeActor(writer, actor);
   writer.varint(counter);
   if (isChange) return writer.finish();

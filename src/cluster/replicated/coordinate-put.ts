@@ -55,7 +55,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { expectMembers } from "../node/member-versions.ts";
 import { admitted } from "../node/take-state.ts";
 import type { StandAside } from "../peers/stand-aside.ts";
-import { isRemembered, recallElsewhere } from "./recall-attempt.ts";
+import { asRetry, isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
 import { hintKey } from "../hints/hint-format.ts";
 
 /** A write is offered to at most this many coordinators. */
@@ -78,7 +78,7 @@ export class WriteCoordination {
 
   /** Handles a write that this node has received from a client. */
   async write(client: PendingWrite): Promise<CoordinatedWrite> {
-    const write = withQuorumOfOwners(client);
+    let write = withQuorumOfOwners(client);
     const { aside } = this.node;
     if (aside.draining !== undefined && dependsOnStored(write.request))
       await this.inTime(aside.draining, write);
@@ -114,6 +114,7 @@ export class WriteCoordination {
         else if (isRefusal(thrown)) refusal = thrown;
         else if (doubt === undefined || !isSiblingLimit(thrown)) throw thrown;
         if (doubt !== undefined && !mayBeMintedTwice(request)) break;
+        write = asRetry(write);
       }
     }
     const lastResort = set.owners.find((node) => passing?.includes(node));
@@ -206,7 +207,8 @@ export class WriteCoordination {
     // With only the local replica, no other node can know more.
     if (set.holders.length > 1) {
       const mustRead = isOwner && this.mustReadFirst(write);
-      if (request.idempotencyKey !== "") await recallElsewhere(this.node, write, set);
+      const isNew = isOwner && !mustRead && isTakenAsNew(this.node, request);
+      if (request.idempotencyKey !== "" && !isNew) await recallElsewhere(this.node, write, set);
       if (mustRead || (isOwner && this.isRetriedChange(write))) await this.readFirst(write);
     }
     if (!isOwner) await this.leaseActor(write);

@@ -1,6 +1,10 @@
 /**
  * Looks for an earlier attempt of a write with an `Idempotency-Key`. Another node may have coordinated that attempt.
  * Its idempotency entry is replicated with it, so a quorum knows of an attempt that was acknowledged.
+ *
+ * The lookup costs a round trip, and is skipped for a write that its client marks as a first attempt
+ * (docs/decisions/first-attempts.md). Invariant: the mark changes nothing for a PATCH, a conditional write or a write
+ * that reads a quorum first, and no node passes it to a second coordinator.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { isIdempotencyOver } from "../../causality/retention.ts";
@@ -8,6 +12,7 @@ import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
 import { quorumOf } from "../../quorum/parse-consistency.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import type { LocalNode } from "../node/local-node.ts";
+import { PAUSE_MS_MAX } from "../node/steadiness.ts";
 import { idempotencyKeyOf } from "../replica/idempotency.ts";
 import { unavailable } from "../request/errors.ts";
 import { type PendingWrite, mayBeMintedTwice } from "../request/pending-write.ts";
@@ -17,6 +22,24 @@ import type { ActingReplica, ReplicaSet } from "../view/replica-set.ts";
 interface Unaware {
   all: number;
   owners: number;
+}
+
+/** A client that gives up sooner may have retried during a pause that is too short to be noticed. */
+export const FIRST_ATTEMPT_TIMEOUT_MS_MIN = 4 * PAUSE_MS_MAX;
+
+/**
+ * True if a replica may coordinate the write without the lookup. A first attempt can arrive after its own retry. A
+ * replica that has kept up holds the retry's idempotency entry by then, and one that may have fallen behind has to ask.
+ */
+export function isTakenAsNew(node: LocalNode, request: WriteRequest): boolean {
+  if (request.isFirstAttempt !== true || !mayBeMintedTwice(request)) return false;
+  if (request.timeoutMs < FIRST_ATTEMPT_TIMEOUT_MS_MIN || node.aside.has(node.id)) return false;
+  return node.steadiness.isSteady(node.view);
+}
+
+/** The write as a second coordinator gets it. */
+export function asRetry(write: PendingWrite): PendingWrite {
+  return { ...write, request: { ...write.request, isFirstAttempt: false } };
 }
 
 /** Clients may reuse a key after its window, so an expired entry does not count. */

@@ -14,7 +14,7 @@ import { WriteQuorum } from "../../quorum/write-quorum.ts";
 import { writeIndeterminate } from "./errors.ts";
 import { timeoutForBytes } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { COMMAND_VERSION } from "../peers/peer-protocol.ts";
+import { COMMAND_VERSION, FIRST_ATTEMPT_VERSION } from "../peers/peer-protocol.ts";
 import { errorOfReply } from "../peers/peer-failure.ts";
 import { type CoordinateMessage, PeerError, type PeerReply } from "../peers/peer-messages.ts";
 import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
@@ -48,7 +48,7 @@ export class WriteForwarding {
     // No other node may be asked after this one, so it gets all the remaining time.
     const isOnly = isLast || !mayBeMintedTwice(request);
     const message = {
-      kind: write.isLastResort === true ? "insist" : "coordinate",
+      kind: this.kindFor(write, node),
       bucket: place.bucket.name,
       key,
       request: { ...request, timeoutMs: Math.ceil(leftMs) },
@@ -70,6 +70,14 @@ export class WriteForwarding {
     }
     if (reply.kind === "failed") throw errorOfReply(reply);
     throw new HutchError("internal", "Cannot use the peer's reply");
+  }
+
+  /** An older node gets a first attempt as any other write, and looks for an earlier one. */
+  private kindFor(write: PendingWrite, node: NodeId): CoordinateMessage["kind"] {
+    if (write.isLastResort === true) return "insist";
+    if (write.request.isFirstAttempt !== true) return "coordinate";
+    const version = this.node.peers.versionsOf(node)?.max ?? 0;
+    return version >= FIRST_ATTEMPT_VERSION ? "first" : "coordinate";
   }
 
   /** A node announces its versions in the handshake, before any response. */

@@ -9,7 +9,7 @@
  *   X-Timeout            timeout              Content-Type         content-type
  *   If-Match             if-match             Content-Encoding     content-encoding
  *   If-None-Match        if-none-match        Idempotency-Key      idempotency-key
- *   If-Modified-Since, If-Unmodified-Since, Content-Range          without a twin
+ *   If-Modified-Since, If-Unmodified-Since, Content-Range, X-Attempt          without a twin
  *
  * A header wins over its twin; a twin is then not looked at.
  */
@@ -112,6 +112,8 @@ function addOptions(exchange: Exchange, request: WriteDraft): void {
   request.context = contextOf(exchange);
   request.condition = conditionOf(exchange);
   request.idempotencyKey = idempotencyKeyOf(exchange);
+  if (request.idempotencyKey !== "")
+    request.isFirstAttempt = exchange.request.headers.get("x-attempt") === "first";
 }
 
 export function consistencyOf(exchange: Exchange, bucket: string): Consistency {

@@ -92,6 +92,10 @@ export const WRITE_HEADERS = z.object({
       "A unique string that lets any node recognise a retry of this write. A retried PATCH returns the current " +
         "value, or in a strong bucket its first response. Caches ignore the header.",
     ),
+  "x-attempt": optionalText(
+    "`first` says that the `Idempotency-Key` is new and has never been sent, which saves a PUT a round trip between " +
+      "the nodes. A retry must omit it. Any other value has no effect.",
+  ),
   prefer: optionalText(
     "`return=representation` makes a PUT return the value. `return=minimal` makes a PATCH omit it.",
   ),
@@ -121,6 +125,7 @@ export const NODE_HEADERS = z.object({
 /** These say nothing in a query. */
 const WITHOUT_TWIN: ReadonlySet<string> = new Set([
   "prefer",
+  "x-attempt",
   "if-modified-since",
   "if-unmodified-since",
   "range",

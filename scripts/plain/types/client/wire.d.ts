@@ -19,6 +19,8 @@ export interface WireRequest {
 	readonly query?: Query;
 	readonly headers?: HeaderFields;
 	readonly body?: Uint8Array | string | OutgoingBody;
+	/** Its `Idempotency-Key` was generated for this call, so the first attempt may say that it is the first. */
+	readonly hasNewKey?: boolean;
 }
 /** Texts of JavaScript can have half a character, for which UTF-8 has no bytes; encoders replace it. */
 export declare function wellFormed(text: string): string;

@@ -1,0 +1,11 @@
+/** `X-Attempt: first` saves a round trip, and applies no write twice (docs/decisions/first-attempts.md). */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { FIRST_ATTEMPT_SCENARIOS } from "../support/first-attempt-run.ts";
+import { freshSeeds } from "../support/fresh-seeds.ts";
+
+setDefaultTimeout(60_000);
+
+const seed = freshSeeds(1)[0]!;
+
+for (const [name, run] of Object.entries(FIRST_ATTEMPT_SCENARIOS))
+  test(`${name}: seed ${seed}`, () => expect(run(seed)).toBe(""));
