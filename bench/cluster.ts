@@ -1,10 +1,11 @@
 /**
- * Three nodes against three nodes of etcd: bun bench/cluster.ts [--quick] [--seconds 3 --rounds 3 --keys 100000 --nodes 3 --routes "all nodes"]
+ * Three nodes against three nodes of etcd: bun bench/cluster.ts [--quick] [--keyed] [--seconds 5 --rounds 5 --keys 100000 --nodes 3 --routes "all nodes"]
  *
  * Durable QUORUM PUT and GET of 100 bytes over REST against put and linearizable range over etcd's JSON gateway, from the same load generator, at 16, 64 and
  * 128 connections, through one node (of etcd: the leader) and spread over all three. Both clusters are up all the time; one is under load, the other idle. Each
  * cell, after both have been warmed up for as long, is measured on one and then on the other, several rounds in turn and in changing order; a row shows the round whose ratio is the median. Then latency in an
- * open loop at half the highest rate of each, and what the nodes say to each other for one operation.
+ * open loop at half the highest rate of each, and what the nodes say to each other for one operation. PUTs with an `Idempotency-Key` and those of
+ * `hutch/client` have a table of their own, and `--keyed` measures only that.
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
@@ -12,6 +13,7 @@ import type { Cluster } from "./support/clusters.ts";
 import { HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
 import { inMs, latencyText, medianBy, perSecond, printTable } from "./support/figures.ts";
 import { uniform } from "../src/load/key-choice.ts";
+import { keyedWriteRows } from "./support/keyed-writes.ts";
 import { markTraffic, trafficPerOperation } from "./support/peer-traffic.ts";
 import type { Tally } from "../src/load/tally.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
@@ -20,6 +22,7 @@ import { only, runLoad, runThrough } from "./support/run-load.ts";
 const { values: options } = parseArgs({
   options: {
     quick: { type: "boolean", default: false },
+    keyed: { type: "boolean", default: false },
     seconds: { type: "string" },
     rounds: { type: "string" },
     connections: { type: "string" },
@@ -29,8 +32,8 @@ const { values: options } = parseArgs({
     warmup: { type: "string" },
   },
 });
-const SECONDS = Number(options.seconds ?? (options.quick ? 1 : 3));
-const ROUNDS = Number(options.rounds ?? (options.quick ? 1 : 3));
+const SECONDS = Number(options.seconds ?? (options.quick ? 1 : 5));
+const ROUNDS = Number(options.rounds ?? (options.quick ? 1 : 5));
 const PACED_ROUNDS = Math.min(ROUNDS, 3);
 const CONNECTIONS = (options.connections ?? (options.quick ? "64" : "16,64,128"))
   .split(",")
@@ -45,6 +48,7 @@ const COMPILE_SECONDS = Number(options.warmup ?? (options.quick ? 2 : 15));
 const SETTLE_MS = 500;
 const GOAL_CONNECTIONS = 64;
 const GOALS = { write: 1.8, read: 4.2 } as const;
+const KEYED_GOAL = 0.9;
 const P99_GOAL_MS = 10;
 const METHODS = ["write", "read"] as const;
 const ROUTES = (["one node", "all nodes"] as const).filter((route) =>
@@ -185,6 +189,18 @@ for (const cluster of systems)
     connections: GOAL_CONNECTIONS,
   });
 
+async function printKeyedWritesAndExit(): Promise<never> {
+  const sizes = { keys: KEYS, valueBytes: VALUE_BYTES, connections: GOAL_CONNECTIONS };
+  printTable(
+    `QUORUM PUT with Idempotency-Key, ${GOAL_CONNECTIONS} connections over all nodes, median of ${ROUNDS} rounds of ${SECONDS} s (goal ${KEYED_GOAL} of PUT)`,
+    await keyedWriteRows({ hutch, etcd, ...sizes, seconds: SECONDS, rounds: ROUNDS }),
+  );
+  for (const cluster of systems) await cluster.stop();
+  process.exit();
+}
+
+if (options.keyed) await printKeyedWritesAndExit();
+
 for (const method of METHODS)
   for (const cluster of systems)
     await runLoad(
@@ -243,5 +259,4 @@ printTable(
   paced,
 );
 printTable("between the nodes, gossip included", spoken);
-for (const cluster of systems) await cluster.stop();
-process.exit();
+await printKeyedWritesAndExit();

@@ -16,6 +16,7 @@ import { Tally } from "../src/load/tally.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
 import { CATCH_UP_ROWS, measureCatchUp } from "./support/catch-up.ts";
 import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
+import { idempotentProtocol } from "./support/idempotent-protocol.ts";
 import { countProtocol } from "./support/count-protocol.ts";
 import { inMs, perSecond, rangeText } from "./support/figures.ts";
 import { only, runThrough } from "./support/run-load.ts";
@@ -49,20 +50,6 @@ interface Round {
   readonly slow: Tallies;
 }
 
-/** Each write has an `Idempotency-Key` of its own. */
-function idempotentProtocol(bucket: string): Protocol {
-  const header = "Idempotency-Key: ";
-  const plain = hutchProtocol(bucket, VALUE_BYTES, [header + KEY_TEXT]);
-  const headerAt = plain.write(0).indexOf(header) + header.length;
-  let count = 0;
-  const write = (key: number): Buffer => {
-    const request = plain.write(key);
-    patchKey(request, headerAt, count++);
-    return request;
-  };
-  return { ...plain, write };
-}
-
 function incrProtocol(bucket: string): Protocol {
   const body = JSON.stringify(["INCR", KEY_TEXT]);
   const request = Buffer.from(
@@ -85,7 +72,7 @@ async function protocolsOf(cluster: Cluster): Promise<Protocols> {
   if (!made.ok) throw new Error(`Cannot make the strong bucket: ${await made.text()}`);
   return {
     ...plain,
-    "PUT with Idempotency-Key": idempotentProtocol("idempotent"),
+    "PUT with Idempotency-Key": idempotentProtocol("idempotent", VALUE_BYTES),
     PATCH: countProtocol("counts"),
     INCR: incrProtocol("commands"),
     "strong PUT": hutchProtocol("strong", VALUE_BYTES),
