@@ -142,6 +142,8 @@ export class CommandQueue {
   /** Without a promise where the answer is known at once. Throws, or rejects, as `BucketCommands.run`. */
   answer(given: readonly string[]): Reply | Promise<Reply> {
     const parsed = parseCommand(given);
+    if (parsed !== undefined && parsed.command.keys === undefined)
+      return this.#onKey(parsed.words.text(0), parsed, given);
     const { scripts } = this.#bucket.world;
     if (parsed === undefined) this.#requireScriptRight(given);
     const words = parsed === undefined ? scripts.withSource(given) : given;
@@ -175,7 +177,7 @@ export class CommandQueue {
     parsed: Parsed | undefined,
     given: readonly string[],
   ): Reply | Promise<Reply> {
-    const before = this.#lanes.get(key);
+    const before = this.#lanes.size === 0 ? undefined : this.#lanes.get(key);
     const isIdle = before === undefined && this.#barrier === undefined;
     if (isIdle && parsed?.command.isWrite === false) {
       const reply = this.#bucket.read(parsed);

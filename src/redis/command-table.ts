@@ -42,12 +42,25 @@ export function isReading(name: string): boolean {
   return COMMANDS.get(name)?.isWrite === false;
 }
 
+/** Clients spell names in one of these two ways. */
+const SPELLINGS = new Map(
+  [...COMMANDS].flatMap(([name, command]) =>
+    [name, name.toLowerCase()].map((spelling) => [spelling, command] as const),
+  ),
+);
+
+/** @param name in any case */
+export function commandNamed(name: string): Command | undefined {
+  return SPELLINGS.get(name) ?? COMMANDS.get(name.toUpperCase());
+}
+
 /** `undefined` for a name that is not in the table. */
-export function parseCommand([name = "", ...given]: readonly string[]): Parsed | undefined {
-  const command = COMMANDS.get(name.toUpperCase());
+export function parseCommand(given: readonly string[]): Parsed | undefined {
+  const name = given[0] ?? "";
+  const command = commandNamed(name);
   if (command === undefined) return undefined;
-  expectWords(name, given.length, command.words, command.pairsFrom);
-  return { command, words: new Words(given) };
+  expectWords(name, given.length - 1, command.words, command.pairsFrom);
+  return { command, words: new Words(given.slice(1)) };
 }
 
 /** @throws CommandError with the reason where the table has no such name */

@@ -8,7 +8,7 @@ import type { SocketClient, SocketOutlet } from "../ports/socket.ts";
 import { byteTextOf } from "./byte-text.ts";
 import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from "./client-gate.ts";
 import { mistakeIn } from "./command-queue.ts";
-import { isWriting } from "./command-table.ts";
+import { commandNamed } from "./command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
 import { CommandError, Failure, OK, Pairs, type Reply, Status } from "./reply.ts";
 import {
@@ -20,7 +20,7 @@ import {
   WORD_BYTES,
 } from "./resp.ts";
 import type { TurnEnd } from "./turn-end.ts";
-import { SYNTAX_ERROR, Words } from "./words.ts";
+import { SYNTAX_ERROR, Words, lengthOf } from "./words.ts";
 import { OpenTransaction, flushAll, isFlushAll } from "./open-transaction.ts";
 import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
 import { REDIS_VERSION, SERVER_COMMANDS } from "./server-commands.ts";
@@ -71,7 +71,7 @@ const TOKEN_ENDED = new Failure("NOAUTH the token was revoked, or has expired");
 /** More than a line can have, so only a command in RESP is dropped. */
 const DROPPED_BYTES_MIN = 128 * 1024;
 /** Before a client has said who it is. */
-const OPEN_COMMANDS: readonly string[] = ["AUTH", "HELLO", "QUIT", "RESET"];
+const OPEN_COMMANDS: ReadonlySet<string> = new Set(["AUTH", "HELLO", "QUIT", "RESET"]);
 /** A web page can make a browser send these, with commands behind them. */
 const HTTP_WORDS: readonly string[] = ["POST", "HOST:"];
 
@@ -268,21 +268,25 @@ export class RespConnection implements SocketClient {
 
   /** @param words none for a command that was dropped */
   #take(words: readonly string[]): void {
-    const name = words[0]?.toUpperCase() ?? "";
-    if (HTTP_WORDS.includes(name))
+    const command = commandNamed(words[0] ?? "");
+    const name = command?.name ?? words[0]?.toUpperCase() ?? "";
+    if (command === undefined && HTTP_WORDS.includes(name))
       throw new ProtocolError("ERR Protocol error: this is HTTP, want the port of --listen");
-    const bytes = words.reduce((sum, word) => sum + word.length + WORD_BYTES, 0);
+    const textBytes = lengthOf(words);
+    const bytes = textBytes + words.length * WORD_BYTES;
     const isQueued = this.#transaction.isOpen && name !== "EXEC";
     const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
     const observed = this.#gate.observe(name, isQueued ? undefined : operationOf(name));
     let reply: RespReply | Promise<RespReply>;
     try {
       this.#guard(name, words.length === 0 ? undefined : bytes);
-      reply = this.#replyTo(name, words, observed);
+      const isPlain = command !== undefined && !isQueued && this.#subscriber.count === 0;
+      reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed);
     } catch (thrown) {
       reply = this.#failureOf(thrown, observed);
     }
-    const places = placesOf(name, words);
+    const places =
+      (command?.isWrite === true ? 1 : READING_PLACES) + Math.floor(textBytes / PLACE_BYTES);
     const answer: Answer = { reply: undefined, version: this.#version, places, commandBytes };
     this.#answers.push(answer);
     this.#places += places;
@@ -305,7 +309,7 @@ export class RespConnection implements SocketClient {
    * @param bytes left out for a command that was dropped
    */
   #guard(name: string, bytes: number | undefined): void {
-    if (OPEN_COMMANDS.includes(name)) return;
+    if (OPEN_COMMANDS.has(name)) return;
     try {
       if (bytes === undefined) throw this.#dropReason;
       this.#gate.admit(name);
@@ -341,6 +345,10 @@ export class RespConnection implements SocketClient {
     const own = this.#runOwn(name, words);
     if (own !== undefined) return own;
     if (name === "FLUSHALL" && isFlushAll(words)) return flushAll(this.#databases.allToFlush());
+    return this.#onKeys(name, words);
+  }
+
+  #onKeys(name: string, words: readonly string[]): RespReply | Promise<RespReply> {
     const reply = this.#databases.selected.answer(words);
     if (!(reply instanceof Promise)) return shaped(name, words.length, reply);
     return reply.then((later) => shaped(name, words.length, later));
@@ -454,9 +462,4 @@ function ended(observed: ObservedCommand, reply: RespReply): RespReply {
   if (reply instanceof Failure && !observed.hasFailed) observed.fail(new CommandError(reply.text));
   observed.end();
   return reply;
-}
-
-function placesOf(name: string, words: readonly string[]): number {
-  const bytes = words.reduce((sum, word) => sum + word.length, 0);
-  return (isWriting(name) ? 1 : READING_PLACES) + Math.floor(bytes / PLACE_BYTES);
 }

@@ -7,7 +7,7 @@
 import type { ByteWriter } from "../base/byte-writer.ts";
 import { concatBytes } from "../base/bytes.ts";
 import { byteText, appendByteText } from "./byte-text.ts";
-import { Failure, Pairs, Rows, Score, Status, scoreText } from "./reply.ts";
+import { Failure, OK, Pairs, Rows, Score, Status, scoreText } from "./reply.ts";
 import { Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
 
 export type RespVersion = 2 | 3;
@@ -20,6 +20,7 @@ export interface CommandLimits {
 
 const LINE_BYTES_MAX = 64 * 1024;
 const DIGITS_MAX = 10;
+const NAME_LENGTH_MAX = 24;
 /** What a word takes of the heap beside its text. */
 export const WORD_BYTES = 32;
 const NO_BYTES = new Uint8Array(0);
@@ -47,6 +48,8 @@ export class CommandReader {
   /** The command is read to its end, but not kept. */
   #isDropping = false;
   #skippedBytesLeft = 0;
+  /** The first word of the last command. A pipeline repeats it, and the same string is looked up faster than a new one. */
+  #name = "";
 
   constructor(limits: CommandLimits) {
     this.limits = limits;
@@ -83,7 +86,9 @@ export class CommandReader {
       } else if (this.#held[this.#at] === ASTERISK) {
         const count = this.#number(ASTERISK, -1, this.limits.words, "multibulk");
         if (count === undefined) return undefined;
-        [this.#words, this.#wordsLeft, this.#wordsBytes] = [[], Math.max(0, count), 0];
+        this.#words = [];
+        this.#wordsLeft = Math.max(0, count);
+        this.#wordsBytes = 0;
       } else {
         const line = this.#line();
         if (line === undefined) return this.#forgetRead();
@@ -138,10 +143,21 @@ export class CommandReader {
       this.#at = start;
       return undefined;
     }
-    const word = byteText(this.#held, this.#at, end);
+    const isName = this.#words.length === 0 && length <= NAME_LENGTH_MAX;
+    const word = isName ? this.#nameUpTo(end) : byteText(this.#held, this.#at, end);
     this.#wordsBytes += length;
     this.#at = end + 2;
     return word;
+  }
+
+  #nameUpTo(end: number): string {
+    const held = this.#held;
+    const name = this.#name;
+    const start = this.#at;
+    let isSame = name.length === end - start;
+    for (let at = 0; isSame && at < name.length; at++)
+      isSame = name.charCodeAt(at) === held[start + at];
+    return isSame ? name : (this.#name = byteText(held, start, end));
   }
 
   #number(mark: number, least: number, most: number, name: string): number | undefined {
@@ -212,9 +228,10 @@ function escaped(_: string, code: string): string {
 }
 
 export function writeResp(writer: ByteWriter, reply: RespReply, version: RespVersion): void {
+  if (typeof reply === "string") return writeText(writer, reply);
+  if (reply === OK) return writeLine(writer, "+OK");
   if (reply === NO_LIST) return writeLine(writer, version === 2 ? "*-1" : "_");
   if (reply === null) return writeLine(writer, version === 2 ? "$-1" : "_");
-  if (typeof reply === "string") return writeText(writer, reply);
   if (typeof reply === "number" || typeof reply === "bigint") return writeLine(writer, `:${reply}`);
   if (reply instanceof Status) return writeLine(writer, `+${oneLine(reply.text)}`);
   if (reply instanceof Failure) return writeLine(writer, `-${oneLine(reply.text)}`);
@@ -249,7 +266,8 @@ export class ReplyWriter {
    */
   write(writer: ByteWriter, reply: RespReply, version: RespVersion, bytesMax: number): boolean {
     if (this.#open.length === 0) this.#begin(writer, reply, version);
-    for (let list = this.#open.at(-1); list !== undefined; list = this.#open.at(-1)) {
+    while (this.#open.length > 0) {
+      const list = this.#open.at(-1)!;
       if (list.at === list.items.length) this.#open.pop();
       else if (writer.length > bytesMax) return false;
       else this.#begin(writer, list.items[list.at++]!, version);
@@ -289,17 +307,17 @@ function itemsOf(reply: RespList, version: RespVersion): readonly RespReply[] {
 
 /** A line break would begin another reply. */
 function oneLine(text: string): string {
-  return text === "OK" ? text : text.replaceAll(/[\r\n]/g, " ");
+  return text.replaceAll(/[\r\n]/g, " ");
 }
 
 function writeLine(writer: ByteWriter, line: string): void {
   appendByteText(writer, line);
-  appendByteText(writer, LINE_END);
+  writer.u8(RETURN);
+  writer.u8(NEWLINE);
 }
 
 function writeText(writer: ByteWriter, text: string): void {
-  writeLine(writer, `$${text.length}`);
+  writer.u8(DOLLAR);
+  writeLine(writer, String(text.length));
   writeLine(writer, text);
 }
-
-const LINE_END = "\r\n";

@@ -53,6 +53,13 @@ export class Words {
   }
 }
 
+/** Of all words together. */
+export function lengthOf(words: readonly string[]): number {
+  let length = 0;
+  for (const word of words) length += word.length;
+  return length;
+}
+
 /** Two and two; one that is left over falls away. */
 export function pairsOf(texts: readonly string[]): [string, string][] {
   const pairs: [string, string][] = [];
