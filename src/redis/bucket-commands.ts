@@ -41,7 +41,7 @@ import type { Scripts } from "./scripts.ts";
 import { type StoredEntry, entryOf, visibleOf } from "./stored-entry.ts";
 import { TurnWork } from "./turn-work.ts";
 import { kindOf as valueKindOf } from "./typed-value.ts";
-import type { Words } from "./words.ts";
+import { type Words, lengthOf } from "./words.ts";
 import { decodedOnDemand, isLight, runForClient } from "./work.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
@@ -97,6 +97,7 @@ export const CARRIED_BYTES_MAX = 16 * 1024 * 1024;
 const READS_AT_ONCE = 1024;
 /** A smaller collection is decoded within a millisecond or two. */
 const SLOW_COLLECTION_BYTES = 64 * 1024;
+const SHORT_STRING_BYTES = 64 * 1024;
 /** Of the heap, for each stored byte of a collection. */
 const DECODED_COPIES = 8;
 /** These commands never look into a value, so any entry stands for it. */
@@ -132,6 +133,7 @@ export class BucketCommands {
 
   /** Without a promise where this node knows the answer. */
   read(parsed: Parsed): Reply | Promise<Reply> {
+    if (parsed.command.name === "GET") return this.#get(parsed);
     // A command that has to wait does so before it holds any value.
     const turn = TurnWork.of(this.world.clock);
     if (turn.isOver && !isLight(parsed)) return turn.next(parsed).then(() => this.read(parsed));
@@ -141,6 +143,21 @@ export class BucketCommands {
     return room instanceof Promise
       ? room.then((read) => this.#answer(parsed, read))
       : this.#answer(parsed, room);
+  }
+
+  #get(parsed: Parsed): Reply | Promise<Reply> {
+    const entry = this.#read(parsed.words.text(0), this.#decoded);
+    if (!(entry instanceof Promise)) return this.#answerGet(parsed, entry);
+    return entry.then((later) => this.#answerGet(parsed, later));
+  }
+
+  /** A short string is its own reply and reaches no limit, so it needs neither a room nor a meter. */
+  #answerGet(parsed: Parsed, entry: Entry | undefined): Reply {
+    if (entry === undefined) return null;
+    const { value, isLarge } = entry;
+    if (isLarge !== true && value.kind === "string" && value.text.length <= SHORT_STRING_BYTES)
+      return value.text;
+    return runForClient(parsed, this.#roomOf(new Map([[parsed.words.text(0), entry]])));
   }
 
   #answer(parsed: Parsed, room: Room): Reply | Promise<Reply> {
@@ -304,7 +321,7 @@ export class BucketCommands {
   /** More than a value can hold is refused before anybody works on it. */
   #refuseLong(words: readonly string[]): void {
     const valueBytesMax = wholeBytesMax(this.world.store.bucket(this.bucket));
-    const length = words.reduce((sum, word) => sum + word.length, 0);
+    const length = lengthOf(words);
     if (length > valueBytesMax + OTHER_WORDS_BYTES_MAX)
       throw new CommandError(
         `ERR Cannot run a command of ${length} bytes: the bucket's values have at most ${valueBytesMax}`,
@@ -371,13 +388,18 @@ export class BucketCommands {
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
     const { store } = this.world;
-    const result = store.read(this.bucket, key, this.#options());
-    const taken = (state: ReadResult): Taken | Promise<Taken> => {
-      const stored = visibleOf(state.siblings, store.bucket(this.bucket));
-      this.#reads.count(stored?.bytes.length ?? 0);
-      return take(state, stored, result instanceof Promise);
-    };
-    return result instanceof Promise ? result.then(taken) : taken(result);
+    const properties = store.bucket(this.bucket);
+    const result = store.read(this.bucket, key, this.#options(properties));
+    if (!(result instanceof Promise)) return take(result, this.#visible(result, properties), false);
+    return result.then((state) =>
+      take(state, this.#visible(state, store.bucket(this.bucket)), true),
+    );
+  }
+
+  #visible({ siblings }: ReadResult, properties: BucketProperties): StoredEntry | undefined {
+    const stored = visibleOf(siblings, properties);
+    this.#reads.count(stored?.bytes.length ?? 0);
+    return stored;
   }
 
   #copyOf(stored: StoredEntry): StoredEntry {
@@ -393,7 +415,7 @@ export class BucketCommands {
   ): Promise<WriteResult> {
     const key = this.#keyOf(name, this.world.keyBytesMax);
     this.caller.requirePrefix(key, true);
-    const { consistency, timeoutMs } = this.#options();
+    const { consistency, timeoutMs } = this.#options(this.world.store.bucket(this.bucket));
     const request = emptyWrite("put", consistency, timeoutMs);
     request.value = value;
     request.expiry = expiry;
@@ -409,10 +431,10 @@ export class BucketCommands {
   }
 
   /** Made again when the bucket has another replication factor, or becomes strong. */
-  #options(): ReadRequest {
+  #options(properties: BucketProperties): ReadRequest {
     const { store, timeoutMs } = this.world;
     const n = store.effectiveN(this.bucket);
-    const level = kindOf(store.bucket(this.bucket)).defaultLevel ?? "QUORUM";
+    const level = kindOf(properties).defaultLevel ?? "QUORUM";
     if (this.#made?.consistency.n === n && this.#made.consistency.level === level)
       return this.#made;
     const consistency = levelConsistency(level, n, true);

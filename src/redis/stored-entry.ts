@@ -24,10 +24,15 @@ export interface StoredEntry extends StoredValue {
 
 /** The newest live value of a key. Its bytes are those of the sibling, not a copy. */
 function newestOf(siblings: readonly Sibling[]): StoredEntry | undefined {
-  const newest = siblings.find(({ isDeleted }) => !isDeleted);
+  let newest: Sibling | undefined;
+  let hasOthers = false;
+  for (const sibling of siblings) {
+    if (sibling.isDeleted) continue;
+    if (newest === undefined) newest = sibling;
+    else hasOthers = true;
+  }
   if (newest === undefined) return undefined;
   const { value: bytes, contentType, contentEncoding, meta, expiresAtMs, large } = newest;
-  const hasOthers = siblings.some((other) => other !== newest && !other.isDeleted);
   const form = hasOthers ? "siblings" : newest.isMerged === true ? "crdt" : "plain";
   const isBare = form === "plain" && contentEncoding === "" && meta.length === 0;
   const traits = isBare ? undefined : ({ contentEncoding, meta, form } as const);

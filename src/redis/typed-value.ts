@@ -78,7 +78,7 @@ export function textLengthOf(value: Value): number {
 
 /** What the key may hold, where only that is asked. */
 export function kindOf(contentType: string): Kind {
-  return KIND_OF_TYPE.get(contentType) ?? "string";
+  return contentType === "" ? "string" : (KIND_OF_TYPE.get(contentType) ?? "string");
 }
 
 export function decodeValue({ bytes, contentType }: StoredValue): Value {
