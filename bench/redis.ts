@@ -1,5 +1,8 @@
 /**
- * The port for clients of Redis beside redis-server: bun bench/redis.ts [--rounds 5] [--connections 64]
+ * The port for clients of Redis beside redis-server: bun bench/redis.ts [--only "16 in a pipeline"] [--rounds 5] [--seconds 5] [--connections 64]
+ *
+ * `--only` selects the rows whose names contain the text. redis-benchmark counts requests and not time, so each run gets as many as
+ * the server's best rate so far would answer in `--seconds`.
  *
  * Both acknowledge a write when it is on the disk (`appendfsync always`). The same load goes to one and then to the other, each first in every other round; a ratio is
  * the median of the rounds' ratios, with the lowest and the highest. INCR of one key is also set beside the PUTs that the same node takes over HTTP.
@@ -16,6 +19,8 @@ if (Bun.which("redis-server") === null || Bun.which("redis-benchmark") === null)
 
 const { values } = parseArgs({
   options: {
+    only: { type: "string", default: "" },
+    seconds: { type: "string", default: "5" },
     rounds: { type: "string", default: "5" },
     connections: { type: "string", default: "64" },
   },
@@ -24,11 +29,13 @@ const ROUNDS = Number(values.rounds);
 const CONNECTIONS = Number(values.connections);
 /** The runtime compiles what is used. */
 const WARMUP_ROUNDS = 2;
-const PUT_SECONDS = 1;
+const SECONDS = Number(values.seconds);
+const WARMUP_SECONDS = Math.min(2, SECONDS);
 
 interface RedisLoad {
   readonly what: string;
   readonly test: "get" | "set" | "incr";
+  /** Of the first run, whose rate is not known. */
   readonly requests: number;
   readonly connections: number;
   readonly pipeline: number;
@@ -37,12 +44,13 @@ interface RedisLoad {
 }
 
 const many = { connections: CONNECTIONS, pipeline: 1 } as const;
+const pipelined = { connections: CONNECTIONS, pipeline: 16, goal: 0.4 } as const;
 const COUNTING: RedisLoad = { what: "INCR of one key", test: "incr", requests: 10_000, ...many };
 const LOADS: readonly RedisLoad[] = [
   { what: "SET", test: "set", requests: 10_000, ...many, goal: 0.7 },
   { what: "GET", test: "get", requests: 30_000, ...many, goal: 0.7 },
-  { what: "SET, 16 in a pipeline", test: "set", requests: 30_000, ...many, pipeline: 16 },
-  { what: "GET, 16 in a pipeline", test: "get", requests: 100_000, ...many, pipeline: 16 },
+  { what: "SET, 16 in a pipeline", test: "set", requests: 30_000, ...pipelined },
+  { what: "GET, 16 in a pipeline", test: "get", requests: 100_000, ...pipelined },
   COUNTING,
   {
     what: "INCR of one key, 1,000 in a pipeline",
@@ -53,38 +61,57 @@ const LOADS: readonly RedisLoad[] = [
   },
 ];
 
+const selected = LOADS.filter(({ what }) => what.includes(values.only));
+if (selected.length === 0) {
+  const names = LOADS.map(({ what }) => `"${what}"`).join(", ");
+  throw new Error(`Cannot select "${values.only}": want a part of one of ${names}`);
+}
+
 const redisPort = freePort();
 const hutch = await startHutch(["--redis-port", String(redisPort)]);
 const redis = await startRedis(false);
 
-function rateOf(port: number, load: RedisLoad): Promise<number> {
-  const { test, connections, requests, pipeline } = load;
-  return redisBenchmark({ port }, test, connections, requests, false, pipeline);
+// A GET finds its key, also where no row of SET is selected.
+for (const port of [redisPort, redis.port])
+  await redisBenchmark({ port }, "set", CONNECTIONS, 60_000, false, 16);
+
+/** By port and row. */
+const bestRates = new Map<string, number>();
+
+async function rateOf(port: number, load: RedisLoad, seconds: number): Promise<number> {
+  const { what, test, connections, pipeline } = load;
+  const best = bestRates.get(`${port} ${what}`) ?? 0;
+  const requests = Math.max(load.requests, Math.ceil(best * seconds));
+  const rate = await redisBenchmark({ port }, test, connections, requests, false, pipeline);
+  bestRates.set(`${port} ${what}`, Math.max(best, rate));
+  return rate;
 }
 
-async function inTurn(load: RedisLoad, isOwnFirst: boolean): Promise<RatePair> {
-  if (isOwnFirst) return [await rateOf(redisPort, load), await rateOf(redis.port, load)];
-  const theirs = await rateOf(redis.port, load);
-  return [await rateOf(redisPort, load), theirs];
+async function inTurn(load: RedisLoad, seconds: number, isOwnFirst: boolean): Promise<RatePair> {
+  const rateAt = (port: number): Promise<number> => rateOf(port, load, seconds);
+  if (isOwnFirst) return [await rateAt(redisPort), await rateAt(redis.port)];
+  const theirs = await rateAt(redis.port);
+  return [await rateAt(redisPort), theirs];
 }
 
-async function putRate(): Promise<number> {
+async function putRate(seconds: number): Promise<number> {
   const load = { method: "PUT", keyCount: 10_000, valueBytes: 100, isPinned: false } as const;
   const { rate, errors } = await wrk(hutch, {
     ...load,
     connections: CONNECTIONS,
-    seconds: PUT_SECONDS,
+    seconds: Math.ceil(seconds),
   });
   if (errors > 0) throw new Error(`${errors} PUTs were answered with errors`);
   return rate;
 }
 
-const rounds = new Map<RedisLoad, RatePair[]>(LOADS.map((load) => [load, []]));
+const rounds = new Map<RedisLoad, RatePair[]>(selected.map((load) => [load, []]));
 const besidePuts: RatePair[] = [];
 for (let round = -WARMUP_ROUNDS; round < ROUNDS; round++) {
+  const seconds = round < 0 ? WARMUP_SECONDS : SECONDS;
   for (const [load, pairs] of rounds) {
-    const pair = await inTurn(load, round % 2 === 0);
-    const puts = load === COUNTING ? await putRate() : 0;
+    const pair = await inTurn(load, seconds, round % 2 === 0);
+    const puts = load === COUNTING ? await putRate(seconds) : 0;
     if (round < 0) continue;
     pairs.push(pair);
     if (load === COUNTING) besidePuts.push([pair[0], puts]);
@@ -97,5 +124,5 @@ printRatios(`one node on the port for Redis, ${CONNECTIONS} connections`, [
   ...[...rounds].map(([{ what, goal }, pairs]) =>
     medianRow(what, pairs, "redis-server, appendfsync always", goal),
   ),
-  medianRow("INCR of one key", besidePuts, "PUT over HTTP", 0.5),
+  ...(rounds.has(COUNTING) ? [medianRow(COUNTING.what, besidePuts, "PUT over HTTP", 0.5)] : []),
 ]);
