@@ -48,7 +48,7 @@ export class CommandReader {
   /** The command is read to its end, but not kept. */
   #isDropping = false;
   #skippedBytesLeft = 0;
-  /** The first word of the last command. A pipeline repeats it, and the same string is looked up faster than a new one. */
+  /** The first word of the last command. A pipeline repeats it, and a known string is quicker to look up. */
   #name = "";
 
   constructor(limits: CommandLimits) {

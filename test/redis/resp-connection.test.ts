@@ -3,10 +3,12 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
+import { commandNamed } from "../../src/redis/command-table.ts";
 import { OpenRuns } from "../../src/redis/open-runs.ts";
 import { RespConnection } from "../../src/redis/resp-connection.ts";
 import { NumberedCursors } from "../../src/redis/scan-cursors.ts";
 import { Scripts } from "../../src/redis/scripts.ts";
+import { SERVER_COMMANDS } from "../../src/redis/server-commands.ts";
 import { TurnEnd } from "../../src/redis/turn-end.ts";
 import { Channels } from "../../src/redis/channels.ts";
 
@@ -256,4 +258,32 @@ test("each answer is in the version that was spoken when its command came", asyn
   const heard = await client.ask("CLIENT GETNAME\r\nHELLO 3\r\nCLIENT GETNAME\r\nRESET\r\n");
   expect(heard).toStartWith("$-1\r\n%7\r\n");
   expect(heard).toEndWith("_\r\n+RESET\r\n");
+});
+
+test("each command of a pipeline has its own name, however like the last one it is", async () => {
+  const client = new TestClient();
+  client.store.read = () => ({ siblings: [] });
+  const commands = ["GET a", "GET a", "SET b 1", "get a", "gEt a", "GE a", "GETX a", "TTL a"];
+  const framed = commands
+    .map((command) => command.split(" "))
+    .map((words) => `*${words.length}\r\n${words.map((w) => `$${w.length}\r\n${w}\r\n`).join("")}`);
+  const replies = (await client.ask(framed.join(""))).split("\r\n").map((line) => line.slice(0, 4));
+  expect(replies).toEqual(["$-1", "$-1", "+OK", "$-1", "$-1", "-ERR", "-ERR", ":-2", ""]);
+});
+
+test("no command of the connection has a name in the table, which is asked first", () => {
+  const own = "HELLO AUTH SELECT QUIT RESET MULTI EXEC DISCARD WATCH UNWATCH FLUSHALL POST HOST:";
+  const channels = "SUBSCRIBE PSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE PING";
+  const names = [...`${own} ${channels}`.split(" "), ...Object.keys(SERVER_COMMANDS)];
+  expect(names.filter((name) => commandNamed(name) !== undefined)).toEqual([]);
+});
+
+test("a read waits for the write before it, and needs no wait once that has ended", async () => {
+  const client = new TestClient();
+  await client.ask("SET a 1\r\nMGET a b\r\nSET a 2\r\nMGET a b\r\n");
+  expect(client.order).toEqual(["written", "read", "read", "written", "read", "read"]);
+  await client.ask("SET a 3\r\n");
+  client.order = [];
+  await client.ask("SET c 1\r\nGET a\r\n");
+  expect(client.order).toEqual(["read", "written"]);
 });
