@@ -10,7 +10,7 @@ import { fill, redisBenchmark, wrk } from "./support/load.ts";
 import type { HttpLoad } from "./support/load.ts";
 import { medianRow, printRatios } from "./support/ratios.ts";
 import type { RatioRow } from "./support/ratios.ts";
-import { PINNED, startBareHono, startHutch, startRedis } from "./support/servers.ts";
+import { PINNED, freePort, startBareHono, startHutch, startRedis } from "./support/servers.ts";
 import type { Server } from "./support/servers.ts";
 
 const { values } = parseArgs({
@@ -39,7 +39,7 @@ interface Round {
 async function prepared(
   isPinned: boolean,
 ): Promise<{ hutch: Server; bare: Server; redis: Server | undefined }> {
-  const hutch = await startHutch([], isPinned);
+  const hutch = await startHutch(["--peer", `127.0.0.1:${freePort()}`], isPinned);
   await fill(hutch, KEYS, VALUE_BYTES);
   await fetch(`${hutch.url}/v1/admin/flush`, { method: "POST" });
   await Bun.sleep(1000);

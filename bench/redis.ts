@@ -68,7 +68,12 @@ if (selected.length === 0) {
 }
 
 const redisPort = freePort();
-const hutch = await startHutch(["--redis-port", String(redisPort)]);
+const hutch = await startHutch([
+  "--redis-port",
+  String(redisPort),
+  "--peer",
+  `127.0.0.1:${freePort()}`,
+]);
 const redis = await startRedis(false);
 
 // A GET finds its key, also where no row of SET is selected.
