@@ -76,8 +76,8 @@ async function smallKeys(): Promise<number> {
   return times.sort((a, b) => a - b)[Math.floor(times.length * 0.99)]!;
 }
 
-// A node that is written to has memtables, whatever the size of the values.
-await rateOf(hutch, "up");
+// The first upload also makes the node touch the memory of its memtables.
+const firstMemory = await memoryFor(() => rateOf(hutch, "up"));
 const DIRECTIONS = ["up", "up, synced", "down"] as const;
 const pairs = new Map(DIRECTIONS.map((direction) => [direction, [] as RatePair[]]));
 const memory: number[] = [];
@@ -103,9 +103,10 @@ rmSync(folder, { recursive: true });
 
 printRatios(
   `a value of ${MIB} MiB, MiB a second`,
-  DIRECTIONS.map((direction) => medianRow(direction, pairs.get(direction)!, "nginx", 0.7)),
+  DIRECTIONS.map((direction) => medianRow(direction, pairs.get(direction)!, "nginx", 0.8)),
 );
 printTable("while it is sent", [
-  { what: "memory more, at most (MiB)", figure: Math.max(...memory).toFixed(0), goal: "64" },
+  { what: "added memory, new node (MiB)", figure: firstMemory.toFixed(0), goal: "96" },
+  { what: "added memory, later (MiB)", figure: Math.max(...memory).toFixed(0), goal: "96" },
   { what: "small keys, p99 ms", figure: `${inMs(beside)}, alone ${inMs(alone)}`, goal: "2x" },
 ]);

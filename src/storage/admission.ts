@@ -5,6 +5,7 @@
  *   disk below its reserve         -> puts refused with disk-full; deletes go on until half of the reserve is left
  *   level 0 at its stop            -> refused: overloaded
  *   memtables waiting for a flush  -> wait for the flush, at most `WAITING_WRITERS_MAX` at a time, then overloaded
+ *   a flush, and the next blob full -> chunks wait for the flush in the same way; other writes go on
  *   level 0 at its slowdown        -> wait 1 to 10 ms, longer as it fills
  */
 import { HutchError } from "../base/errors.ts";
@@ -16,6 +17,9 @@ import type { WritePath } from "./write-path.ts";
 /** Writers that may wait for a flush; one more is refused. */
 export const WAITING_WRITERS_MAX = 4096;
 const DELAY_MS_MAX = 10;
+
+/** `chunk` is a put of a part of a large value. */
+export type WritePurpose = "put" | "delete" | "chunk";
 
 export class Admission {
   private readonly tables: TableSet;
@@ -33,13 +37,15 @@ export class Admission {
   }
 
   /** `undefined`: go on at once. A promise: wait, then ask again. Throws when the write cannot be taken. */
-  admit(purpose: "put" | "delete"): Promise<void> | undefined {
+  admit(purpose: WritePurpose): Promise<void> | undefined {
     const { views, options } = this.tables;
     const { levels, frozen } = views.current;
     const level0Count = levels[0]!.length;
     if (this.space.state !== "ok") this.refuseFull(purpose);
     if (level0Count >= options.level0Stop) this.refuse("compaction is behind");
     if (frozen.length >= FROZEN_MEMTABLES_MAX && this.writePath.isMemtableFull)
+      return this.waitForFlush();
+    if (purpose === "chunk" && frozen.length > 0 && this.writePath.isBlobFull)
       return this.waitForFlush();
     if (level0Count >= options.level0Slowdown) return this.delay(level0Count);
     return undefined;
@@ -67,7 +73,7 @@ export class Admission {
     );
   }
 
-  private refuseFull(purpose: "put" | "delete"): void {
+  private refuseFull(purpose: WritePurpose): void {
     if (purpose === "delete" && this.space.state === "low") return;
     this.refusedCount++;
     throw new HutchError(

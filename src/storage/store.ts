@@ -17,7 +17,7 @@ import { HutchError, CorruptionError, messageOf } from "../base/errors.ts";
 import { Histogram } from "../base/metrics.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
-import { Admission } from "./admission.ts";
+import { Admission, type WritePurpose } from "./admission.ts";
 import { ColdReads } from "./cold/cold-reads.ts";
 import { type PageExtent, prefetchPage } from "./cold/prefetch-page.ts";
 import { Compactor } from "./compaction/compactor.ts";
@@ -53,6 +53,7 @@ export type { VisibleIterator } from "./iterators/visible-iterator.ts";
 export { type LostRange, clipRange, lostRangeOf, removeHealed } from "./levels/lost-ranges.ts";
 export { type ClusterIds, originIdOf } from "./fork.ts";
 export type { Installer, PendingTable } from "./ingest/ingestion.ts";
+export type { WritePurpose } from "./admission.ts";
 export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
 export type { Selection } from "./table/block-summary.ts";
@@ -144,7 +145,7 @@ export class Store {
   }
 
   /** Back-pressure; see `admission.ts`. Ask before reading what the write depends on, and again after waiting. */
-  admit(purpose: "put" | "delete" = "put"): Promise<void> | undefined {
+  admit(purpose: WritePurpose = "put"): Promise<void> | undefined {
     this.failStop.refuseStopped();
     return this.admission.admit(purpose);
   }
@@ -452,7 +453,7 @@ export class Store {
   }
 
   private afterFlush(): void {
-    if (this.writePath.isMemtableFull) this.writePath.tryFreeze();
+    if (this.writePath.isFreezeDue) this.writePath.tryFreeze();
     this.admission.wake();
     this.compactor.kick();
   }

@@ -14,7 +14,7 @@ import type { Flusher } from "./flusher.ts";
 import { type LogOwner, encodeLogHeader } from "./log/log-format.ts";
 import { type LogSegment, WriteAheadLog } from "./log/write-ahead-log.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
-import { FROZEN_MEMTABLES_MAX, type StoreOptions } from "./options.ts";
+import { FROZEN_MEMTABLES_MAX, type StoreOptions, blobValueBytesAt } from "./options.ts";
 import type { SpaceGuard } from "./space-guard.ts";
 import type { ViewOwner } from "./store-view.ts";
 import type { TableSet } from "./table-set.ts";
@@ -89,6 +89,16 @@ export class WritePath {
     );
   }
 
+  /** Large values take half of the active memtable (docs/decisions/upload-memory.md). */
+  get isBlobFull(): boolean {
+    return this.views.current.active.largeValueBytes >= this.options.memtableBytes / 2;
+  }
+
+  /** A full blob is flushed early only by an idle flusher, so it never makes a small write wait. */
+  get isFreezeDue(): boolean {
+    return this.isMemtableFull || (this.isBlobFull && this.views.current.frozen.length === 0);
+  }
+
   /** See `Store.apply`. Throws `disk-full` when a full memtable cannot be continued. */
   apply(batch: WriteBatch): Promise<void> {
     const bytes = encodedBatchBytes(batch);
@@ -99,13 +109,16 @@ export class WritePath {
     const sequence = this.lastSequence + 1;
     const durable = this.log.append(batch, sequence);
     const { hash } = this;
+    const blobValueBytes = blobValueBytesAt(this.options, this.tables.manifest.state.format);
     for (let i = 0; i < batch.count; i++) {
       const key = batch.keys[i]!;
       hashKey(key, 0, key.length, hash);
       active.put(batch.kinds[i]!, key, batch.values[i]!, sequence + i, hash[0]!);
+      const valueBytes = batch.values[i]!.length;
+      if (valueBytes >= blobValueBytes) active.largeValueBytes += valueBytes;
     }
     this.lastSequence += batch.count;
-    if (this.isMemtableFull) this.tryFreeze();
+    if (this.isFreezeDue) this.tryFreeze();
     return durable;
   }
 
@@ -127,6 +140,8 @@ export class WritePath {
       next.id,
       this.tables.ports.clock.monoMs(),
       this.views.usedArena.take(),
+      // An index for small keys would take 16 MiB for about a hundred chunks.
+      this.isBlobFull ? this.views.current.active.keyCount : undefined,
     );
     this.log.rotate(next);
     this.spare = undefined;

@@ -18,6 +18,18 @@ export const LARGE: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "chunk-buffer-reused-early",
+    what: "The buffer of a chunk is filled again while the chunk is still being written.",
+    foundBy: "large",
+    edits: [
+      {
+        file: VALUES,
+        find: "    this.sending.add(sending);\n",
+        replace: "    this.sending.add(sending);\n    this.keepSpare(bytes);\n",
+      },
+    ],
+  },
+  {
     name: "sweep-asks-one",
     what: "Whether a value is needed any more one of its owners says alone.",
     foundBy: "large",

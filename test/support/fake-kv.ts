@@ -190,7 +190,7 @@ export class FakeKv implements KvApi {
     request: WriteRequest,
     body: AsyncIterable<Uint8Array>,
   ): Promise<WriteResult> {
-    const value = concatBytes(...(await Array.fromAsync(body)));
+    const value = concatBytes(...(await Array.fromAsync(body, (piece) => piece.slice())));
     return this.write(bucket, key, { ...request, value });
   }
 

@@ -198,7 +198,7 @@ export class Coordinator implements Mechanism {
 
   /**
    * Streams a value that is too large to hold in memory. It becomes visible when all of it is stored, and the request's
-   * timeout starts only then.
+   * timeout starts only then. A piece of `body` is not read after the next one was requested.
    */
   async writeLarge(
     bucketName: string,

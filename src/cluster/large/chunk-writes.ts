@@ -4,6 +4,7 @@ import type { Actor } from "../../causality/actor.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
 import { type Payload, plainValue, tombstone } from "../../causality/payload.ts";
 import { completePlainValue, decodeRecord, recordOf } from "../../causality/record.ts";
+import type { WritePurpose } from "../../storage/store.ts";
 import {
   TICKET_VALUE,
   type Ticket,
@@ -62,14 +63,22 @@ export class ChunkWrites {
     await this.writeOnce(ticketPlace(node, upload), record, "put");
   }
 
-  /** @param record the bytes of the chunk, behind `PLAIN_HEAD_BYTES` */
-  putChunk(upload: Upload, index: number, record: Uint8Array): Promise<void> {
+  /**
+   * @param record the bytes of the chunk, behind `PLAIN_HEAD_BYTES`
+   * @param onReleased called when `record` may be overwritten; never after a retry or a missing reply
+   */
+  putChunk(
+    upload: Upload,
+    index: number,
+    record: Uint8Array,
+    onReleased: () => void,
+  ): Promise<void> {
     const place = chunkPlace(this.node, upload, index);
     const recordAt = (counter: number): Uint8Array => {
       completePlainValue(record, this.actor, counter);
       return record;
     };
-    return this.write(place, recordAt, PATIENCE_MS);
+    return this.write(place, recordAt, PATIENCE_MS, "chunk", onReleased);
   }
 
   /** The ticket goes when all chunks have gone. */
@@ -94,13 +103,15 @@ export class ChunkWrites {
     place: KeyPlace,
     recordAt: (counter: number) => Uint8Array,
     patienceMs: number,
-    purpose: "put" | "delete" = "put",
+    purpose: WritePurpose = "put",
+    onReleased?: () => void,
   ): Promise<void> {
     const { clock } = this.node;
     const untilMs = clock.monoMs() + patienceMs;
-    for (;;)
+    // A message of a failed attempt may still be queued with the record.
+    for (let release = onReleased; ; release = undefined)
       try {
-        return await this.writeOnce(place, recordAt(this.node.tick()), purpose);
+        return await this.writeOnce(place, recordAt(this.node.tick()), purpose, release);
       } catch (thrown) {
         const isPassing = thrown instanceof HutchError && PASSING.has(thrown.code);
         if (!isPassing || this.isStopping || clock.monoMs() >= untilMs) throw thrown;
@@ -112,7 +123,8 @@ export class ChunkWrites {
   private async writeOnce(
     place: KeyPlace,
     encoded: Uint8Array,
-    purpose: "put" | "delete",
+    purpose: WritePurpose,
+    onReleased?: () => void,
   ): Promise<void> {
     const { writes } = this.node;
     if (this.isStopping)
@@ -121,7 +133,7 @@ export class ChunkWrites {
     const epoch = writes.enter();
     try {
       const record = decodeRecord(encoded);
-      await spreadState(this.shared, { place, record, isStrict: true }, encoded);
+      await spreadState(this.shared, { place, record, isStrict: true, onReleased }, encoded);
     } finally {
       writes.leave(epoch);
     }
@@ -131,7 +143,7 @@ export class ChunkWrites {
    * While the disk is behind, small writes are only slowed down. A film would go on until nobody may write, so it
    * waits. It asks again now and then: a flush that is waited for does not end where the disk is full.
    */
-  private async untilAdmitted(purpose: "put" | "delete"): Promise<void> {
+  private async untilAdmitted(purpose: WritePurpose): Promise<void> {
     const { store, clock } = this.node;
     const untilMs = clock.monoMs() + PATIENCE_MS;
     for (let pause = store.admit(purpose); pause !== undefined; pause = store.admit(purpose)) {

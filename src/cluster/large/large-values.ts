@@ -16,6 +16,8 @@ export const CHUNK_BYTES = 256 * 1024;
 const FIRST_COUNT = 16;
 /** An upload that is still going on says so as often within `gc-delay`. */
 const SIGNS_OF_LIFE = 8;
+/** Records that one upload keeps for reuse; a further one is left to the garbage collector. */
+const SPARES_MAX = 2 * UNDER_WAY_MAX;
 
 /** Of one large value. */
 export class LargeUpload {
@@ -27,6 +29,8 @@ export class LargeUpload {
   private digest: Uint8Array = EMPTY_BYTES;
   private count = 0;
   private readonly sending = new Set<Promise<void>>();
+  /** Records that nothing reads any more, for the next chunks. As garbage they would add up to about 50 MiB. */
+  private readonly spares: Uint8Array[] = [];
   private failure: { readonly thrown: unknown } | undefined;
   /** Of the ticket. */
   private countMax = 0;
@@ -84,10 +88,15 @@ export class LargeUpload {
 
   private send(index: number, bytes: Uint8Array): void {
     const sending = this.writes
-      .putChunk(this.upload, index, bytes)
+      .putChunk(this.upload, index, bytes, () => this.keepSpare(bytes))
       .catch((thrown: unknown) => void (this.failure ??= { thrown }))
       .finally(() => this.sending.delete(sending));
     this.sending.add(sending);
+  }
+
+  /** Only the last chunk is short, and no record is needed after it. */
+  private keepSpare(record: Uint8Array): void {
+    if (this.spares.length < SPARES_MAX) this.spares.push(record);
   }
 
   /** In the background, when nothing of it is on its way any more. */
@@ -122,7 +131,7 @@ export class LargeUpload {
   }
 
   private emptyRecord(): Uint8Array {
-    return new Uint8Array(PLAIN_HEAD_BYTES + this.chunkBytes);
+    return this.spares.pop() ?? new Uint8Array(PLAIN_HEAD_BYTES + this.chunkBytes);
   }
 
   private digested(record: Uint8Array): Uint8Array {

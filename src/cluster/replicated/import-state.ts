@@ -38,6 +38,8 @@ export interface ImportedState {
   readonly isVerified?: boolean;
   /** No fallback nodes are used, as is always the case for a linked state. */
   readonly isStrict?: boolean;
+  /** For a chunk, which has no hints: called at most once, when nothing reads the encoded state any more. */
+  readonly onReleased?: (() => void) | undefined;
 }
 
 /**
@@ -124,6 +126,7 @@ export async function spreadState(
   void replication.keepOwnHints();
   replication.arm();
   await replication.done;
+  if (imported.onReleased !== undefined) replication.whenAllReplied(imported.onReleased);
   return tally.conflictDropped;
 }
 

@@ -80,6 +80,9 @@ export class Replication implements WritePlan, Expiring, StoredHere {
    */
   private readonly keepsHints: boolean;
   private isSettled = false;
+  /** Messages without a reply. One that has timed out counts for ever, as it may still be queued. */
+  private unrepliedCount = 0;
+  private onReplied: (() => void) | undefined;
   private startedMonoMs = 0;
   /** The node whose acknowledgement came last, and for which the write waited. */
   private lastHeard = "";
@@ -212,6 +215,12 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     if (!this.isSettled) this.node.deadlines.add(this);
   }
 
+  /** Calls `listener` when every message that was sent has its reply, which may be never. Call it after `done`. */
+  whenAllReplied(listener: () => void): void {
+    if (this.unrepliedCount === 0) listener();
+    else this.onReplied = listener;
+  }
+
   expire(): void {
     this.giveUp(undefined);
   }
@@ -221,6 +230,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
     const attemptMs = timeoutForBytes(this.node.config.replicaTimeoutMs, this.record.length);
     const timeoutMs = Math.min(patience * attemptMs, Math.max(1, leftMs));
+    this.unrepliedCount++;
     this.node.peers.call(share.node, this.messageFor(share), timeoutMs, "replica").then(
       (reply) => this.answered(share, reply),
       (thrown: unknown) => this.unanswered(share, thrown, patience),
@@ -246,6 +256,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   }
 
   private answered(share: Share, reply: PeerReply): void {
+    if (--this.unrepliedCount === 0) this.onReplied?.();
     if (reply.kind === "stored") {
       this.lastHeard = share.node;
       this.quorums.acknowledge(share.name, share.owner, reply.isDurable);

@@ -28,7 +28,7 @@ export interface KvApi extends CommandStore {
   };
   /** May the answer of an earlier read with that `freshness` be given again? Never for -1, nor once the node stops. */
   isFresh(freshness: number): boolean;
-  /** A PUT of a value that comes in pieces and is seen when all of it is there. */
+  /** A streamed PUT, visible when all of it is stored. A piece is valid only until the next one is requested. */
   writeLarge(
     bucket: string,
     key: Uint8Array,

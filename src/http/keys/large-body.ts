@@ -95,6 +95,7 @@ async function* all(
   arriving: Arriving,
   bytesMax: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {
+  const isFromSocket = exchange.isUnderWay;
   yield* pieces;
   let bytes = pieces.reduce((sum, { length }) => sum + length, 0);
   for (;;) {
@@ -104,5 +105,12 @@ async function* all(
     bytes += next.value.length;
     if (bytes > bytesMax) throw tooLarge(bytesMax, raisesValues(exchange.bucket));
     yield next.value;
+    // The pieces of a request that a program has made are still that program's.
+    if (isFromSocket) free(next.value);
   }
+}
+
+/** Frees a piece now, unless it shares its buffer. The garbage collector would let about 50 MiB of them add up. */
+function free({ buffer, length }: Uint8Array): void {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0);
 }

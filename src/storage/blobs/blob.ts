@@ -37,6 +37,7 @@ export interface BlobReference {
 
 /** Frozen. No shorter value lies in a blob. */
 export const HEAD_BYTES = 32;
+const SAMPLE_BYTES = 4096;
 /** A section of a table does not verify in the blob of the same number. */
 const BLOB_MARK = 0x626c6f62;
 
@@ -73,6 +74,7 @@ export class BlobWriter extends FileWriter {
   private readonly salt: number;
   private readonly compression: Compression | undefined;
   private readonly section = new ByteWriter();
+  private wasIncompressible = false;
 
   constructor(disk: Disk, id: number, compression: Compression | undefined) {
     super(disk, fileName("blob", id));
@@ -83,11 +85,11 @@ export class BlobWriter extends FileWriter {
 
   /** Writes a value of at least `HEAD_BYTES`; returns its reference, whose head is a view of the value. */
   add(value: Uint8Array): BlobReference {
-    const { section, compression } = this;
+    const { section } = this;
     const offset = this.bytes;
     section.reset();
     section.raw(value); // also out of shared memory, which a codec may not take
-    const packed = compression && compressContent(compression, section.view());
+    const packed = this.compress(section.view());
     if (packed !== undefined) {
       section.reset();
       section.raw(packed);
@@ -102,5 +104,19 @@ export class BlobWriter extends FileWriter {
       head: value.subarray(0, HEAD_BYTES),
       dueMs: undefined,
     };
+  }
+
+  /** After an incompressible value, such as a chunk of a video, the next is tried only if a sample of it shrinks. */
+  private compress(value: Uint8Array): Uint8Array | undefined {
+    const { compression } = this;
+    if (compression === undefined) return undefined;
+    if (this.wasIncompressible && value.length > 2 * SAMPLE_BYTES) {
+      const middle = value.length >>> 1;
+      const sample = value.subarray(middle, middle + SAMPLE_BYTES);
+      if (compressContent(compression, sample) === undefined) return undefined;
+    }
+    const packed = compressContent(compression, value);
+    this.wasIncompressible = packed === undefined;
+    return packed;
   }
 }

@@ -54,6 +54,8 @@ export class Memtable {
   entryCount = 0;
   /** Delete entries, overwritten and rolled back ones included. */
   deletionCount = 0;
+  /** Of the values that the flush will write to a blob, overwritten and rolled back ones included. */
+  largeValueBytes = 0;
   /** Group -> first unsorted key, 0 for none. */
   readonly groupLinks = new Int32Array(GROUPS);
   /** Group -> number of keys ever added. */
@@ -68,8 +70,15 @@ export class Memtable {
    * `capacityBytes` of address space are taken; pages are used as they fill.
    *
    * @param used the arena of a memtable that nobody reads any more; taken where it is large enough
+   * @param expectedKeys what the index is first sized for
    */
-  constructor(capacityBytes: number, walId: number, createdMs: number, used?: SharedArrayBuffer) {
+  constructor(
+    capacityBytes: number,
+    walId: number,
+    createdMs: number,
+    used?: SharedArrayBuffer,
+    expectedKeys = capacityBytes / EXPECTED_ENTRY_BYTES,
+  ) {
     const words = (capacityBytes + 3) >>> 2;
     const isEnough = used !== undefined && used.byteLength >= words * 4;
     const memory = isEnough ? used : new SharedArrayBuffer(words * 4);
@@ -78,7 +87,7 @@ export class Memtable {
     this.walId = walId;
     this.createdMs = createdMs;
     let slotCount = 1024;
-    while (slotCount < (capacityBytes / EXPECTED_ENTRY_BYTES) * 2) slotCount *= 2;
+    while (slotCount < expectedKeys * 2) slotCount *= 2;
     this.slots = new Int32Array(slotCount);
     this.hashes = new Int32Array(slotCount);
     this.mask = slotCount - 1;

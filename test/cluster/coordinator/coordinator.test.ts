@@ -21,7 +21,7 @@ class SlowSync implements Store {
   get failure() {
     return this.store.failure;
   }
-  admit(purpose?: "put" | "delete") {
+  admit(purpose?: Parameters<Store["admit"]>[0]) {
     return this.store.admit(purpose);
   }
   whenCached(key: Uint8Array) {
