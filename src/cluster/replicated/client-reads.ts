@@ -43,8 +43,11 @@ export class ClientReads {
     place: KeyPlace,
     request: ReadRequest,
   ): Promise<KeyAnswer> {
+    const { clock } = this.node;
+    const deadlineMonoMs = clock.monoMs() + request.timeoutMs;
     await this.node.inTime(fetching, request.timeoutMs);
-    return this.readCached(place, request);
+    const timeoutMs = Math.max(1, Math.ceil(deadlineMonoMs - clock.monoMs()));
+    return this.readCached(place, { ...request, timeoutMs });
   }
 
   /** Decides again, because the key may have moved to other replicas during a wait. */
