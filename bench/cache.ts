@@ -132,15 +132,21 @@ async function printHits(): Promise<void> {
   printTable(`${MEBIBYTES} MiB each (goal: at most one point below Redis)`, rows);
 }
 
+const RATE_SECONDS = 5;
+
 async function printRates(): Promise<void> {
   const own = await cacheNode("lru");
   const theirs = await startRedis(false, redisOptions("lru"));
   const rounds: Record<"get" | "set", RatePair[]> = { set: [], get: [] };
-  for (let round = -2; round < ROUNDS; round++)
+  // redis-benchmark counts requests, so each run gets as many as the best rate so far answers in a round's time.
+  let bestRate = 10_000;
+  for (let round = -1; round < ROUNDS; round++)
     for (const test of ["set", "get"] as const) {
+      const requests = Math.ceil(bestRate * RATE_SECONDS);
       const rate = (port: number): Promise<number> =>
-        redisBenchmark({ port }, test, 64, 20_000, false);
+        redisBenchmark({ port }, test, 64, requests, false);
       const pair: RatePair = [await rate(own.redisPort), await rate(theirs.port)];
+      bestRate = Math.max(bestRate, ...pair);
       if (round >= 0) rounds[test].push(pair);
     }
   await own.stop();

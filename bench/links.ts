@@ -1,5 +1,5 @@
 /**
- * Two linked clusters of three nodes, 80 ms apart, on one machine: bun bench/links.ts [--seconds 10]
+ * Two linked clusters of three nodes, 80 ms apart, on one machine: bun bench/links.ts [--seconds 5]
  *
  * How late a write is at the other side, what waiting for it costs, and how many writes a link takes. Both clusters share the cores here, so the last one is what the
  * other side does with the same writes, too.
@@ -8,10 +8,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { inMs, perSecond, printTable } from "./support/figures.ts";
+import { inMs, perSecond, printTable, rangeText } from "./support/figures.ts";
 
-const { values } = parseArgs({ options: { seconds: { type: "string", default: "10" } } });
+const { values } = parseArgs({ options: { seconds: { type: "string", default: "5" } } });
 const RUN_MS = Number(values.seconds) * 1000;
+const ROUNDS = 5;
 const LINE_MS = 80;
 const BASE_PORT = 7401;
 const WRITES_PER_SECOND = 50;
@@ -68,11 +69,11 @@ async function lags(): Promise<readonly number[]> {
   return Promise.all(found);
 }
 
-async function putsIn(bucket: string): Promise<number> {
+async function putsIn(bucket: string, round: number): Promise<number> {
   let count = 0;
   const endMs = performance.now() + RUN_MS;
   const client = async (_: unknown, index: number): Promise<void> => {
-    for (; performance.now() < endMs; count++) await put(`${bucket}/${index}-${count}`);
+    for (; performance.now() < endMs; count++) await put(`${bucket}/${round}-${index}-${count}`);
   };
   await Promise.all(Array.from({ length: CONNECTIONS }, client));
   return count / (RUN_MS / 1000);
@@ -87,8 +88,13 @@ async function timesAt(level: string): Promise<readonly number[]> {
 const lag = await lags();
 const quorum = await timesAt("QUORUM");
 const each = await timesAt("EACH_QUORUM");
-const alone = await putsIn("alone");
-const linked = await putsIn("demo");
+const rates = { alone: [] as number[], demo: [] as number[] };
+// Round 0 lets the runtime compile the code.
+for (let round = 0; round <= ROUNDS; round++)
+  for (const bucket of ["alone", "demo"] as const) {
+    const rate = await putsIn(bucket, round);
+    if (round > 0) rates[bucket].push(rate);
+  }
 clusters.kill("SIGINT");
 await clusters.exited;
 rmSync(directory, { recursive: true, force: true });
@@ -106,7 +112,7 @@ printTable(`two clusters, a round trip of ${LINE_MS} ms`, [
   },
   {
     what: "PUTs a second with a link; without",
-    figure: `${perSecond(linked)}; ${perSecond(alone)}`,
+    figure: `${rangeText(rates.demo, perSecond)}; ${rangeText(rates.alone, perSecond)}`,
     goal: "",
   },
 ]);

@@ -1,5 +1,5 @@
 /**
- * A strong bucket on three nodes beside three nodes of etcd: bun bench/strong.ts [--rounds 5] [--seconds 2]
+ * A strong bucket on three nodes beside three nodes of etcd: bun bench/strong.ts [--rounds 5] [--seconds 5]
  *
  * Both give each key one order. Writes, reads, names that are new, and 16 clients that swap the value of one key; then how long it takes until the keys of a killed
  * leader are written again. The same load goes to one and then to the other, each first in every other round. Strong keys are also set beside QUORUM of the same nodes.
@@ -19,13 +19,15 @@ import { only, runLoad, runThrough } from "./support/run-load.ts";
 const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "2" },
+    seconds: { type: "string", default: "5" },
   },
 });
 const ROUNDS = Number(values.rounds);
 const SECONDS = Number(values.seconds);
 /** The runtime compiles what is used. */
-const WARMUP_ROUNDS = 2;
+const WARMUP_SECONDS = 3;
+/** Of the current round. */
+let seconds = WARMUP_SECONDS;
 const NODES = 3;
 const KEYS = 10_000;
 const VALUE_BYTES = 100;
@@ -44,13 +46,15 @@ const made = await fetch(`${urlOf(hutch.targets[0]!)}/v1/buckets/strong`, {
 });
 if (!made.ok) throw new Error(`the bucket was not made: ${await made.text()}`);
 
+type Measurement = () => Promise<number>;
+
 /** Rates of one kind of work, the goal being a share of the peer's. */
 interface Comparison {
   readonly what: string;
   readonly peer: string;
   readonly goal: number;
-  own(): Promise<number>;
-  theirs(): Promise<number>;
+  readonly own: Measurement;
+  readonly theirs: Measurement;
 }
 
 async function rateOf(
@@ -61,7 +65,7 @@ async function rateOf(
 ): Promise<number> {
   const { targets } = cluster;
   const options = { targets, protocol, workload: only(kind, choose), connections: CONNECTIONS };
-  const tally = await runLoad(options, { seconds: SECONDS, warmupSeconds: 0.3 });
+  const tally = await runLoad(options, { seconds, warmupSeconds: 0.3 });
   if (tally.failed > 0) throw new Error(`${cluster.name}: ${tally.problemText()}`);
   return tally.rate;
 }
@@ -87,7 +91,7 @@ const nextName = (): number => lastName++;
 
 /** Swaps that succeed in a second, on one key. A client that is refused learns what is there by the refusal. */
 async function swapRate(swap: (url: string, known: string) => Promise<Swapped>, cluster: Cluster) {
-  const endMs = performance.now() + SECONDS * 1000;
+  const endMs = performance.now() + seconds * 1000;
   let count = 0;
   const swapper = async (index: number): Promise<void> => {
     const url = urlOf(cluster.targets[index % NODES]!);
@@ -98,7 +102,7 @@ async function swapRate(swap: (url: string, known: string) => Promise<Swapped>, 
     }
   };
   await Promise.all(Array.from({ length: SWAPPERS }, (_, index) => swapper(index)));
-  return count / SECONDS;
+  return count / seconds;
 }
 
 interface Swapped {
@@ -132,20 +136,22 @@ async function swapThere(url: string, known: string): Promise<Swapped> {
   return { isDone: succeeded === true, known: succeeded === true ? header.revision : found };
 }
 
+const strongPuts = (): Promise<number> => rateOf(hutch, strong, "write");
+const strongGets = (): Promise<number> => rateOf(hutch, strong, "read");
 const LINEARIZABLE = "etcd";
 const comparisons: readonly Comparison[] = [
   {
     what: "PUT",
     peer: LINEARIZABLE,
     goal: 1,
-    own: () => rateOf(hutch, strong, "write"),
+    own: strongPuts,
     theirs: () => rateOf(etcd, plainEtcd, "write"),
   },
   {
     what: "GET",
     peer: LINEARIZABLE,
     goal: 3,
-    own: () => rateOf(hutch, strong, "read"),
+    own: strongGets,
     theirs: () => rateOf(etcd, plainEtcd, "read"),
   },
   {
@@ -167,26 +173,28 @@ const comparisons: readonly Comparison[] = [
     what: "PUT",
     peer: "QUORUM",
     goal: 0.9,
-    own: () => rateOf(hutch, strong, "write"),
+    own: strongPuts,
     theirs: () => rateOf(hutch, quorum, "write"),
   },
   {
     what: "GET",
     peer: "QUORUM",
     goal: 0.9,
-    own: () => rateOf(hutch, strong, "read"),
+    own: strongGets,
     theirs: () => rateOf(hutch, quorum, "read"),
   },
 ];
 
 const rounds = new Map<Comparison, RatePair[]>(comparisons.map((own) => [own, []]));
-for (let round = -WARMUP_ROUNDS; round < ROUNDS; round++)
-  for (const [comparison, pairs] of rounds) {
-    const isOwnFirst = round % 2 === 0;
-    const first = isOwnFirst ? await comparison.own() : await comparison.theirs();
-    const second = isOwnFirst ? await comparison.theirs() : await comparison.own();
-    if (round >= 0) pairs.push(isOwnFirst ? [first, second] : [second, first]);
-  }
+const measurements = [...new Set(comparisons.flatMap(({ own, theirs }) => [own, theirs]))];
+for (const measure of measurements) await measure();
+seconds = SECONDS;
+for (let round = 0; round < ROUNDS; round++) {
+  const rates = new Map<Measurement, number>();
+  for (const measure of round % 2 === 0 ? measurements : measurements.toReversed())
+    rates.set(measure, await measure());
+  for (const [{ own, theirs }, pairs] of rounds) pairs.push([rates.get(own)!, rates.get(theirs)!]);
+}
 printRatios(
   `strong keys on three nodes, ${CONNECTIONS} connections, median of ${ROUNDS} rounds of ${SECONDS} s`,
   [...rounds].map(([{ what, peer, goal }, pairs]) => medianRow(what, pairs, peer, goal)),

@@ -1,5 +1,5 @@
 /**
- * Values that merge by themselves, and a key that everybody reads: bun bench/values.ts [--seconds 2] [--rounds 5] [--beside ../other-checkout]
+ * Values that merge by themselves, and a key that everybody reads: bun bench/values.ts [--seconds 5] [--rounds 5] [--beside ../other-checkout]
  *
  * Three nodes, connections to all of them. An increment beside a PUT; many clients on one counter, which has to be exact; an add to sets of some sizes, one at a
  * time. With `--beside` the hot key is read from another version, too. What is compared runs in turn; a ratio is the median of the rounds' ratios, with the lowest
@@ -18,7 +18,7 @@ import { only } from "./support/run-load.ts";
 
 const { values: options } = parseArgs({
   options: {
-    seconds: { type: "string", default: "2" },
+    seconds: { type: "string", default: "5" },
     rounds: { type: "string", default: "5" },
     beside: { type: "string" },
   },

@@ -1,5 +1,5 @@
 /**
- * How soon whoever watches is told, and what it costs those who write, beside etcd's watch: bun run bench watch [--seconds 2 --rounds 5 --watchers 100]
+ * How soon whoever watches is told, and what it costs those who write, beside etcd's watch: bun run bench watch [--seconds 5 --rounds 5 --watchers 100]
  *
  * Three nodes each, both clusters up all the time, one of them under load; watchers and writes go to all nodes in turn. From write to event counts from the moment
  * that a PUT is sent until a watcher has read of it, at a steady rate. Then as many PUTs as 64 connections get through, without watchers, with watchers of other
@@ -15,7 +15,7 @@ import { only, runLoad } from "./support/run-load.ts";
 
 const { values: options } = parseArgs({
   options: {
-    seconds: { type: "string", default: "2" },
+    seconds: { type: "string", default: "5" },
     rounds: { type: "string", default: "5" },
     watchers: { type: "string", default: "100" },
     rate: { type: "string", default: "50" },

@@ -1,5 +1,5 @@
 /**
- * YCSB's core workloads over REST against three nodes: bun bench/ycsb.ts [--quick] [--seconds 3 --rounds 3 --records 100000 --connections 64 --nodes 3]
+ * YCSB's core workloads over REST against three nodes: bun bench/ycsb.ts [--quick] [--seconds 5 --rounds 5 --records 100000 --connections 64 --nodes 3]
  *
  *   A  50 % reads, 50 % updates             zipfian       session store
  *   B  95 % reads,  5 % updates             zipfian       photo tags
@@ -14,7 +14,7 @@
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import { startHutchCluster } from "./support/clusters.ts";
-import { latencyText, medianBy, perSecond, printTable } from "./support/figures.ts";
+import { latencyText, medianBy, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { type KeyChoice, latest, scrambledZipfian } from "../src/load/key-choice.ts";
 import { LatencyHistogram } from "../src/load/latency-histogram.ts";
 import type { Tally } from "../src/load/tally.ts";
@@ -31,8 +31,8 @@ const { values: options } = parseArgs({
     nodes: { type: "string", default: "3" },
   },
 });
-const SECONDS = Number(options.seconds ?? (options.quick ? 1 : 3));
-const ROUNDS = Number(options.rounds ?? (options.quick ? 1 : 3));
+const SECONDS = Number(options.seconds ?? (options.quick ? 1 : 5));
+const ROUNDS = Number(options.rounds ?? (options.quick ? 1 : 5));
 const RECORDS = Number(options.records ?? (options.quick ? 10_000 : 100_000));
 const CONNECTIONS = Number(options.connections);
 const NODES = Number(options.nodes);
@@ -89,7 +89,10 @@ function row({ name, what }: CoreWorkload, tallies: readonly Tally[]): object {
   return {
     workload: name,
     "%": what,
-    "operations/s": perSecond(middle.rate),
+    "operations/s": rangeText(
+      tallies.map(({ rate }) => rate),
+      perSecond,
+    ),
     "read p50 / p99 / p99.9 ms": latencyText(read),
     "other p50 / p99 / p99.9 ms": latencyText(writes),
     "not right": tallies.reduce((sum, { failed }) => sum + failed, 0),
