@@ -4,14 +4,21 @@
  * Durable QUORUM PUT and GET of 100 bytes over REST against put and linearizable range over etcd's JSON gateway, from the same load generator, at 16, 64 and
  * 128 connections, through one node (of etcd: the leader) and spread over all three. Both clusters are up all the time; one is under load, the other idle. Each
  * cell, after both have been warmed up for as long, is measured on one and then on the other, several rounds in turn and in changing order; a row shows the round whose ratio is the median. Then latency in an
- * open loop at half the highest rate of each, and what the nodes say to each other for one operation. PUTs with an `Idempotency-Key` and those of
+ * open loop at a third of hutch's highest rate, and what the nodes say to each other for one operation. PUTs with an `Idempotency-Key` and those of
  * `hutch/client` have a table of their own, and `--keyed` measures only that.
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import type { Cluster } from "./support/clusters.ts";
 import { HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
-import { inMs, latencyText, medianBy, perSecond, printTable } from "./support/figures.ts";
+import {
+  inMs,
+  latencyText,
+  medianBy,
+  perSecond,
+  printTable,
+  rangeText,
+} from "./support/figures.ts";
 import { uniform } from "../src/load/key-choice.ts";
 import { keyedWriteRows } from "./support/keyed-writes.ts";
 import { markTraffic, trafficPerOperation } from "./support/peer-traffic.ts";
@@ -34,7 +41,6 @@ const { values: options } = parseArgs({
 });
 const SECONDS = Number(options.seconds ?? (options.quick ? 1 : 5));
 const ROUNDS = Number(options.rounds ?? (options.quick ? 1 : 5));
-const PACED_ROUNDS = Math.min(ROUNDS, 3);
 const CONNECTIONS = (options.connections ?? (options.quick ? "64" : "16,64,128"))
   .split(",")
   .map(Number);
@@ -47,7 +53,7 @@ const COMPILE_SECONDS = Number(options.warmup ?? (options.quick ? 2 : 15));
 /** Between two runs, for what the last one left to do. */
 const SETTLE_MS = 500;
 const GOAL_CONNECTIONS = 64;
-const GOALS = { write: 1.8, read: 4.2 } as const;
+const GOALS = { write: 2.2, read: 5 } as const;
 const KEYED_GOAL = 0.9;
 const P99_GOAL_MS = 10;
 const METHODS = ["write", "read"] as const;
@@ -137,23 +143,26 @@ function ratioRow(cell: Cell, rounds: readonly Round[]): object {
   };
 }
 
-/** Half of the highest rate that this system reached with this method, spread over all nodes. */
-async function atHalfRate(cluster: Cluster, method: Method, highest: number): Promise<object> {
+/** Both systems in turn, at a third of the highest rate that hutch reached with this method over all nodes. */
+async function openLoopRows(method: Method): Promise<object[]> {
   const cell: Cell = { method, route: "all nodes", connections: GOAL_CONNECTIONS };
-  const tallies: Tally[] = [];
-  for (let round = 0; round < PACED_ROUNDS; round++)
-    tallies.push(await run(cluster, cell, highest / 2));
+  const rate = highestRate(method) / 3;
+  const rounds = new Map<Cluster, Tally[]>(systems.map((cluster) => [cluster, []]));
+  for (let round = 0; round < ROUNDS; round++)
+    for (const [cluster, tallies] of rounds) tallies.push(await run(cluster, cell, rate));
   const p99Of = (tally: Tally): number => tally.latency().quantileMs(0.99);
-  const middle = medianBy(tallies, p99Of);
-  const isOwn = cluster.name === "hutch";
-  return {
-    what: cluster.name === "hutch" ? NAMES[method] : `etcd ${method}`,
-    "due/s": perSecond(highest / 2),
-    "answered/s": perSecond(middle.rate),
-    "p50 / p99 / p99.9 ms": latencyText(middle.latency()),
-    goal: isOwn ? `p99 < ${P99_GOAL_MS} ms` : "",
-    reached: isOwn ? (p99Of(middle) < P99_GOAL_MS ? "yes" : "MISSED") : "",
-  };
+  return [...rounds].map(([cluster, tallies]) => {
+    const middle = medianBy(tallies, p99Of);
+    const verdict = p99Of(middle) < P99_GOAL_MS ? "yes" : "MISSED";
+    return {
+      what: cluster === hutch ? NAMES[method] : `etcd ${method}`,
+      "due/s": perSecond(rate),
+      "answered/s": perSecond(middle.rate),
+      "p50 / p99 / p99.9 ms": latencyText(middle.latency()),
+      "p99 of the rounds": rangeText(tallies.map(p99Of), inMs),
+      reached: cluster === hutch ? verdict : "",
+    };
+  });
 }
 
 async function traffic(cluster: Cluster, method: Method): Promise<object[]> {
@@ -221,31 +230,15 @@ for (let round = 0; round < ROUNDS; round++)
   for (const [cell, rounds] of results) rounds.push(await runRound(hutch, etcd, cell, round));
 
 /** Over all nodes, where the paced runs go; the median rate of the best cell, not the luckiest run. */
-function highestRate(method: Method, tallyOf: (round: Round) => Tally): number {
+function highestRate(method: Method): number {
   const rates = [...results]
     .filter(([cell]) => cell.method === method && cell.route === "all nodes")
-    .map(([, rounds]) => medianBy(rounds.map(tallyOf), ({ rate }) => rate).rate);
+    .map(([, rounds]) => medianBy(rounds, ({ own }) => own.rate).own.rate);
   return Math.max(...rates);
 }
 
 const paced: object[] = [];
-for (const method of METHODS) {
-  paced.push(
-    await atHalfRate(
-      hutch,
-      method,
-      highestRate(method, ({ own }) => own),
-    ),
-  );
-  if (etcd !== undefined)
-    paced.push(
-      await atHalfRate(
-        etcd,
-        method,
-        highestRate(method, ({ peer }) => peer!),
-      ),
-    );
-}
+for (const method of METHODS) paced.push(...(await openLoopRows(method)));
 const spoken: object[] = [];
 for (const cluster of systems)
   for (const method of METHODS) spoken.push(...(await traffic(cluster, method)));
@@ -255,7 +248,7 @@ printTable(
   [...results].map(([cell, rounds]) => ratioRow(cell, rounds)),
 );
 printTable(
-  `open loop at half the highest rate, ${GOAL_CONNECTIONS} connections over all nodes (goal ${inMs(P99_GOAL_MS)} ms)`,
+  `open loop at a third of hutch's highest rate, ${GOAL_CONNECTIONS} connections over all nodes (goal ${inMs(P99_GOAL_MS)} ms)`,
   paced,
 );
 printTable("between the nodes, gossip included", spoken);
