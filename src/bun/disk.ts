@@ -261,14 +261,22 @@ class BunDiskFile implements DiskFile {
   }
 
   append(bytes: Uint8Array): void {
+    this.writeAt("append to", bytes, this.endOffset);
+  }
+
+  write(bytes: Uint8Array, offset: number): void {
+    assert(offset <= this.endOffset, "a write leaves no hole");
+    this.writeAt("write to", bytes, offset);
+  }
+
+  private writeAt(action: string, bytes: Uint8Array, start: number): void {
     const descriptor = this.open();
-    const start = this.endOffset;
     try {
-      changing(this.trust, "append to", this.path, () => {
+      changing(this.trust, action, this.path, () => {
         for (let done = 0; done < bytes.length;)
           done += fs.writeSync(descriptor, bytes, done, bytes.length - done, start + done);
       });
-      this.endOffset += bytes.length;
+      this.endOffset = Math.max(this.endOffset, start + bytes.length);
     } catch (thrown) {
       // A prefix may be there: the next append must not write over it unless the caller has truncated.
       this.endOffset = this.size();

@@ -76,6 +76,11 @@ export interface DiskFile {
    * the caller truncates back or gives the file up.
    */
   append(bytes: Uint8Array): void;
+  /**
+   * As `append`, but at `offset`, which is not behind the end of the file. Bytes that are there are overwritten; until
+   * the next sync, a power loss may leave each of their sectors old or new.
+   */
+  write(bytes: Uint8Array, offset: number): void;
   truncate(size: number): void;
   /** fdatasync off the loop. After a rejection nobody knows the file's unsynced bytes, and the disk is given up. */
   sync(): Promise<void>;

@@ -8,7 +8,10 @@ import { assert } from "../base/assert.ts";
 import type { DiskErrorKind } from "../ports/disk.ts";
 import type { ColdDisk } from "./page-cache.ts";
 
-/** Every call of the port, by its name there (`closeFile` is `DiskFile.close`, `release` is `DiskLock.release`). */
+/**
+ * Every call of the port, by its name there (`closeFile` is `DiskFile.close`, `release` is `DiskLock.release`).
+ * `DiskFile.write` counts as `append`.
+ */
 export type DiskCallKind =
   | "create"
   | "open"
@@ -51,7 +54,10 @@ interface PlannedFault {
 }
 
 export class DiskFaults {
-  /** Capacity; a write beyond it stores what fits and fails with `no-space`. */
+  /**
+   * Capacity; a write beyond it stores what fits and fails with `no-space`. A disk that is just full takes overwrites.
+   * One that holds more than this refuses them too, as a full copy-on-write file system does.
+   */
   quotaBytes = 2 ** 40;
   /** Open files and locks; one more fails with `too-many-files`. */
   openFilesMax = Infinity;

@@ -7,7 +7,7 @@
  * so a rename leaves the old or the new target, never neither.
  *
  * Profile `metadata-ordered` is ext4's default: names commit in the order of a journal, and a file grows only after its
- * data is down, so both are prefixes.
+ * data is down, so both are prefixes. Overwrites have no order there either: any subset of their sectors may survive.
  *
  * Each file draws from its own stream: one file more does not change the fate of the others.
  */
@@ -27,7 +27,7 @@ import {
 
 export type PowerLossProfile = "strict" | "metadata-ordered";
 
-type Fate = "nothing" | "prefix" | "sectors" | "grown" | "everything";
+type Fate = "nothing" | "prefix" | "sectors" | "grown" | "overwrites" | "everything";
 
 const FATES = {
   strict: ["nothing", "prefix", "sectors", "grown", "everything"],
@@ -96,12 +96,27 @@ function survivorOf(entry: Entry, survivors: Map<Inode, Inode>, prng: Prng, loss
 function survivingBytes(inode: Inode, prng: Prng, loss: Loss): Uint8Array {
   const store = new ByteStore(inode.durable.slice());
   if (inode.pending.length === 0) return store.slice();
-  const fate: Fate = prng.pick<Fate>(FATES[loss.profile]);
+  const overwrites = overwritesOf(inode);
+  const fates: Fate[] = [...FATES[loss.profile]];
+  if (overwrites.length > 0) fates.push("overwrites");
+  const fate = prng.pick(fates);
+  if (fate === "overwrites") applySectors(store, overwrites, prng);
   if (fate === "prefix") applyPrefix(store, inode.pending, prng);
   if (fate === "sectors") applySectors(store, inode.pending, prng);
   if (fate === "grown") applyGrowth(store, inode.pending, prng, loss.stale);
   if (fate === "everything") for (const item of inode.pending) applyWrite(store, item);
   return store.slice();
+}
+
+/** The parts of the pending writes that need no change of the file's size, up to the first truncation. */
+function overwritesOf({ pending, durable }: Inode): UnsyncedWrite[] {
+  const overwrites: UnsyncedWrite[] = [];
+  for (const item of pending) {
+    if (item.kind === "resize") break;
+    if (item.offset < durable.length)
+      overwrites.push({ ...item, bytes: item.bytes.subarray(0, durable.length - item.offset) });
+  }
+  return overwrites;
 }
 
 /** Writes up to a byte drawn anywhere in the pending stream; a resize counts as one byte. */

@@ -305,6 +305,12 @@ export class SimDisk implements Disk {
     return Math.max(0, this.faults.quotaBytes - this.image.usedBytes());
   }
 
+  /** For a write that may overwrite `presentBytes`; see `DiskFaults.quotaBytes`. */
+  writableBytes(presentBytes: number): number {
+    const freeBytes = this.faults.quotaBytes - this.image.usedBytes();
+    return freeBytes < 0 ? 0 : presentBytes + freeBytes;
+  }
+
   /** Waits for the device. The promise of a sync whose process has died in the meantime rejects or never settles. */
   async syncDelay(): Promise<void> {
     const { syncDelayMs } = this.faults;
@@ -428,21 +434,30 @@ class SimDiskFile implements DiskFile {
     this.disk.pageCache?.prefetch(this.inode, offset, length);
   }
 
-  /** Writes as much as the fault and the quota allow, then fails if that was not all. */
   append(bytes: Uint8Array): void {
+    this.writeAt("append to", bytes, this.inode.visible.length);
+  }
+
+  write(bytes: Uint8Array, offset: number): void {
+    this.writeAt("write to", bytes, offset);
+  }
+
+  /** Writes as much as the fault and the quota allow, then fails if that was not all. */
+  private writeAt(action: string, bytes: Uint8Array, offset: number): void {
     const fault = this.enter("append");
-    this.requireWritable("append to");
-    const offset = this.inode.visible.length;
+    this.requireWritable(action);
+    const presentBytes = this.inode.visible.length - offset;
+    assert(presentBytes >= 0, "a write leaves no hole");
     if (fault === "misdirected") {
       this.inode.write(bytes, offset, this.misdirect(offset));
       return;
     }
     const allowed = fault === undefined ? bytes.length : this.disk.prng.between(0, bytes.length);
-    const written = Math.min(allowed, this.disk.freeBytes());
+    const written = Math.min(allowed, this.disk.writableBytes(presentBytes));
     if (written > 0) this.inode.write(bytes.subarray(0, written), offset);
     this.disk.pageCache?.fill(this.inode, offset, written);
-    failOn(fault, "append to", this.path);
-    if (written < bytes.length) throw failure("no-space", "append to", this.path);
+    failOn(fault, action, this.path);
+    if (written < bytes.length) throw failure("no-space", action, this.path);
   }
 
   truncate(size: number): void {

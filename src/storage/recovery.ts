@@ -13,7 +13,8 @@
  *
  * The end of the log (docs/decisions/torn-tail.md): replay stops at the first record that is missing or does not
  * verify. If any record behind it proves that its sequence had been synced, acknowledged data is damaged and the
- * directory is refused; otherwise it was never acknowledged and the tail is dropped.
+ * directory is refused; otherwise it was never acknowledged and the tail is dropped. The zeros that were
+ * prepared behind the last record end the log in the same way, but do not count as dropped.
  *
  * Where others have the data too (`onDamagedLog: "quarantine"`) a damaged log is no reason to stay down: every record
  * that verifies is replayed, also behind the damage, the damaged segments become NAME.corrupt, and in the same edit
@@ -306,11 +307,12 @@ class LogEnd {
       ? follow(scan, this.next)
       : { next: this.next, offset: 0, isWhole: false };
     this.next = sound.next;
-    if (scan.soundEnd < scan.bytes.length || typeof scan.header === "string")
-      this.unsound.push(scan.name);
+    // Zeros may stand for lost records where the log breaks off; behind that they are taken as prepared space.
+    const end = isFollowed ? scan.bytes.length : scan.writtenEnd;
+    if (scan.soundEnd < end || typeof scan.header === "string") this.unsound.push(scan.name);
     if (sound.isWhole) return;
     this.hole ??= { file: scan.name, offset: sound.offset };
-    this.droppedBytes += scan.bytes.length - sound.offset;
+    this.droppedBytes += scan.writtenEnd - sound.offset;
   }
 
   plan(state: ManifestState): ReplayPlan {

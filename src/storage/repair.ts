@@ -163,16 +163,29 @@ function readSegments(
   damaged: string[],
 ): ReadSegment[] {
   const segments: ReadSegment[] = [];
-  for (const { name, id } of filesOf(disk, "wal")) {
-    const scan = readLog(disk, name);
+  const logs = filesOf(disk, "wal").map(({ name, id }) => ({
+    name,
+    id,
+    scan: readLog(disk, name),
+  }));
+  const proven = Math.max(...logs.map(({ scan }) => scan.provenSequence));
+  for (const { name, id, scan } of logs) {
     const foreign = whyRefused(scan.header, LOG_KINDS.wal, id, owner);
     const batches = scan.allRecords.filter(({ type }) => type === RECORD_TYPES.batch);
     if (foreign === "") segments.push({ scan, batches });
-    if (foreign === "" && scan.soundEnd === scan.bytes.length) continue;
+    if (foreign === "" && isSound(scan, proven)) continue;
     losses.push(`log segment "${name}": ${foreign || `damaged at offset ${scan.soundEnd}`}`);
     damaged.push(name);
   }
   return segments.sort((a, b) => (a.batches[0]?.sequence ?? 0) - (b.batches[0]?.sequence ?? 0));
+}
+
+/** Zeros at the end are prepared space, unless a later write was synced: the segment was trimmed before that. */
+function isSound(scan: LogScan, provenSequence: number): boolean {
+  if (scan.soundEnd === scan.bytes.length) return true;
+  const last = scan.records.at(-1);
+  if (last === undefined || scan.soundEnd < scan.writtenEnd) return false;
+  return provenSequence <= lastSequenceOf(scan, last);
 }
 
 /** What the manifest says, or nothing where it cannot be read: it is what is being repaired. */

@@ -143,7 +143,11 @@ export class WritePath {
       // An index for small keys would take 16 MiB for about a hundred chunks.
       this.isBlobFull ? this.views.current.active.keyCount : undefined,
     );
-    this.log.rotate(next);
+    try {
+      this.log.rotate(next);
+    } catch (error) {
+      throw this.refusal(error);
+    }
     this.spare = undefined;
     const before = this.segment;
     this.segment = next;

@@ -94,6 +94,30 @@ const ASKED_FOR: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "segment-not-trimmed",
+    what: "The log continues in a new segment and leaves the prepared zeros at the end of the old one.",
+    foundBy: "one store",
+    edits: [
+      {
+        file: "storage/log/write-ahead-log.ts",
+        find: "    if (this.failure === undefined) this.tail.trim();\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "zeros-over-records",
+    what: "The zeros are prepared one byte too early, over the end of the last record.",
+    foundBy: "one store",
+    edits: [
+      {
+        file: "storage/log/segment-tail.ts",
+        find: "this.file.write(zeros, this.bytes);",
+        replace: "this.file.write(zeros, this.bytes - 1);",
+      },
+    ],
+  },
+  {
     name: "no-directory-sync",
     what: "A new table gets its name and is listed in the manifest without the name being synced.",
     foundBy: "one store",

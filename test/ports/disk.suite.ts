@@ -54,6 +54,19 @@ function readingAndWriting({ fresh, again }: DiskWorld): void {
     expect(get(again(disk), "a")).toBe("one,two,three");
   });
 
+  test("write() overwrites, grows the file where it passes the end, and leaves append() at the end", () => {
+    const disk = fresh();
+    put(disk, "a", "0123456789");
+    const file = disk.open("a", "read-write");
+    file.write(utf8("ab"), 2);
+    file.append(utf8("+"));
+    file.write(utf8("xyz"), 9);
+    file.append(utf8("!"));
+    expect(() => file.write(utf8("?"), 14)).toThrow("a write leaves no hole");
+    file.close();
+    expect(get(again(disk), "a")).toBe("01ab45678xyz!");
+  });
+
   test("read() at any offset returns what is there, and less only at the end", () => {
     const disk = fresh();
     put(disk, "a", "0123456789");

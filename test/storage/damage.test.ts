@@ -146,7 +146,9 @@ test("repair refuses to lose what was acknowledged, and goes on with --accept-lo
   )[2]!;
   change(disk, name, flip(third.payloadStart + 3));
   await expectRefused(disk, name);
-  expect(repair(worldOn(disk), false, BIG_MEMTABLE)).rejects.toThrow("Cannot repair without loss");
+  await expect(repair(worldOn(disk), false, BIG_MEMTABLE)).rejects.toThrow(
+    "Cannot repair without loss",
+  );
   const report = await repair(worldOn(disk), true, BIG_MEMTABLE);
   expect(report.losses).toHaveLength(2); // the place, and the writes that are missing
   const opened = await openStore(worldOn(disk), BIG_MEMTABLE);

@@ -74,17 +74,21 @@ function inspectLog(disk: Disk, path: string, kind: LogKind): string[] {
     `  id ${header.fileId}, format ${header.format}, ${scan.bytes.length} bytes`,
     `  cluster ${hex(header.clusterId)}, node ${hex(header.nodeId)}`,
     `  starts at sequence ${header.startSequence}, durable up to ${header.durableSequence} by then`,
-    ...soundnessLines(scan),
+    ...soundnessLines(scan, kind),
     ...(kind === "manifest" ? stateLines(scan) : []),
     ...recordLines(scan),
   ];
 }
 
 /** A torn tail is what a power loss leaves and loses nothing; a record proven durable behind it makes it damage. */
-function soundnessLines(scan: LogScan): string[] {
+function soundnessLines(scan: LogScan, kind: LogKind): string[] {
   const records = `${scan.records.length} records in [0, ${scan.soundEnd})`;
   if (scan.soundEnd === scan.bytes.length)
     return [`  ${records}, all sound, ${scan.isClosed ? "closed in order" : "not closed"}`];
+  if (kind === "wal" && scan.soundEnd === scan.writtenEnd)
+    return [
+      `  ${records}, all sound, then ${scan.bytes.length - scan.soundEnd} zeros, as prepared for later records`,
+    ];
   const lastSequence = scan.records.at(-1)?.sequence ?? 0;
   const rest = scan.bytes.length - scan.soundEnd;
   const verdict =

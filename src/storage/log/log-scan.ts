@@ -28,6 +28,8 @@ export interface LogScan {
   readonly allRecords: readonly LogRecord[];
   /** Where the sound part ends; `bytes.length` when all of it is sound. */
   readonly soundEnd: number;
+  /** Where the zeros at the end of the file begin, and at least `soundEnd`: a segment in use has prepared zeros. */
+  readonly writtenEnd: number;
   /** Highest sequence that any record, before or behind the damage, proves to have been synced; -1 for none. */
   readonly provenSequence: number;
   /** The writer closed the file in order. */
@@ -75,12 +77,23 @@ export function scanLog(name: string, bytes: Uint8Array): LogScan {
   for (const record of allRecords)
     provenSequence = Math.max(provenSequence, record.durableSequence);
   const isClosed = records.at(-1)?.type === RECORD_TYPES.close;
-  return { name, bytes, header, records, allRecords, soundEnd, provenSequence, isClosed };
+  const writtenEnd = Math.max(soundEnd, bytes.findLastIndex((byte) => byte !== 0) + 1);
+  return {
+    name,
+    bytes,
+    header,
+    records,
+    allRecords,
+    soundEnd,
+    writtenEnd,
+    provenSequence,
+    isClosed,
+  };
 }
 
 function withoutHeader(name: string, bytes: Uint8Array, header: string): LogScan {
   const nothing = { records: [], allRecords: [], soundEnd: 0, provenSequence: -1, isClosed: false };
-  return { name, bytes, header, ...nothing };
+  return { name, bytes, header, writtenEnd: bytes.length, ...nothing };
 }
 
 /** Looks for records byte by byte. The salt, which nobody outside knows, keeps stored values from posing as records. */

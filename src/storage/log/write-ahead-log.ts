@@ -8,7 +8,7 @@
  * Invariants:
  * - at most one fdatasync is in flight; everything appended before it started is covered by it;
  * - `durableSequence` only grows, and only after the sync that covers it returned 0 (mode `os`: after the write);
- * - a group is settled only after every segment before its own is synced and in the manifest too;
+ * - a group is settled only after every segment before its own is trimmed, synced and in the manifest too;
  * - after a failed sync nothing is acknowledged any more: the outcome of what was waiting is unknown and stays so;
  * - a group whose *write* failed for want of space leaves no trace: the file is cut back, `onRollback` takes it out of
  *   the memtable, nobody was told otherwise.
@@ -22,6 +22,7 @@ import { DiskError, type DiskFile } from "../../ports/disk.ts";
 import type { FsyncMode } from "../options.ts";
 import { type WriteBatch, encodeBatch, encodedBatchBytes } from "../write-batch.ts";
 import { beginRecord, endRecord, RECORD_HEADER_BYTES, RECORD_TYPES } from "./log-format.ts";
+import { isFull, SegmentTail } from "./segment-tail.ts";
 
 /** Buffers above this are given back after use, so that one large batch does not stay in memory. */
 const KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
@@ -71,7 +72,7 @@ export class WriteAheadLog {
   private writtenSequence: number;
   private readonly options: WriteAheadLogOptions;
   private segment: LogSegment;
-  private segmentBytes: number;
+  private tail: SegmentTail;
   /** Segments before the current one that hold bytes which are not synced yet. */
   private unsynced: LogSegment[] = [];
   private groups: CommitGroup[] = [];
@@ -90,7 +91,7 @@ export class WriteAheadLog {
 
   constructor(segment: LogSegment, lastSequence: number, options: WriteAheadLogOptions) {
     this.segment = segment;
-    this.segmentBytes = segment.file.size();
+    this.tail = new SegmentTail(segment.file, options.fsync !== "os");
     this.durableSequence = lastSequence;
     this.syncedSequence = lastSequence;
     this.writtenSequence = lastSequence;
@@ -99,7 +100,7 @@ export class WriteAheadLog {
 
   /** Bytes of the current segment, pending ones included. */
   get currentBytes(): number {
-    let bytes = this.segmentBytes;
+    let { bytes } = this.tail;
     for (const group of this.groups) bytes += group.content.length;
     return bytes;
   }
@@ -136,13 +137,17 @@ export class WriteAheadLog {
     return rejected(this.failure ?? diskFull());
   }
 
-  /** Continues in `next`. What is pending goes to the old segment first, so that segments and memtables stay paired. */
+  /**
+   * Continues in `next`. What is pending goes to the old segment first, so that segments and memtables stay paired.
+   * After a `DiskError` the log is still in the old segment.
+   */
   rotate(next: LogSegment): void {
-    const nextBytes = next.file.size(); // first, as it may throw
+    const nextTail = new SegmentTail(next.file, this.options.fsync !== "os");
     for (const group of this.groups) if (!this.writeGroup(group)) break;
+    if (this.failure === undefined) this.tail.trim();
     this.unsynced.push(this.segment);
     this.segment = next;
-    this.segmentBytes = nextBytes;
+    this.tail = nextTail;
   }
 
   /** Waits until nothing is pending; then writes the closing record and closes the files. */
@@ -157,6 +162,7 @@ export class WriteAheadLog {
   private async appendClose(): Promise<void> {
     if (!this.appendControl(RECORD_TYPES.close)) return;
     try {
+      this.tail.trim();
       await this.settleSegments(true);
       this.syncedSequence = this.writtenSequence;
     } catch (error) {
@@ -230,12 +236,11 @@ export class WriteAheadLog {
     const content = group.content;
     if (content.length === 0) return true;
     try {
-      this.segment.file.append(content.view());
+      this.tail.write(content.view());
     } catch (error) {
       this.writeFailed(error);
       return false;
     }
-    this.segmentBytes += content.length;
     this.writtenSequence = group.lastSequence;
     content.reset();
     if (content.buffer.length <= KEPT_BUFFER_BYTES) this.spare = content;
@@ -257,12 +262,8 @@ export class WriteAheadLog {
 
   /** Takes a partly written group off the end of the file again. */
   private cutBack(): boolean {
-    const { file } = this.segment;
     try {
-      if (file.size() !== this.segmentBytes) {
-        file.truncate(this.segmentBytes);
-        file.syncNow(); // or a power loss could bring back what was refused
-      }
+      this.tail.cutBack();
       return true;
     } catch {
       return false;
@@ -369,8 +370,7 @@ export class WriteAheadLog {
       this.syncedSequence,
     );
     try {
-      this.segment.file.append(writer.view());
-      this.segmentBytes += writer.length;
+      this.tail.write(writer.view());
       return true;
     } catch (error) {
       const isSpace = error instanceof DiskError && error.kind === "no-space";
@@ -379,10 +379,6 @@ export class WriteAheadLog {
     }
   }
 }
-
-/** The disk takes no more just now. */
-const isFull = (error: unknown): error is DiskError =>
-  error instanceof DiskError && (error.kind === "no-space" || error.kind === "read-only");
 
 const diskFull = (cause?: unknown): HutchError =>
   new HutchError("disk-full", "Cannot write to the log: no space left on the disk", { cause });
