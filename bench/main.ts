@@ -17,6 +17,7 @@ const FILES = {
   strong: "strong",
   large: "large",
   links: "links",
+  distance: "distance",
   ycsb: "ycsb",
   kill: "cluster-kill",
   gossip: "gossip",

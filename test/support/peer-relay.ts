@@ -169,6 +169,12 @@ export class PeerRelay {
     return [...peer, "--seeds", seeds];
   }
 
+  /** Where node `index` listens, behind the relay. */
+  listenerOf(index: number): { readonly hostname: string; readonly port: number } {
+    const { host, peerPort } = this.places[index]!;
+    return { hostname: host, port: peerPort };
+  }
+
   /** Where the others reach node `index`. */
   frontOf(index: number): string {
     return `${FRONT_HOST}:${this.places[index]!.frontPort}`;

@@ -1,0 +1,162 @@
+/**
+ * Bulk transfer between nodes through a relay that delays each direction:
+ *
+ *   bun run bench distance [--round-trips 0,2,10] [--seconds 5] [--handover-mib 256] [--only link]
+ *
+ * The relay's timers add to the delay, so the measured round trip is printed too. The relay shares the machine with
+ * the nodes, so the row without a delay shows what the CPU allows.
+ */
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { bindPeerPorts } from "../src/bun/transport.ts";
+import { hutchProtocol } from "../src/load/protocol.ts";
+import { eachKeyOnce } from "../src/load/workload.ts";
+import { silentLogger as logger } from "../src/ports/logger.ts";
+import type { Link } from "../src/ports/transport.ts";
+import { hutch, NodeProcess, withCluster, withDirectory } from "../test/e2e/node-process.ts";
+import { PeerRelay } from "../test/support/peer-relay.ts";
+import { inMs, median, printTable } from "./support/figures.ts";
+import { runLoad, runThrough } from "./support/run-load.ts";
+
+const { values } = parseArgs({
+  options: {
+    "round-trips": { type: "string", default: "0,2,10" },
+    seconds: { type: "string", default: "5" },
+    "handover-mib": { type: "string", default: "256" },
+    only: { type: "string" },
+  },
+});
+const SECONDS = Number(values.seconds);
+const VALUE_BYTES = 100_000;
+const CONNECTIONS = 32;
+/** 8 MB, so that the transport limits the link and the bench does not. */
+const MESSAGES_IN_FLIGHT = 80;
+const APPLY_ATTEMPTS_MAX = 10;
+const PINGS = 21;
+const NOTHING = new Uint8Array(0);
+
+type Figures = Record<string, string>;
+
+const megabytesPerSecond = (bytes: number, sinceMs: number): string =>
+  (bytes / 1000 / (performance.now() - sinceMs)).toFixed(1);
+
+function loadOn(url: string) {
+  const { hostname, port } = new URL(url);
+  const targets = [{ hostname, port: Number(port) }];
+  return { targets, protocol: hutchProtocol("bench", VALUE_BYTES), connections: CONNECTIONS };
+}
+
+/** The transport alone, from the side that opens the link; the other side acknowledges each message. */
+async function link(relay: PeerRelay): Promise<Figures> {
+  const bind = (index: number) => bindPeerPorts({ ...relay.listenerOf(index), logger });
+  const [sender, receiver] = await Promise.all([bind(0), bind(1)]);
+  receiver.transport.onConnect(() => ({
+    kind: "accepted",
+    hello: NOTHING,
+    open: (back) => ({ message: () => back.send(new Uint8Array(1)), ended: () => undefined }),
+  }));
+  const waiting: PromiseWithResolvers<void>[] = [];
+  let out: Link;
+  await sender.transport.connect(relay.frontOf(1), new Uint8Array(1), 5000, (opened) => {
+    out = opened;
+    return {
+      message: () => waiting.shift()!.resolve(),
+      ended: (reason) => waiting.forEach(({ reject }) => reject(new Error(reason))),
+    };
+  });
+  const exchangeMs = async (bytes: number): Promise<number> => {
+    const [sentMs, acknowledged] = [performance.now(), Promise.withResolvers<void>()];
+    waiting.push(acknowledged);
+    out.send(new Uint8Array(bytes));
+    await acknowledged.promise;
+    return performance.now() - sentMs;
+  };
+  const pings: number[] = [];
+  while (pings.length < PINGS) pings.push(await exchangeMs(1));
+  const startMs = performance.now();
+  let bytes = 0;
+  const send = async (): Promise<void> => {
+    for (; performance.now() - startMs < SECONDS * 1000; bytes += VALUE_BYTES)
+      await exchangeMs(VALUE_BYTES);
+  };
+  await Promise.all(Array.from({ length: MESSAGES_IN_FLIGHT }, send));
+  const rate = megabytesPerSecond(bytes, startMs);
+  for (const { transport, datagrams } of [sender, receiver]) {
+    datagrams.close();
+    await transport.close();
+  }
+  return { "measured, ms": inMs(median(pings)), "one link, MB/s": rate };
+}
+
+/** QUORUM PUTs of new keys through one of three nodes. */
+async function puts(relay: PeerRelay): Promise<Figures> {
+  const figures: Figures = {};
+  const measure = async ({ urls }: { readonly urls: readonly string[] }): Promise<void> => {
+    const workload = eachKeyOnce("write", Number.MAX_SAFE_INTEGER);
+    const stretch = { warmupSeconds: 1, seconds: SECONDS };
+    const tally = await runLoad({ ...loadOn(urls[0]!), workload }, stretch);
+    figures["PUT of 100 KB, MB/s"] = ((tally.succeeded * VALUE_BYTES) / 1e6 / SECONDS).toFixed(1);
+    figures["failed PUTs"] = String(tally.failed);
+  };
+  await withCluster(3, measure, { argsOf: (index) => relay.argsOf(index) });
+  return figures;
+}
+
+/** A second node joins a node without clients, and becomes a replica of all its keys. */
+async function handover(relay: PeerRelay): Promise<Figures> {
+  const figures: Figures = {};
+  const keyCount = Math.ceil((Number(values["handover-mib"]) * 2 ** 20) / VALUE_BYTES);
+  await withDirectory(async (directory) => {
+    const nodes: NodeProcess[] = [];
+    const start = (index: number): Promise<NodeProcess> => {
+      const own = ["--node-id", `n${index + 1}`, "--seeds", relay.frontOf(0), "--preset", "local"];
+      return NodeProcess.start(join(directory, `n${index + 1}`), {
+        args: [...relay.argsOf(index), ...own, "--joins", "stage"],
+        onSpawn: (node) => nodes.push(node),
+      });
+    };
+    try {
+      const { url } = await start(0);
+      // Few connections, so that the node sheds none of these writes.
+      await runThrough({
+        ...loadOn(url),
+        connections: 2,
+        workload: eachKeyOnce("write", keyCount),
+      });
+      // The new node is not ready before it has joined.
+      const [startMs] = await Promise.all([applyLayout(url), start(1)]);
+      figures["handover, MB/s"] = megabytesPerSecond(keyCount * VALUE_BYTES, startMs);
+    } finally {
+      for (const node of nodes) await node.end("SIGKILL");
+    }
+  });
+  return figures;
+}
+
+/** Waits for the staged join and for its handover; returns when the command that applied it was started. */
+async function applyLayout(url: string): Promise<number> {
+  for (let attempt = 1; ; attempt++) {
+    await Bun.sleep(1000);
+    const startMs = performance.now();
+    const { exitCode, stderr } = await hutch(["layout", "apply", "--yes", "--url", url]);
+    if (exitCode === 0) return startMs;
+    if (attempt === APPLY_ATTEMPTS_MAX) throw new Error(`Cannot measure a handover: ${stderr}`);
+  }
+}
+
+const parts = Object.entries({ link, puts, handover }).filter(
+  ([name]) => name === (values.only ?? name),
+);
+if (parts.length === 0) throw new Error(`Cannot run "${values.only}": want link, puts or handover`);
+const rows: Figures[] = [];
+for (const roundTripMs of values["round-trips"].split(",").map(Number)) {
+  const row: Figures = { "round trip, ms": String(roundTripMs) };
+  for (const [, measure] of parts) {
+    const relay = await PeerRelay.start(3);
+    for (const from of [0, 1, 2])
+      for (const to of [0, 1, 2]) relay.shape(from, to, { delayMs: roundTripMs / 2 });
+    Object.assign(row, await measure(relay).finally(() => relay.stop()));
+  }
+  rows.push(row);
+}
+printTable("Bulk transfer between nodes", rows);
