@@ -44,7 +44,7 @@ test("options go with it: a time to live, a condition, a context that names what
   const { context, etag, expiresAt } = (await tags.getEntry("a")) as any;
   expect(Date.parse(expiresAt)).toBeGreaterThan(Date.now());
   expect(await tags.patch("a", { add: ["new"] }, { ifMatch: etag })).toEqual(["new", "old"]);
-  expect(tags.patch("a", { add: ["x"] }, { ifMatch: etag })).rejects.toMatchObject({
+  await expect(tags.patch("a", { add: ["x"] }, { ifMatch: etag })).rejects.toMatchObject({
     code: "precondition-failed",
   });
   expect(await tags.patch("a", { remove: ["old", "new"] }, { context })).toEqual(["new"]);
@@ -55,8 +55,8 @@ test("a PUT of the same handle replaces the value that the change has shown", as
   await bucket.patch("k", { increment: 1 });
   await bucket.put("k", "whole");
   expect(await bucket.get("k")).toBe("whole");
-  expect(bucket.patch("k", { increment: 1 })).rejects.toMatchObject({ code: "wrong-type" });
-  expect(bucket.patch("k", { increment: 1 })).rejects.not.toBeInstanceOf(SiblingsError);
+  await expect(bucket.patch("k", { increment: 1 })).rejects.toMatchObject({ code: "wrong-type" });
+  await expect(bucket.patch("k", { increment: 1 })).rejects.not.toBeInstanceOf(SiblingsError);
 });
 
 test("a batch takes changes", async () => {

@@ -502,7 +502,7 @@ test("data of a newer format is refused and left as it is", async () => {
     utf8(`${newer}\n${crc32(utf8(newer)).toString(16).padStart(8, "0")}\n`),
   );
   const before = snapshotOf(disk);
-  expect(openStore(worldOn(disk))).rejects.toThrow("newer than this program");
+  await expect(openStore(worldOn(disk))).rejects.toThrow("newer than this program");
   expect(snapshotOf(disk)).toBe(before);
 });
 
@@ -519,7 +519,7 @@ test("a second opening of one data directory is refused and changes nothing", as
 test("data files without IDENTITY are refused", async () => {
   const disk = await diskWithTables(10);
   disk.unlink("IDENTITY");
-  expect(openStore(worldOn(disk))).rejects.toThrow("no IDENTITY");
+  await expect(openStore(worldOn(disk))).rejects.toThrow("no IDENTITY");
 });
 
 test("leftovers are removed at start, quarantined files are not", async () => {

@@ -91,7 +91,7 @@ describe("Admin", () => {
     expect(alone.repair()).toEqual({});
     expect(alone.scrub()).toEqual({ quarantinedTables: 0, lostRanges: 0 });
     expect(alone.suspects()).toEqual([]);
-    expect(alone.acceptSuspect("s1")).rejects.toMatchObject({ code: "key-not-found" });
+    await expect(alone.acceptSuspect("s1")).rejects.toMatchObject({ code: "key-not-found" });
     expect(await alone.layout.show()).toMatchObject({ version: 1, q: 16, n: 1, change: null });
 
     const gate = Promise.withResolvers<void>();

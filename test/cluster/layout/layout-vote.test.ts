@@ -152,8 +152,7 @@ test("the small side of a partition can change nothing, and cannot remove the la
   const layout = layoutOf(2, 2, assembly.state.newest);
   const lost = [2, 3, 4].map(idOf);
   const attempt = assembly.run(assembly.votes[0]!.elect({ layout, lost }));
-  expect(attempt).rejects.toMatchObject({ code: "layout-conflict" });
-  await attempt.catch(() => undefined);
+  await expect(attempt).rejects.toMatchObject({ code: "layout-conflict" });
 });
 
 test("a proposal on another base than the voter's gets no vote", async () => {
@@ -164,7 +163,6 @@ test("a proposal on another base than the voter's gets no vote", async () => {
   Object.assign(elsewhere, { votes: [stranger, ...assembly.votes.slice(1), assembly.votes[0]!] });
   const attempt = elsewhere.run(stranger.elect({ layout, lost: [] }));
   await expect(attempt).rejects.toMatchObject({ code: "layout-conflict" });
-});
 
 test("a member whose promise was lost has no vote before it has asked the others; then it forgets nothing that was chosen", async () => {
   const assembly = new Assembly(5, 4, 0);
@@ -224,7 +222,6 @@ test.each(["is away", "has the new layout", "takes it after it has answered once
     const other = { layout: layoutOf(5, 2, assembly.state.newest), lost: [] };
     const attempt = assembly.run(second!.elect(other));
     await expect(attempt).rejects.toMatchObject({ code: "layout-conflict" });
-  },
 );
 
 test("a node that is leaving has no vote, and is asked whether it has won one", async () => {

@@ -124,7 +124,7 @@ test("a renewal that the disk refuses is tried again", async () => {
     apply: (batch) => (mustFail ? Promise.reject(new Error("full")) : store.apply(batch)),
   };
   const actors = actorsOf(faulty);
-  expect(actors.prepare()).rejects.toThrow("full");
+  await expect(actors.prepare()).rejects.toThrow("full");
   await Promise.resolve();
   await Promise.resolve();
   await Promise.resolve();
