@@ -1,6 +1,6 @@
 /**
- * The program: all its commands, and how it ends. What a command throws becomes lines on standard error and the exit
- * code of `exit-codes.ts`.
+ * The program: all its commands, and how it ends. An error of a command becomes lines on standard
+ * error and the exit code of `exit-codes.ts`.
  */
 import { CommanderError } from "commander";
 import { CHANGE_COMMANDS } from "./commands/change-commands.ts";
@@ -26,7 +26,7 @@ export async function run(args: readonly string[]): Promise<void> {
   // A failed write to standard error cannot be reported anywhere. It must neither stop a node nor change an exit code.
   process.stderr.on("error", () => undefined);
   try {
-    // Without a word: a node, and how to go on.
+    // Without arguments, starts a node and suggests the next steps.
     const words = args.length === 0 ? ["serve", "--welcome"] : args;
     await buildProgram(words[0]).parseAsync([...words], { from: "user" });
   } catch (error) {
@@ -35,7 +35,7 @@ export async function run(args: readonly string[]): Promise<void> {
 }
 
 function exitAfter(thrown: unknown): number {
-  // The help has been printed; its exit code 0 means that somebody asked for it.
+  // The help has been printed; its exit code 0 means that the user asked for it.
   if (thrown instanceof CommanderError) return thrown.exitCode === 0 ? EXIT.ok : EXIT.usage;
   complain(thrown);
   return exitCodeOf(thrown);
@@ -51,7 +51,7 @@ export function buildProgram(typed = ""): HutchCommand {
       "A leaderless, replicated key-value store with a plain REST interface. Without a command it runs one node.",
     )
     .version(versionLine(), "--version", "print the version")
-    // Behind a command it is an option of that command.
+    // After a command it is an option of that command.
     .enablePositionalOptions()
     .addHelpCommand(
       new HutchCommand("help").argument("[command]").description(HELP_ABOUT).helpGroup("Other:"),

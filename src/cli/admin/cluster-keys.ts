@@ -1,10 +1,10 @@
 /**
- * `hutch keys`: the file with the cluster's keys, made and changed. Nodes read it again on SIGHUP.
+ * `hutch keys`: creates and changes the file with the cluster keys. Nodes read it again on SIGHUP.
  *
  *   rotation    install on every node's file, SIGHUP all · use, SIGHUP all · remove, SIGHUP all
  *
- * A key is named by its eight digits, which are no secret; what is secret is in files and on standard input only, never
- * in arguments or output.
+ * A key is named by its eight digits, which are not secret. Secrets appear only in files and on
+ * standard input, never in arguments or output.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
@@ -22,7 +22,7 @@ export interface KeyOptions {
 
 const NEXT = "send SIGHUP to every node whose file has changed, then go on with the next step";
 
-/** A file with one new key; one that is there stays. */
+/** Creates a file with one new key. An existing file is not overwritten. */
 export function newKeys({ file }: KeyOptions): void {
   if (existsSync(file))
     throw new HutchError("bad-config", `Cannot make "${file}": it is there already; want install`);
@@ -38,7 +38,10 @@ export function listKeys({ file, json = false }: KeyOptions): void {
   for (const [index, name] of names.entries()) print(`${name}  ${index === 0 ? "seals" : "opens"}`);
 }
 
-/** Adds a new key, or those of another file (`-`: of standard input), which open from then on. */
+/**
+ * Adds a new key, or the keys of another file (`-` is standard input). They are then accepted for
+ * decryption.
+ */
 export function installKey(from: string | undefined, { file }: KeyOptions): void {
   const secrets = readKeyFile(file);
   const known = new Set(secrets.map(nameOf));
@@ -55,7 +58,7 @@ export function installKey(from: string | undefined, { file }: KeyOptions): void
   note(NEXT);
 }
 
-/** Makes a key that is installed on all nodes the one that seals. */
+/** Makes a key that is installed on all nodes the encryption key. */
 export function useKey(name: string, { file }: KeyOptions): void {
   const secrets = readKeyFile(file);
   const chosen = find(secrets, name, file);
@@ -64,7 +67,7 @@ export function useKey(name: string, { file }: KeyOptions): void {
   note(NEXT);
 }
 
-/** Takes out a key that no node seals with any more. */
+/** Removes a key that no node encrypts with any more. */
 export function removeKey(name: string, { file }: KeyOptions): void {
   const secrets = readKeyFile(file);
   const chosen = find(secrets, name, file);

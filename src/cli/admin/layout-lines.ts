@@ -1,4 +1,7 @@
-/** The layout as text: what each node carries, what is staged, what that would move, how far a change is. */
+/**
+ * The layout as text: each node's share, the staged changes, the data they would move, and the
+ * progress of a change.
+ */
 
 import type {
   ChangeSummary,
@@ -23,10 +26,10 @@ import { nodeStyle, styled, visible } from "../console/terminal.ts";
 import { zoneText } from "./nodes.ts";
 
 const BAR_PLACES = 20;
-/** Of a longer list people look at the JSON. */
+/** A longer list is available in the JSON output. */
 const PARTITIONS_SHOWN_MAX = 10;
 
-/** @param width places of the terminal */
+/** @param width terminal columns */
 export function layoutLines(layout: LayoutSummary, width: number): readonly string[] {
   const { version, q, n, spread, change, staged, conflicts, preview } = layout;
   const lines = [
@@ -41,7 +44,7 @@ export function layoutLines(layout: LayoutSummary, width: number): readonly stri
   return [...lines, "", ...loadLines(layout, width)];
 }
 
-/** The first line behind the label, the others below it. */
+/** Puts the first line after the label, and the others below it. */
 function labelled(label: string, lines: readonly string[]): string[] {
   return lines.map((line, at) => `${(at === 0 ? label : "").padEnd(10)}${line}`);
 }
@@ -62,7 +65,7 @@ function spreadText({ widest, least, below }: SpreadSummary): string {
   );
 }
 
-/** How far the copies lie apart says little of what is left when a whole data centre is not there. */
+/** The spread of the replicas says little about how many survive the loss of a whole data centre. */
 function lossText({ dc, copies, quorums }: DcLoss): string {
   const share = quorums === 1 ? "every partition" : `${Math.floor(quorums * 100)} % of them`;
   const left = `at least ${counted(copies, "copy", "copies")} of each partition`;
@@ -70,7 +73,7 @@ function lossText({ dc, copies, quorums }: DcLoss): string {
   return quorums === 1 ? text : styled("yellow", text);
 }
 
-/** The fields are in the server's contract. */
+/** The OpenAPI document defines the fields. */
 function conflictText(conflict: Readonly<Record<string, unknown>>): string {
   const { version, contents } = conflict as { version: number; contents: readonly unknown[] };
   return styled("red", `version ${version} was made ${contents.length} times, differently`);
@@ -128,7 +131,7 @@ function nodeCell({ id }: { readonly id: string }, index: number): Cell {
 
 type NodeLoad = PreviewSummary["nodes"][number];
 
-/** What applying would move, node by node. */
+/** The data that applying the staged changes would move, node by node. */
 function previewLines(layout: LayoutSummary, width: number): string[] {
   const preview = layout.preview!; // the caller has looked
   const places = placesOf(layout);
@@ -156,7 +159,7 @@ function previewLines(layout: LayoutSummary, width: number): string[] {
   return [...tableLines(columns, preview.nodes, width), "", ...summaryLines(preview)];
 }
 
-/** Where each node is, and its weight, as they would be then. */
+/** The zone and weight of each node after the staged changes. */
 function placesOf({ nodes, staged }: LayoutSummary) {
   const places = new Map<string, Pick<StagedChange, "zone" | "weight">>();
   for (const { id, ...changed } of [...nodes, ...staged])

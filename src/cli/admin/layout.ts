@@ -1,8 +1,9 @@
 /**
- * `hutch layout`, `leave`, `remove`, `replace`: changes of the ring. Each shows what would move before it asks, and
- * follows the change to its end.
+ * `hutch layout`, `leave`, `remove`, `replace`: layout changes. Each previews the data movement,
+ * asks for confirmation, and follows the change to its end.
  *
- * A node that goes cannot be asked how far it is: the change is handed to another one where there is one.
+ * A departing node cannot report its progress, so the change is submitted to another node if there
+ * is one.
  */
 
 import { HutchError } from "../../base/errors.ts";
@@ -23,10 +24,10 @@ import { printAnswer } from "../console/screen.ts";
 import { note } from "../console/terminal.ts";
 import { showView } from "../console/view.ts";
 
-/** As for the knob of a node. */
+/** The same limit as for the node's setting. */
 const WEIGHT_MAX = 1000;
 
-/** What `stage` takes for one node. */
+/** The options of `stage` that apply to one node. */
 const STAGE_ONE = ["node", "weight", "dc", "rack", "host", "action", "with"] as const;
 
 const LAYOUT = "/v1/cluster/layout";
@@ -46,7 +47,7 @@ export async function stageLayout(options: Options): Promise<void> {
   note("`hutch layout apply` makes it so, `hutch layout revert` drops it");
 }
 
-/** What another weight than they have would be right for, all together: a weight says nothing alone. */
+/** Returns the recommended weight changes for all nodes together, because weights are relative. */
 async function weighAll(client: Client, options: Options): Promise<readonly ChangeRequest[]> {
   if (STAGE_ONE.some((name) => options[name] !== undefined))
     throw new HutchError("usage", "Cannot stage --weights together with a change of one node");
@@ -64,7 +65,7 @@ async function weighAll(client: Client, options: Options): Promise<readonly Chan
   return changedWeights(nodes, wanted);
 }
 
-/** None where all weigh as many times as much: then nothing would move. */
+/** Returns no changes if all weights scale by the same factor, because no data would move. */
 export function changedWeights(
   nodes: readonly Pick<LayoutNode, "id" | "weight">[],
   wanted: ReadonlyMap<string, number>,
@@ -152,7 +153,7 @@ async function changeNode(change: NodeChange, question: string, options: Options
   await follow(client, await client.post(path, body), options);
 }
 
-/** A client of another node than the one that goes, where another one is up and can be reached. */
+/** Returns a client for a node other than the departing one, if one is up and reachable. */
 async function clientBeside(name: string, options: Options): Promise<Client> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const asked = await client.nodeName();
@@ -163,14 +164,15 @@ async function clientBeside(name: string, options: Options): Promise<Client> {
   );
   if (beside === undefined) return client;
   const other = connectBeside(options, beside.address, ANSWER_TIMEOUT_MS);
-  // One address may stand for all of them, and lead to none by itself: then any of them is asked the next time.
+  // All nodes may be behind one address and not reachable directly. Then any node serves the next
+  // request.
   return other.nodeName().then(
     () => other,
     () => client,
   );
 }
 
-/** Shows what would move, refuses what the node would refuse, and asks. */
+/** Previews the data movement, rejects a change that the node would reject, and asks for confirmation. */
 async function isAgreed(layout: LayoutSummary, question: string, options: Options) {
   if (options["json"] !== true) printAnswer(layout, options, layoutLines);
   const [objection] = layout.preview?.objections ?? [];

@@ -1,10 +1,10 @@
 /**
- * `hutch snapshot take|ls|rm`: snapshots that the nodes keep in their own data directories, of all nodes of a cluster
- * under one name.
+ * `hutch snapshot take|ls|rm`: snapshots that the nodes keep in their own data directories, of all
+ * nodes of a cluster under one name.
  *
- * All nodes begin within one round trip. A node that does not answer would be missing in what comes of them, so it ends
- * the command before anything is taken; `--node` names those that are meant. Nothing is called of all nodes that one of
- * the cluster lacks, or may lack.
+ * All nodes begin within one round trip. An unresponsive node would be missing from the result, so
+ * the command fails before it takes any snapshot; `--node` selects nodes explicitly. A snapshot is
+ * never reported as covering all nodes if a member lacks it or may lack it.
  */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -21,7 +21,7 @@ import { asCalled, note, print } from "../console/terminal.ts";
 import type { Options } from "../console/option-values.ts";
 
 const POLL_INTERVAL_MS = 100;
-/** Nodes with much in memory write it first. */
+/** A node first flushes its in-memory data, which can take a while. */
 const MOMENT_MS_MAX = 60_000;
 
 export interface Place {
@@ -29,10 +29,10 @@ export interface Place {
   readonly client: Client;
 }
 
-/** The nodes that are meant. */
-interface Meant {
+/** The selected nodes. */
+interface SelectedNodes {
   readonly places: readonly Place[];
-  /** Those that do not answer. */
+  /** The nodes that do not respond. */
   readonly silent: readonly string[];
   /** The names of all nodes of the cluster. */
   readonly members: readonly string[];
@@ -75,7 +75,7 @@ export async function takeOne(client: Client, name: string): Promise<void> {
   }
 }
 
-/** What some have taken would keep its name from the snapshot of all, once they are there again. */
+/** A partial snapshot would occupy the name, and block a complete one when the other nodes return. */
 export function refuseSilent(silent: readonly string[], places: readonly Place[]): void {
   if (silent.length === 0) return;
   const names = silent.join(", ");
@@ -87,7 +87,7 @@ export function refuseSilent(silent: readonly string[], places: readonly Place[]
   throw new HutchError("unavailable", `Cannot take the snapshot: ${why}${way}`);
 }
 
-/** Before anything is taken: the others would add what they have now to what those had then. */
+/** Runs before any snapshot is taken. Otherwise one name would mix new snapshots with older ones. */
 async function refuseKnown(name: string, places: readonly Place[]): Promise<void> {
   const known = await findAll(places, name);
   if (known.length === 0) return;
@@ -133,7 +133,7 @@ export async function removeFrom(holders: readonly Place[], name: string): Promi
   refuse(failed, `Cannot remove snapshot "${name}"`);
 }
 
-export async function nodesMeant(options: Options): Promise<Meant> {
+export async function nodesMeant(options: Options): Promise<SelectedNodes> {
   const { nodes } = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster/nodes");
   const named = namesIn(options["node"]);
   const unknown = named.filter((name) => !nodes.some(({ id }) => id === name));
@@ -151,7 +151,7 @@ export async function nodesMeant(options: Options): Promise<Meant> {
   return { places, silent, members: members.map(({ id }) => id) };
 }
 
-/** `undefined` where it does not answer: a node that stands still counts as there for some seconds. */
+/** Returns `undefined` if the node does not respond. A paused node still counts as up for some seconds. */
 async function placeOf(node: NodeSummary, options: Options): Promise<Place | undefined> {
   const { id, state, address } = node;
   if (state === "down" || state === "left" || address === "") return undefined;
@@ -177,7 +177,7 @@ export async function findAll(places: readonly Place[], name?: string): Promise<
   return found.flat().filter((one) => name === undefined || one.name === name);
 }
 
-/** Does `work` at all nodes at once; what went wrong, with the node's name. */
+/** Runs `work` on all nodes concurrently. Returns the failures, with the names of their nodes. */
 export async function onEach(
   places: readonly Place[],
   work: (place: Place) => Promise<unknown>,
@@ -188,7 +188,7 @@ export async function onEach(
   );
 }
 
-/** One reason of many nodes is told once. */
+/** A reason that several nodes share is reported once. */
 export function refuse(failed: readonly { node: string; error: unknown }[], what: string): void {
   if (failed.length === 0) return;
   const code = failed.map(({ error }) => error).find((error) => error instanceof HutchError)?.code;
@@ -198,7 +198,7 @@ export function refuse(failed: readonly { node: string; error: unknown }[], what
   throw new HutchError(code ?? "unavailable", message);
 }
 
-/** One snapshot of as many nodes as have it. */
+/** One snapshot name, with the nodes that have it. */
 interface Kept {
   readonly name: string;
   readonly of: readonly Found[];
@@ -241,12 +241,12 @@ function snapshotLines(
   return tableLines(columns, sorted, width);
 }
 
-/** From the first node to the last; "" where one does not know. */
+/** The times from the first node to the last; "" if a node does not know its time. */
 function timesOf({ of }: Kept): readonly string[] {
   return of.map(({ created }) => created ?? "").sort();
 }
 
-/** With the last one's time where that was not at the same moment: what was deleted between them may be in it. */
+/** Includes the last node's time if it differs, because the snapshot may contain keys deleted in between. */
 function takenText(kept: Kept): string {
   const times = timesOf(kept);
   const [first, last] = [times[0]!, times.at(-1)!];

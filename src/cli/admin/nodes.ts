@@ -1,6 +1,6 @@
 /**
- * `hutch status`, `nodes` and `hints`: the cluster at a glance, all that is known of each node, and what is held for
- * those that were away.
+ * `hutch status`, `nodes` and `hints`: the cluster at a glance, the details of each node, and the
+ * hints held for nodes that were down.
  */
 
 import type { Client } from "../../client/client.ts";
@@ -59,19 +59,19 @@ export function stateCell({ state, slow }: Pick<NodeSummary, "state" | "slow">):
   return { text: state, style: STATE_STYLES[state] };
 }
 
-/** "" for a node of which nobody knows where it is. */
+/** Returns "" if the node's zone is unknown. */
 export function zoneText(zone?: Zone): string {
   return zone === undefined ? "" : `${zone.dc}/${zone.rack}/${zone.host}`;
 }
 
-/** Writes that wait for the node, in yellow where there are some. */
+/** The number of hints for the node, in yellow if there are any. */
 export function hintsCell({ hintsFor }: NodeSummary): Cell {
   return hintsFor === 0 ? "0" : { text: countText(hintsFor), style: "yellow" };
 }
 
 interface StatusAnswer extends NodesAnswer {
   readonly cluster: ClusterSummary;
-  /** The node that says so. */
+  /** The reporting node. */
   readonly node: string;
 }
 

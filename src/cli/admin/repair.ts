@@ -1,7 +1,8 @@
 /**
- * `hutch repair` and `maintain`: long work of one node, started and followed to its end. To repair is to compare its
- * copies with those of the other owners; `--all`: one node after the other; `--show`, `--watch`: what has been compared
- * so far. It is the node that `--node` names, or the one that answers first: the next answer may come from another.
+ * `hutch repair` and `maintain`: start a long job on one node and follow it to its end. A repair
+ * runs anti-entropy against the other replicas; `--all` repairs one node after the other; `--show`
+ * and `--watch` report the progress. The job runs on the node that `--node` names, or else on the
+ * first node that responds, because later requests may reach another node.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
@@ -16,7 +17,7 @@ import { VIEW_TIMEOUT_MS, showView } from "../console/view.ts";
 import { confirm } from "../console/confirm.ts";
 import type { Options } from "../console/option-values.ts";
 
-/** With `--data-dir`, the directory of a node that does not run. */
+/** With `--data-dir`, repairs the directory of a stopped node. */
 export async function repair(options: Options): Promise<void> {
   if (options["dataDir"] !== undefined)
     return (await import("../inspect/repair-directory.ts")).repairDirectory(options);

@@ -1,4 +1,4 @@
-/** `hutch ring`: how the partitions are shared out, or where one key lives. */
+/** `hutch ring`: the distribution of the partitions, or the replicas of one key. */
 
 import type { Client } from "../../client/client.ts";
 import type { KeyRoute, NodeSummary, RingSummary } from "../../quorum/administration.ts";
@@ -48,7 +48,7 @@ export function ringLines({ ring, nodes }: RingAnswer, width: number): readonly 
   const byName = new Map(nodes.map((node) => [node.id, node]));
   const copies = partitions.flatMap(({ owners }) => owners);
   const firsts = partitions.map(({ owners }) => owners[0] ?? "");
-  // Nodes that own nothing have their line, too, unless they are gone.
+  // Nodes without partitions get a line too, unless they have left.
   const names = nodes.filter(({ state }) => state !== "left").map(({ id }) => id);
   const columns: readonly Column<string>[] = [
     { title: "node", widthMin: 8, cell: (name, at) => ({ text: name, style: nodeStyle(at) }) },
@@ -76,7 +76,7 @@ function countOf(words: readonly string[], word: string): number {
   return words.filter((each) => each === word).length;
 }
 
-/** A rack is one only inside its data centre, a host only inside its rack. */
+/** A rack name is unique only within its data centre, and a host name only within its rack. */
 const LEVELS: readonly (readonly [string, string, (zone: NodeSummary["zone"]) => string])[] = [
   ["data centre", "data centres", ({ dc }) => dc],
   ["rack", "racks", ({ dc, rack }) => `${dc}/${rack}`],
@@ -100,10 +100,13 @@ function spreadText({ partitions }: RingSummary, byName: ReadonlyMap<string, Nod
 const NOWHERE = { dc: "", rack: "", host: "" };
 
 const MAP_PLACES = 64;
-/** A larger ring is no picture any more. */
+/** A larger ring is too big to draw. */
 const MAP_PARTITIONS_MAX = 1024;
 
-/** The ring laid out in lines: one block per partition, in the colour of its first owner; nothing without colours. */
+/**
+ * The ring laid out in lines: one block per partition, in the colour of its first replica. Empty
+ * without colours.
+ */
 function mapLines(firsts: readonly string[], names: readonly string[]): string[] {
   if (!isColourful() || firsts.length > MAP_PARTITIONS_MAX) return [];
   const blocks = firsts.map((name) => styled(nodeStyle(Math.max(0, names.indexOf(name))), "■"));

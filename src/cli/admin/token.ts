@@ -1,6 +1,6 @@
 /**
- * `hutch token`: makes, shows and withdraws the tokens of a file that nodes read (`auth-tokens`). The token itself is
- * shown once and kept nowhere.
+ * `hutch token`: creates, lists and revokes the tokens of a file that nodes read (`auth-tokens`).
+ * The token itself is shown once and never stored.
  */
 import { createHash } from "node:crypto";
 import { existsSync, realpathSync, statSync } from "node:fs";
@@ -27,7 +27,7 @@ import { note, print } from "../console/terminal.ts";
 import { type Options, optionValue, wholeNumber } from "../console/option-values.ts";
 
 const TOKEN_BYTES = 32;
-/** So that scanners of secrets can tell what they have found. */
+/** The prefix lets secret scanners recognise a token. */
 const TOKEN_PREFIX = "hutch_";
 
 export function newToken(): { readonly token: string; readonly sha256: string } {
@@ -43,7 +43,7 @@ export function createToken(options: Options): void {
   const entries = existsSync(path) ? readTokenEntries(path) : [];
   const entry = entryFrom(options, sha256);
   const text = showTokenFile([...entries, entry]);
-  // Checked as a node would, before anything is written.
+  // Validates the file as a node would, before anything is written.
   parseTokenFile(text);
   writeSecretFile(path, text);
   hand(options, entry.id, token);
@@ -62,7 +62,7 @@ function refuseOneFileForBoth(path: string, { out }: Options): void {
   );
 }
 
-/** A token is kept nowhere but where it was handed to. @throws HutchError `bad-config` */
+/** The token's output is its only copy. @throws HutchError `bad-config` */
 function refuseLoss({ out }: Options): void {
   if (typeof out !== "string" || (statSync(out, { throwIfNoEntry: false })?.size ?? 0) === 0)
     return;
@@ -73,7 +73,7 @@ function refuseLoss({ out }: Options): void {
   );
 }
 
-/** One text for all spellings of a path, and for links to it. */
+/** Returns the same string for all spellings of a path, and for links to it. */
 function placeOf(path: string): string {
   const full = resolve(path);
   if (existsSync(full)) return realpathSync(full);

@@ -1,4 +1,4 @@
-/** What `hutch top` shows: the cluster in one line, a row for each node, and the keys that are asked for most. */
+/** The output of `hutch top`: a summary of the cluster, a row for each node, and the hot keys. */
 
 import { percentText } from "../../base/percent-text.ts";
 import type { NodeSummary } from "../../quorum/administration.ts";
@@ -8,11 +8,11 @@ import { bar, type Cell, type Column, countText, sizeText, tableLines } from "..
 import { styled, visible } from "../console/terminal.ts";
 
 const HOT_KEYS_MAX = 8;
-/** Of a sample: a key that was seen less often may have been there by chance. */
+/** Keys are sampled, so a key that was seen less often may have appeared by chance. */
 const HOT_COUNT_MIN = 2;
 const BAR_PLACES = 12;
 
-/** A node and what it tells, if it does; or all that tell. */
+/** A node with its sample, if it sent one; or the total of all reporting nodes. */
 interface TopRow {
   readonly node?: NodeSummary;
   readonly samples: readonly LiveSample[];
@@ -32,7 +32,7 @@ const COLUMNS: readonly Column<TopRow>[] = [
   { title: "hints for it", align: "right", cell: ({ node }) => (node ? hintsCell(node) : "") },
 ];
 
-/** @param samples one of each node that tells, at least one */
+/** @param samples one for each reporting node, and at least one */
 export function topLines(samples: readonly LiveSample[], width: number): string[] {
   const newest = samples.reduce((a, b) => (b.atMs > a.atMs ? b : a));
   const rows = newest.nodes.map((node): TopRow => {
@@ -68,7 +68,7 @@ function usedBytes({ disk }: LiveSample): number {
   return disk.usedBytes;
 }
 
-/** Quantiles of several nodes have no sum. */
+/** Quantiles of several nodes cannot be added. */
 function msText(
   { node, samples }: TopRow,
   kind: "read" | "write",
@@ -134,7 +134,7 @@ function writesText({ count, writes }: HotKey): string {
   return `${Math.round((writes / count) * 100)} %`;
 }
 
-/** The same key may be asked for at several nodes. */
+/** The same key may be hot on several nodes. */
 export function hottest(samples: readonly LiveSample[]): HotKey[] {
   const byKey = new Map<string, HotKey>();
   for (const { hotKeys } of samples)

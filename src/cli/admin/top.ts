@@ -1,7 +1,7 @@
 /**
- * `hutch top`: what all nodes do, once a second. Each node tells its own figures in a stream of events
- * (`/v1/admin/live`); a stream that ends is opened again, and a node that says nothing is shown as what the others say
- * of it.
+ * `hutch top`: the activity of all nodes, once a second. Each node reports its own metrics in an
+ * event stream (`/v1/admin/live`). A stream that ends is reopened, and a silent node is shown with
+ * the state that the others report for it.
  */
 
 import { messageOf } from "../../base/errors.ts";
@@ -20,9 +20,9 @@ import type { Options } from "../console/option-values.ts";
 
 const ANSWER_TIMEOUT_MS = 5000;
 const REOPEN_MS = 1000;
-/** For a node to answer at its own address, before others are asked for it. */
+/** The time for a node to respond at its own address, before the request goes through other nodes. */
 const OWN_MS_MAX = 1000;
-/** A sample that is older says nothing of now. */
+/** An older sample is stale. */
 const FRESH_MS = 4000;
 /** The first sample of a stream may cover no time yet. */
 const ONCE_SAMPLES = 2;
@@ -55,15 +55,15 @@ function picture(heard: ReadonlyMap<string, Heard>, isJson: boolean): readonly s
   return [];
 }
 
-/** Asks one node who the others are; throws where none answers. */
+/** Asks one node for the member list. Throws if no node responds. */
 async function listenToAll(options: Options, heard: Map<string, Heard>): Promise<void> {
   const { nodes } = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster/nodes");
   for (const node of nodes) void listen(node, options, heard);
 }
 
 /**
- * At its own address, so that no node is silent because another one is. Where that leads nowhere, as behind a load
- * balancer, any node passes it on.
+ * Uses the node's own address, so that the failure of one node does not hide another. If that
+ * address is unreachable, as behind a load balancer, any node forwards the request.
  */
 export async function clientOf(
   { id, address }: Pick<NodeSummary, "id" | "address">,
@@ -81,8 +81,8 @@ async function listen(
   heard: Map<string, Heard>,
 ): Promise<never> {
   const { id } = node;
-  // Its silence is no news: the others say so in the picture.
-  const isAway = node.state === "down";
+  // The silence of a down node needs no message, because the display already shows its state.
+  const isDown = node.state === "down";
   let count = 0;
   let told = "";
   for (;;) {
@@ -93,7 +93,7 @@ async function listen(
         heard.set(id, { sample, heardMs: performance.now(), count: ++count });
     } catch (error) {
       const reason = visible(messageOf(error));
-      if (process.stdout.isTTY !== true && !isAway && reason !== told) note(`hutch: ${reason}`);
+      if (process.stdout.isTTY !== true && !isDown && reason !== told) note(`hutch: ${reason}`);
       told = reason;
     }
     await Bun.sleep(REOPEN_MS);
@@ -105,7 +105,7 @@ export async function* samplesIn(stream: AsyncIterable<Uint8Array>): AsyncGenera
   const parser = new EventParser();
   for await (const chunk of stream)
     for (const { event, data } of parser.push(decoder.decode(chunk, { stream: true })))
-      // Our own server made it.
+      // The event comes from our own server.
       if (event === "sample") yield JSON.parse(data) as LiveSample;
 }
 

@@ -9,7 +9,7 @@ import { canResume, checkpointIn } from "./save-progress.ts";
 
 const DATED = /^\d{4}-\d\d-\d\dt\d\d-\d\d-\d\d(?:-\d{3})?z$/;
 
-/** `2026-12-25t02-00-00-123z`; later names sort behind earlier ones. */
+/** `2026-12-25t02-00-00-123z`; later names sort after earlier ones. */
 function datedName(date: Date): string {
   return date.toISOString().toLowerCase().replaceAll(/[:.]/g, "-");
 }
@@ -48,7 +48,7 @@ export async function findBackup(place: Place): Promise<Backup | undefined> {
   return undefined;
 }
 
-/** The schedule may have saved the nearly empty successor of a lost cluster, before anybody has restored it. */
+/** The schedule may have saved the nearly empty successor of a lost cluster, before it was restored. */
 async function expectNoSuccessor(
   place: Place,
   newest: Backup,
@@ -97,7 +97,7 @@ export async function removeOldBackups(
       note(`keeping ${name}: ${visible(backup)}`);
       continue;
     }
-    // A folder with neither file is what an interrupted removal has left.
+    // A folder with neither file is left over from an interrupted removal.
     const owner = backup?.manifest ?? (await checkpointIn(folder)) ?? { clusterId };
     if (owner.clusterId !== clusterId)
       note(`keeping ${name}, which is a backup of another cluster`);

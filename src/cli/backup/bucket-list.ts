@@ -20,16 +20,17 @@ const LIST_TIMEOUT_MS = 70_000;
 export type NamedBucket = BucketProperties & { readonly name: string };
 
 /**
- * Returns every bucket that holds a key or has properties, sorted by name. Paused and syncing nodes are waited for, for
- * about a minute.
+ * Returns every bucket that holds a key or has properties, sorted by name. Paused and syncing nodes
+ * are waited for, for about a minute.
  *
- * @throws HutchError `unavailable` if too few nodes answer, `data-corrupt` if damage may hide a bucket
+ * @throws HutchError `unavailable` if too few nodes respond, `data-corrupt` if damage may hide a
+ * bucket
  */
 export async function allBuckets(options: Options): Promise<readonly NamedBucket[]> {
   try {
     return await withRetries(() => listOnce(options), "asking again");
   } catch (thrown) {
-    // A node keeps the details of damage for its log, so its answer has no advice.
+    // A node keeps the details of damage for its log, so its response has no advice.
     if (!(thrown instanceof RequestError) || thrown.code !== "data-corrupt") throw thrown;
     throw new HutchError(
       "data-corrupt",

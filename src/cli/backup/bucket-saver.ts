@@ -60,7 +60,7 @@ export class BucketSaver implements AsyncDisposable {
     return new BucketSaver(client, place, bucket, file);
   }
 
-  /** Rejects with `data-corrupt` or `no-such-snapshot` where the files are not what the checkpoint says. */
+  /** Rejects with `data-corrupt` or `no-such-snapshot` if the files do not match the checkpoint. */
   static async resume(client: Client, place: Place, from: BucketCheckpoint): Promise<BucketSaver> {
     const { bucket, file, largeIndex, ...counts } = from.contents;
     const saver = new BucketSaver(client, place, bucket, await SavedFileWriter.resume(place, file));

@@ -64,7 +64,7 @@ export async function* firstFormatLargeKeys(
   }
 }
 
-/** `undefined` for a text that no finished backup has. */
+/** Returns `undefined` for text that cannot come from a finished backup. */
 export function parseFirstFormatKey(text: string): FirstFormatKey | undefined {
   const json: Record<string, unknown> = Object(attempt(SyntaxError, () => JSON.parse(text)));
   const key = keyIn(json);

@@ -40,7 +40,7 @@ export class KeySender {
     this.#request = request;
   }
 
-  /** Lines that failed for a passing reason are retried alone, so each key is counted once. */
+  /** Lines that failed for a transient reason are retried alone, so each key is counted once. */
   async lines(lines: readonly Uint8Array[], isDryRun = this.#request.isDryRun): Promise<Sent> {
     const counts = noCounts();
     const failures: Sent["failures"][number][] = [];
@@ -107,7 +107,7 @@ export class KeySender {
       headers: { "Content-Type": "application/octet-stream" },
       body,
     };
-    // The node's contract has these members.
+    // The OpenAPI document guarantees these members.
     return (await this.#client
       .exchange(request, readJson)
       .catch(explainOlderNode)) as RestoreAnswer;

@@ -1,9 +1,10 @@
 /**
  * The buckets of a cluster with nodes of an older version, put together from the list of each node.
  *
- * A node lists the buckets that have properties and those that it has stored a key of. The union of these lists is
- * complete if a majority of the owners of every partition has answered, no list has reached its limit, and no node
- * has lost its bucket table. An older node does not report damage, so the last condition is checked by its symptoms.
+ * A node lists the buckets that have properties and those that it has stored a key of. The union of
+ * these lists is complete if a majority of the replicas of every partition has responded, no list
+ * has reached its limit, and no node has lost its bucket table. An older node does not report
+ * damage, so the last condition is checked by its symptoms.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
@@ -34,7 +35,7 @@ export async function unionOfNodeLists(options: Options): Promise<readonly Liste
   return [...byName.values()];
 }
 
-/** Returns `undefined` for a node that does not serve or does not answer. */
+/** Returns `undefined` for a node that does not serve or does not respond. */
 async function listOf(
   { id, state, keys }: NodeSummary,
   options: Options,
@@ -62,16 +63,16 @@ function incomplete(reason: string): HutchError {
   );
 }
 
-/** Throws `unavailable` unless every partition has a majority of its owners outside `silent`. */
+/** Throws `unavailable` unless every partition has a majority of its replicas outside `silent`. */
 async function expectQuorums(client: Client, silent: readonly NodeSummary[]): Promise<void> {
   const { change, n, nodes } = await ask(client, "/v1/cluster/layout");
   const { partitions } = await ask(client, "/v1/cluster/ring");
   const names = new Set(silent.map(({ id }) => id));
-  // A bucket with another number of copies has properties, which every node knows.
+  // A bucket with another replication factor has properties, which every node knows.
   const copies = Math.min(DEFAULT_BUCKET_PROPERTIES.n, nodes.length);
   const hasQuorum = (owners: readonly string[]): boolean =>
     owners.slice(0, copies).filter((owner) => !names.has(owner)).length > copies / 2;
-  // During a layout change the ring names future owners, which may not hold the keys yet.
+  // During a layout change the ring names future replicas, which may not hold the keys yet.
   const isCovered =
     change === null &&
     ((n < copies && names.size < copies / 2) ||

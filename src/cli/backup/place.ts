@@ -52,7 +52,7 @@ export interface FileSink {
   write(bytes: Uint8Array): Promise<void>;
   /** Makes everything that was written durable. */
   sync(): Promise<Extent>;
-  /** Releases the sink, and drops what was not synced. Never rejects. */
+  /** Releases the sink, and drops unsynced data. Never rejects. */
   close(): Promise<void>;
 }
 

@@ -50,7 +50,10 @@ export class BucketRestore {
   readonly #sending: Sending[] = [];
   readonly #progress = new Progress();
 
-  /** @param subject all that the position depends on; `undefined` for a run that always starts at the first key */
+  /**
+   * @param subject everything that the position depends on; `undefined` for a run that always
+   * starts at the first key
+   */
   constructor(sender: KeySender, keys: SavedKeys, subject: Subject | string | undefined) {
     this.#sender = sender;
     this.#keys = keys;

@@ -1,4 +1,4 @@
-/** What a restore has done or would do, in words. */
+/** Describes the result of a restore or of its dry run. */
 
 import type { RestoreCounts, RestoreOutcome } from "../../quorum/restore.ts";
 import { countText, counted } from "../console/table.ts";

@@ -26,7 +26,7 @@ import { adviceOn, countsText, writtenCount } from "./restore-report.ts";
 import { SavedKeys } from "./saved-keys.ts";
 import { verifyBuckets } from "./verify.ts";
 
-/** Of the buckets that a message lists. */
+/** The maximum number of buckets that a message lists. */
 const NAMES_SHOWN_MAX = 20;
 
 interface Result {
@@ -79,7 +79,7 @@ function namesIn({ bucket }: Options): readonly string[] {
 }
 
 class Restore {
-  /** Those that the options select. */
+  /** The buckets that the options select. */
   readonly buckets: readonly NamedBucket[];
   readonly #backup: Backup;
   readonly #mode: RestoreMode;
@@ -149,7 +149,7 @@ class Restore {
   }
 }
 
-/** One bucket with such an error keeps no other from being restored. */
+/** Such an error in one bucket does not stop the restore of the others. */
 const REFUSALS: readonly string[] = ["bucket-not-empty", "bad-property", "too-many-buckets"];
 
 function selected({ place, manifest }: Backup, names: readonly string[]): readonly NamedBucket[] {

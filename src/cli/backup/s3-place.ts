@@ -12,7 +12,7 @@ import type { Extent, FileSink, Listed, Place } from "./place.ts";
 /** The pauses between the attempts of one request add up to six seconds; the last failure is reported. */
 const ATTEMPTS_MAX = 6;
 const PAUSE_MS_MIN = 200;
-/** A request that takes longer counts as failed. A part of 8 MiB needs a line of 1 Mbit/s for that. */
+/** A request that takes longer counts as failed. A part of 8 MiB needs a link of 1 Mbit/s for that. */
 const REQUEST_MS_MAX = 70_000;
 const REMOVALS_AT_ONCE = 16;
 
@@ -179,7 +179,8 @@ async function withinTime<Result>(response: Promise<Result>): Promise<Result> {
 /** Only `unavailable` is worth a retry. */
 function explained(thrown: unknown): { readonly code: ErrorCode; readonly reason: string } {
   const name = serviceCodeOf(thrown);
-  // The runtime has one text for all failures of the connection, and passes some documents on unparsed.
+  // The runtime has one message for all failures of the connection, and passes some documents on
+  // unparsed.
   const text = messageOf(thrown).replace(/^(an unexpected error has occurred|<.*)$/s, "");
   const said = [name, text.replace(/\.$/, "")].filter((part) => part !== "").join(": ");
   if (DENIED.test(name))

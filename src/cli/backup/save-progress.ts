@@ -15,7 +15,7 @@ const PROGRESS = "snapshot.hutch-progress";
 const CHECKPOINT_EVERY_MS = 5000;
 /** An older backup starts anew: a nightly run must not pass off the buckets of last night as its own. */
 const RESUMED_AGE_MS_MAX = 20 * 3_600_000;
-/** What an unfinished backup leaves that a new one would not overwrite. */
+/** The files of an unfinished backup that a new one would not overwrite. */
 const LEFT_OVER = /\.ndjson(?:\.\d{6}\.gz|\.hutch-part(?:\.json)?)?$|\.large$/;
 
 export interface Checkpoint {

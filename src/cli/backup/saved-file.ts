@@ -31,7 +31,10 @@ export class SavedFileWriter implements AsyncDisposable {
     return new SavedFileWriter(name, await place.create(name), new Bun.CryptoHasher("sha256"));
   }
 
-  /** Continues behind what an earlier `sync` returned. Reads that content again, and rejects as `readSavedFile`. */
+  /**
+   * Continues after the content that an earlier `sync` described. Reads that content again, and
+   * rejects as `readSavedFile`.
+   */
   static async resume(place: Place, kept: SavedFile): Promise<SavedFileWriter> {
     const hasher = new Bun.CryptoHasher("sha256");
     const writer = new SavedFileWriter(kept.name, await place.create(kept.name, kept), hasher);

@@ -1,7 +1,7 @@
 /**
- * A process that puts its share of the load of `hutch bench` on the cluster: the one that draws the picture must not
- * make the load late. It does what it is told over its channel (its share, then phases), and tells what it counts
- * twice a second. It ends when the process that started it does.
+ * A child process that generates its share of the load of `hutch bench`, so that drawing the
+ * display cannot delay requests. It receives commands over its IPC channel (its share, then
+ * phases), and reports its counters twice a second. It exits with its parent.
  */
 
 import { messageOf } from "../../base/errors.ts";
@@ -55,7 +55,7 @@ async function runPhase(
     const overdue = load.overdue(performance.now());
     await load.stop();
     const late = load.tally.end();
-    // Answers after the end have no time to be counted in; what went wrong with them is told.
+    // Responses after the end belong to no measured interval, but their failures are reported.
     if (late.failed > 0)
       tell({ type: "figures", figures: { ...figuresOf(withoutAnswers(late)), ms: 0, cores: 0 } });
     tell({ type: "over", overdue });
@@ -96,7 +96,10 @@ function ownKeysOnce({ keyCount, processes }: BenchShare["plan"], index: number)
   return eachKeyOnce("write", edge(index + 1), edge(index));
 }
 
-/** Keys that processes insert are dealt out in turn, so that no two insert the same; each knows its own only. */
+/**
+ * Inserted keys are assigned round-robin, so no two processes insert the same key. Each knows only
+ * its own.
+ */
 export function benchWorkload(plan: BenchShare["plan"], index: number): Workload {
   const { keyCount, processes, distribution, shares, seed } = plan;
   const prng = new Prng(`hutch bench/${seed}/${index}`);

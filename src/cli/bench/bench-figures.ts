@@ -1,14 +1,14 @@
-/** What processes of `hutch bench` tell about a stretch of time, and all of it together. */
+/** The measurements that the processes of `hutch bench` report for an interval, and their totals. */
 
 import { Outcomes, type Tally } from "../../load/tally.ts";
 import { KINDS, type Kind } from "../../load/workload.ts";
 
-/** One stretch of one process, as plain data. */
+/** One interval of one process, as plain data. */
 export interface BenchFigures {
   readonly ms: number;
   readonly latencies: Readonly<Record<Kind, readonly number[]>>;
   readonly problems: readonly (readonly [name: string, count: number])[];
-  /** How much of a core the process took. */
+  /** The CPU use of the process, in cores. */
   readonly cores: number;
 }
 
@@ -28,14 +28,14 @@ export function figuresOf(tally: Tally): BenchFigures {
   return { ms, latencies, problems: [...tally.problems], cores: tally.generatorCores };
 }
 
-/** Sums up what processes tell. */
+/** Sums the reports of the processes. */
 export class BenchTotals extends Outcomes {
   /** Measured time of each process. */
   readonly #ms = new Map<number, number>();
   readonly #cpuMs = new Map<number, number>();
   overdue = 0;
 
-  /** @param index of the process that tells */
+  /** @param index identifies the reporting process */
   add(index: number, { ms, latencies, problems, cores }: BenchFigures): void {
     for (const kind of KINDS) this.latencies[kind].addPacked(latencies[kind]);
     for (const [name, count] of problems) this.problem(name, count);
@@ -43,17 +43,17 @@ export class BenchTotals extends Outcomes {
     this.#cpuMs.set(index, (this.#cpuMs.get(index) ?? 0) + ms * cores);
   }
 
-  /** Of the process that measured longest: all of them measure at the same time. */
+  /** The longest measured time of any process, since all of them measure concurrently. */
   get seconds(): number {
     return Math.max(0, ...this.#ms.values()) / 1000;
   }
 
-  /** Operations that were answered well, a second. */
+  /** Successful operations per second. */
   get rate(): number {
     return this.seconds === 0 ? 0 : this.succeeded / this.seconds;
   }
 
-  /** Share of a core that the busiest process took. */
+  /** The CPU use of the busiest process, in cores. */
   get busiestCore(): number {
     return Math.max(
       0,

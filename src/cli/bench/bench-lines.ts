@@ -1,4 +1,4 @@
-/** `hutch bench` for the eye: the live line, the histogram, the tables at the end. */
+/** The text output of `hutch bench`: the live line, the histogram and the final tables. */
 
 import type { LatencyHistogram } from "../../load/latency-histogram.ts";
 import {
@@ -12,13 +12,13 @@ import { bar, type Cell, type Column, countText, tableLines } from "../console/t
 import { styled } from "../console/terminal.ts";
 
 const BAR_PLACES = 30;
-/** Of a core: from here on the client may be what is measured. */
+/** Above this share of a core, the client may be the bottleneck. */
 const CLIENT_BUSY = 0.9;
-/** So few are what was just due when the clock stopped. */
+/** Fewer overdue operations than this had only just become due when the clock stopped. */
 const OVERDUE_MIN = 10;
-/** The histogram says up to 1/64 too much: what took 1 ms belongs to the bar of 1 ms. */
+/** The histogram overestimates by up to 1/64, and a latency of 1 ms belongs in the bar of 1 ms. */
 const EDGE_SLACK = 1 + 1 / 64;
-/** Upper edges of the bars, ms; each is told apart from the next by eye. */
+/** The upper edges of the bars in ms, far enough apart to be distinguished. */
 const STEPS = [1, 2, 5] as const;
 
 export function msText(ms: number): string {
@@ -104,7 +104,7 @@ function problemLines({ problems, failed, succeeded }: BenchReport, width: numbe
   return tableLines(columns, rows, width);
 }
 
-/** Why the figures may not be the cluster's. */
+/** Lists the reasons why the figures may not reflect the cluster's performance. */
 function doubts({ clientCore, overdue, plan, rate }: BenchReport): string[] {
   const lines: string[] = [];
   if (clientCore >= CLIENT_BUSY)

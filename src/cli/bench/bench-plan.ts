@@ -1,4 +1,4 @@
-/** What `hutch bench` does, from its options: checked once, handed to every process as plain data. */
+/** The plan of `hutch bench`, validated once from its options and passed to every process as plain data. */
 
 import { parseSizeBytes } from "../../base/spellings.ts";
 import {
@@ -26,14 +26,14 @@ export interface BenchPlan {
   readonly valueBytes: number;
   readonly seed: string;
   readonly connections: number;
-  /** Operations a second of all processes; `undefined`: as many as go. */
+  /** Operations per second over all processes; `undefined` means as fast as possible. */
   readonly rate: number | undefined;
   readonly durationMs: number;
   readonly warmupMs: number;
   readonly processes: number;
 }
 
-/** What one process gets besides the plan. */
+/** The input of one process, in addition to the plan. */
 export interface BenchShare {
   readonly plan: BenchPlan;
   readonly targets: readonly Target[];
@@ -104,7 +104,7 @@ function distributionOf(options: Options, usual: Distribution): Distribution {
   throw refusedOption(options, "distribution", `one of ${DISTRIBUTIONS.join(", ")}`);
 }
 
-/** It goes into a request as it is. */
+/** The level goes into a request verbatim. */
 function consistencyOf(options: Options): string {
   const text = String(options["consistency"] ?? "");
   if (/^[\x20-\x7e]*$/.test(text)) return text;

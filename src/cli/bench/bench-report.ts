@@ -1,4 +1,7 @@
-/** What `hutch bench` has measured as data: what `--json` writes and `--compare` reads, and ratios of two. */
+/**
+ * The results of `hutch bench` as `--json` writes and `--compare` reads them, and the ratios
+ * between two runs.
+ */
 
 import { readFileSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
@@ -28,17 +31,17 @@ export interface BenchReport {
   readonly urls: readonly string[];
   readonly plan: BenchPlan;
   readonly seconds: number;
-  /** Operations a second that were answered well. */
+  /** Successful operations per second. */
   readonly rate: number;
   readonly succeeded: number;
   readonly failed: number;
   /** By status and code. */
   readonly problems: Readonly<Record<string, number>>;
-  /** Operations that were due and never sent, because nothing took them. */
+  /** Operations that were due and never sent, for lack of capacity. */
   readonly overdue: number;
-  /** Share of a core that the busiest process of the load took. */
+  /** The CPU use of the busiest load process, in cores. */
   readonly clientCore: number;
-  /** `all`, and one for each kind of operation that there was. */
+  /** `all`, and one for each kind of operation that occurred. */
   readonly latencies: Readonly<Record<string, LatencyReport>>;
 }
 
@@ -81,14 +84,14 @@ export function readReport(file: string): BenchReport {
   );
 }
 
-/** @throws HutchError `usage`, and `SyntaxError` for what is no JSON */
+/** @throws HutchError `usage`, and `SyntaxError` for invalid JSON */
 export function parseReport(text: string): BenchReport {
   const report: unknown = JSON.parse(text);
   if (!isReport(report)) throw new HutchError("usage", "not what `hutch bench --json FILE` writes");
   return report;
 }
 
-/** Whatever is compared is there. */
+/** Checks that all compared fields are present. */
 function isReport(value: unknown): value is BenchReport {
   if (!isRecord(value)) return false;
   const { rate, urls, plan, latencies } = value;
@@ -129,7 +132,7 @@ export function ratiosOf(then: BenchReport, now: BenchReport): Ratio[] {
   return ratios;
 }
 
-/** What was not the same in both runs: ratios between different loads say little. */
+/** Lists the differences between two runs, because ratios between different loads mean little. */
 export function differences(then: BenchReport, now: BenchReport): string[] {
   const earlier: Readonly<Record<string, unknown>> = { ...then.plan, nodes: then.urls.length };
   return Object.entries({ ...now.plan, nodes: now.urls.length })

@@ -1,9 +1,9 @@
 /**
- * `hutch bench`: loads the keys, puts the load on, shows it live on standard error, and the tables at its end on
- * standard output.
+ * `hutch bench`: loads the keys, generates the load, shows it live on standard error, and the
+ * tables at its end on standard output.
  *
- * The load itself is made by processes of their own (`bench-child.ts`). Ctrl-C ends the measuring early; what was
- * measured until then is shown.
+ * Separate processes generate the load (`bench-child.ts`). Ctrl-C ends the measurement early and
+ * shows the results so far.
  */
 
 import { writeFileSync } from "node:fs";
@@ -28,7 +28,7 @@ import type { Options } from "../console/option-values.ts";
 
 const ANSWER_TIMEOUT_MS = 5000;
 const DRAW_MS = 500;
-/** Where nobody watches a terminal, a line now and then is enough. */
+/** Without a terminal, an occasional line is enough. */
 const LINE_MS = 5000;
 
 export async function bench(options: Options): Promise<void> {
@@ -55,7 +55,10 @@ export async function bench(options: Options): Promise<void> {
   if (report.succeeded === 0) process.exitCode = EXIT.unavailable;
 }
 
-/** Each node answers, and takes the bucket and the level: said before anything is measured. */
+/**
+ * Checks, before the measurement, that each node responds and accepts the bucket and the
+ * consistency level.
+ */
 async function checkNodes(
   urls: readonly string[],
   plan: BenchPlan,
@@ -137,7 +140,10 @@ async function fill(crew: BenchCrew, plan: BenchPlan): Promise<void> {
   }
 }
 
-/** Puts the load on, and shows it: on a terminal by a picture in place, elsewhere by a line now and then. */
+/**
+ * Generates the load and shows its progress: redrawn in place on a terminal, otherwise as an
+ * occasional line.
+ */
 async function runWatched(crew: BenchCrew, { durationMs }: BenchPlan): Promise<void> {
   const picture = process.stderr.isTTY === true ? new Redrawn() : undefined;
   const draw = (): void => {
@@ -158,24 +164,24 @@ async function runWatched(crew: BenchCrew, { durationMs }: BenchPlan): Promise<v
   }
 }
 
-/** The processes that make the load: given their shares, heard until a phase is over. */
+/** The load processes. Sends each its share, and collects their reports until a phase ends. */
 class BenchCrew {
   readonly shares: readonly BenchShare[];
-  /** Of the phase. */
+  /** The totals of the current phase. */
   totals = new BenchTotals();
   #stretch = new BenchTotals();
   isStopped = false;
   #processes: readonly HelperProcess<BenchOrder, BenchNews>[] = [];
   #running = 0;
   #phase = Promise.withResolvers<void>();
-  /** Rejects where one cannot connect, or ends before its time. */
+  /** Rejects if a process cannot connect or exits early. */
   readonly #failure = Promise.withResolvers<never>();
 
   constructor(shares: readonly BenchShare[]) {
     this.shares = shares;
   }
 
-  /** Until all processes listen. */
+  /** Settles when all processes listen. */
   async start(): Promise<void> {
     this.#processes = this.shares.map(
       (_, index) =>
@@ -189,7 +195,7 @@ class BenchCrew {
     await Promise.race([Promise.all(all), this.#failure.promise]);
   }
 
-  /** One at a time. */
+  /** Only one phase may run at a time. */
   run(phase: BenchPhase): Promise<void> {
     this.totals = new BenchTotals();
     this.#stretch = new BenchTotals();
@@ -200,14 +206,14 @@ class BenchCrew {
     return Promise.race([this.#phase.promise, this.#failure.promise]);
   }
 
-  /** What has come since it was taken last. */
+  /** Returns the measurements since the last call. */
   takeStretch(): BenchTotals {
     const taken = this.#stretch;
     this.#stretch = new BenchTotals();
     return taken;
   }
 
-  /** Ends the phase early; it is over when the last answers are in. */
+  /** Ends the phase early; it is over when the last responses have arrived. */
   stop(): void {
     this.isStopped = true;
     for (const process of this.#processes) process.send({ type: "stop" });

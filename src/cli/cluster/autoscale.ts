@@ -7,7 +7,7 @@ import { LOCAL_NODES_MAX } from "./cluster-plan.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 
 const RANGE = /^(\d{1,2})(?:\.\.|-)(\d{1,2})$/;
-/** A node that is started alone has nobody to look for, and stays alone. */
+/** A node that starts alone has no seeds, and stays alone. */
 const NODES_MIN = 2;
 
 /** `undefined` without `--autoscale`. @throws HutchError `bad-config` */
@@ -24,7 +24,7 @@ export function autoscaleFrom(options: Options): ScaleQuestion | undefined {
   );
 }
 
-/** As many as before, as far as that is allowed. */
+/** The previous number of nodes, clamped to the limits. */
 export function nodesWithin({ min, max }: ScaleQuestion, known: number | undefined): number {
   return Math.min(max, Math.max(min, known ?? min));
 }

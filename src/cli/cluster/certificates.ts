@@ -1,15 +1,15 @@
 /**
- * Certificates for a cluster on one machine: an authority that lives as long as its data directory, and one certificate
- * for each node.
+ * Certificates for a cluster on one machine: a certificate authority (CA) that lives as long as its
+ * data directory, and one certificate for each node.
  *
  *   certificate  SEQUENCE { body | algorithm | BIT STRING signature }, X.509 v3 in DER (RFC 5280)
  *   body         version 3 | serial, random | algorithm | issuer | validity | subject | public key | extensions
  *   extensions   constraints, key usage, both key identifiers; of a node also: for servers and clients, its names and
  *                addresses
  *
- * Only what RFC 5280 asks of such certificates, with one kind of key (P-256) and of signature (ECDSA with SHA-256):
- * enough that nothing else has to be installed, and not meant for more. Where there is an authority already, its
- * certificates do.
+ * This implements only what RFC 5280 requires of such certificates, with one kind of key (P-256)
+ * and of signature (ECDSA with SHA-256): enough that nothing else has to be installed, and not
+ * meant for more. If a CA already exists, use its certificates.
  */
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIPv4 } from "node:net";
@@ -19,7 +19,7 @@ import { concatBytes, utf8 } from "../../base/bytes.ts";
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** Clocks of other machines may be behind. */
 const BACKDATED_MS = 60 * 60 * 1000;
-/** What many clients take at most. */
+/** The longest validity that many clients accept. */
 export const NODE_DAYS = 397;
 export const AUTHORITY_DAYS = 3650;
 
@@ -36,7 +36,7 @@ const OID = {
   clientAuth: "06082b06010505070302",
 } as const;
 
-/** Frozen numbers of DER. */
+/** The fixed tags of DER. */
 const TAG = {
   boolean: 0x01,
   integer: 0x02,
@@ -50,7 +50,7 @@ const TAG = {
 const KEY_SIGNS_CERTIFICATES = Uint8Array.of(1, 0x06);
 const KEY_SIGNS = Uint8Array.of(7, 0x80);
 
-/** It signs: with its name and its key. */
+/** A certificate authority, with its name and signing key. */
 export interface Authority {
   readonly name: string;
   readonly key: KeyObject;
@@ -78,7 +78,7 @@ export function makeAuthority(name: string, nowMs: number): Authority & Certifie
   return { ...authority, certificatePem: certificate(authority, wanted), keyPem: pemOfKey(key) };
 }
 
-/** @param names host names and IPv4 addresses under which it is reached; the first is its common name */
+/** @param names host names and IPv4 addresses of the subject; the first is its common name */
 export function makeCertificate(
   authority: Authority,
   names: readonly string[],

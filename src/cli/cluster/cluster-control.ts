@@ -1,6 +1,7 @@
 /**
- * How another process talks to a `hutch cluster` that runs in the foreground: a socket in its data directory, which
- * only its owner can reach. Orders and what is told meanwhile are lines of JSON over HTTP.
+ * How another process talks to a `hutch cluster` that runs in the foreground: a socket in its data
+ * directory, which only its owner can reach. Commands and progress messages are lines of JSON over
+ * HTTP.
  */
 
 import { existsSync, rmSync } from "node:fs";
@@ -9,15 +10,15 @@ import { type ErrorCode, HutchError, messageOf } from "../../base/errors.ts";
 import { eachLine } from "../console/lines.ts";
 
 const SOCKET = "cluster.sock";
-/** Of the path of a socket, by the system: 108 bytes with the zero at the end. */
+/** The system limits the path of a socket to 108 bytes, including the final zero. */
 const PATH_BYTES_MAX = 107;
 const ORDER_BYTES_MAX = 1024;
-/** What nobody gets of a new file: all of others, and the owner's right to run it. */
+/** Removes all permissions of group and others, and the owner's execute permission. */
 const UMASK = 0o177;
 
 /**
- * So many nodes; or a node that is killed as hard as it gets, or started again. Of several clusters: one that is cut
- * off from the others, until all is mended.
+ * Scales to a number of nodes, or kills or restarts a node. With several clusters, it can also
+ * partition one from the others until the network is healed.
  */
 export type ClusterOrder =
   | { readonly nodes: number }
@@ -40,7 +41,8 @@ type Handler = (order: ClusterOrder, tell: (note: string) => void) => Promise<vo
 export function serveControl(dataDir: string, handle: Handler): { close(): void } | undefined {
   const path = join(dataDir, SOCKET);
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) return undefined;
-  // The process that left it is gone: its nodes had locked their directories otherwise.
+  // The socket is stale: otherwise the nodes of its process would still hold the locks of their
+  // directories.
   rmSync(path, { force: true });
   const server = listenPrivately(path, handle);
   return {
@@ -51,14 +53,14 @@ export function serveControl(dataDir: string, handle: Handler): { close(): void 
   };
 }
 
-/** Others may be able to enter the directory, so the socket is its owner's from its first moment. */
+/** Others may be able to enter the directory, so the socket is private from its creation. */
 function listenPrivately(path: string, handle: Handler): Bun.Server<undefined> {
   const umask = process.umask(UMASK);
   try {
     return Bun.serve({
       unix: path,
       maxRequestBodySize: ORDER_BYTES_MAX,
-      // A node may hand over for minutes before there is something to tell.
+      // A handover may run for minutes without any output.
       idleTimeout: 0 as never, // the types do not know it where a path is the address
       async fetch(request) {
         const wanted = (await request.json()) as ClusterOrder; // of the same program
@@ -78,7 +80,7 @@ function answers(order: ClusterOrder, handle: Handler): ReadableStream<string> {
         try {
           if (isOpen) controller.enqueue(`${JSON.stringify(line)}\n`);
         } catch {
-          // Nobody looks any more; the work goes on.
+          // The client has disconnected, but the work continues.
           isOpen = false;
         }
       };
@@ -94,18 +96,18 @@ function answers(order: ClusterOrder, handle: Handler): ReadableStream<string> {
   });
 }
 
-/** Gives an order to the cluster that runs on `dataDir`; throws what it throws. */
+/** Sends a command to the cluster that runs on `dataDir`, and rethrows its error. */
 export async function order(
   dataDir: string,
   wanted: ClusterOrder,
   onNote: (note: string) => void,
 ): Promise<void> {
   const path = join(dataDir, SOCKET);
-  const nobody = new HutchError(
+  const notRunning = new HutchError(
     "unavailable",
     `Cannot do that: no \`hutch cluster\` runs with its data in "${dataDir}"; start one, or name its --data-dir`,
   );
-  if (!existsSync(path)) throw nobody;
+  if (!existsSync(path)) throw notRunning;
   let response: Response;
   try {
     response = await fetch("http://cluster/order", {
@@ -114,7 +116,7 @@ export async function order(
       body: JSON.stringify(wanted),
     });
   } catch {
-    throw nobody;
+    throw notRunning;
   }
   let end: ControlLine | undefined;
   let cause: unknown;

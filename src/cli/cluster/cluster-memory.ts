@@ -1,4 +1,7 @@
-/** `cluster.json` beside the data of a local cluster: what its next start has to know. A broken one counts as none. */
+/**
+ * `cluster.json` beside the data of a local cluster: the state that its next start needs. A corrupt
+ * file counts as absent.
+ */
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,13 +9,16 @@ import { attempt } from "../../base/errors.ts";
 import { LOCAL_NODES_MAX, type NodePlan, PORT_MAX, numberOf } from "./cluster-plan.ts";
 
 const FILE = "cluster.json";
-/** Of data that say nothing of it: earlier versions always took this, unless they were told. */
+/** The port for data that records none. Earlier versions used it by default. */
 const PEER_BASE_PORT = 7101;
 
 export interface ClusterMemory {
-  /** How many it was scaled to; left out where it never was. */
+  /** The number of nodes that the cluster was scaled to; absent if it never was. */
   readonly nodes?: number | undefined;
-  /** Numbers up to `nodes` that were removed from the cluster, and are not started unless somebody asks for them. */
+  /**
+   * Numbers up to `nodes` that were removed from the cluster, and are not started unless the user
+   * requests them.
+   */
   readonly removed?: readonly number[];
   /** Nodes know each other by their ports. */
   readonly peerBasePort?: number;

@@ -1,4 +1,4 @@
-/** What `hutch cluster` starts: the nodes with their addresses, places and arguments. */
+/** The plan of `hutch cluster`: the nodes with their addresses, zones and arguments. */
 
 import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
@@ -6,7 +6,7 @@ import type { ClusterSecurity } from "./cluster-security.ts";
 import { CLUSTER_KNOBS, knobArguments, knobText } from "../console/knob-options.ts";
 import { type Options, wholeNumber } from "../console/option-values.ts";
 
-/** More would be no use on one machine, and no more seeds are taken. */
+/** More nodes are useless on one machine, and exceed the limit on seeds. */
 export const LOCAL_NODES_MAX = 64;
 export const PORT_MAX = 65_535;
 const HOST = "127.0.0.1";
@@ -21,15 +21,15 @@ export interface NodePlan {
   readonly peer: string;
   readonly rack: string;
   readonly dataDir: string;
-  /** Where clients reach it. */
+  /** The address for clients. */
   readonly url: string;
-  /** Where clients of Redis reach it; undefined where none are wanted, or where it is for the whole machine. */
+  /** The address for Redis clients; undefined if the port is disabled or shared by the whole machine. */
   readonly redis: string | undefined;
-  /** Files of what clients show there, and of whom they believe; undefined where nobody asks. */
+  /** The token and CA files for clients; undefined without authentication. */
   readonly credentials: ClusterSecurity["credentials"] | undefined;
-  /** Whether clients are asked who they are. */
+  /** Whether clients must authenticate. */
   readonly wantsToken: boolean;
-  /** Of the program. */
+  /** The arguments of the program. */
   readonly args: readonly string[];
 }
 
@@ -41,8 +41,9 @@ export function numberOf({ id }: NodePlan): number {
 /**
  * All nodes, each with the same racks, ports and data whenever the options are the same.
  *
- * @param defaults knobs for every node where neither an option nor the environment sets them
- * @param security what every node shows and wants to be shown; undefined for a cluster that is open
+ * @param defaults settings for every node where neither an option nor the environment sets them
+ * @param security the credentials that every node presents and requires; undefined for an open
+ * cluster
  * @throws HutchError `bad-config`
  */
 export function planCluster(
@@ -69,7 +70,7 @@ export function planCluster(
       `--redis-port: ${taken} would be for HTTP or for nodes, too; ${count} nodes need ${count} ports from there on`,
     );
   const common = [
-    // A node alone has nobody to look for.
+    // A single node needs no seeds.
     ...(count === 1 ? [] : ["--seeds", peers.join(",")]),
     ...(typeof options["config"] === "string" ? ["--config", options["config"]] : []),
     ...Object.entries(defaults).flatMap(([name, value]) => [`--${name}`, value]),

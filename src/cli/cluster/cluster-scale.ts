@@ -1,7 +1,7 @@
 /**
- * A local cluster with more or fewer nodes while it runs: new ones join together, as one change of the ring, and the
- * last ones leave cleanly, one after the other, with what they hold handed over. How many there are is kept beside the
- * data, so that the next start has as many.
+ * Scales a running local cluster. New nodes join together in one layout change. The last nodes
+ * leave gracefully, one at a time, after handing over their data. The node count is stored beside
+ * the data for the next start.
  */
 
 import { rmSync } from "node:fs";
@@ -17,9 +17,9 @@ import type { ChildNode } from "./crew.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 
 const LOOK_EVERY_MS = 300;
-/** A node hands over what it holds; that takes as long as the data are large. */
+/** The duration of a handover grows with the node's data. */
 const STEP_MS_MAX = 3_600_000;
-/** A node has left a moment before all others know it. */
+/** The other nodes learn of a departure with a short delay. */
 const NEWS_MS_MAX = 10_000;
 
 export interface ScaleOptions {
@@ -29,7 +29,7 @@ export interface ScaleOptions {
   tell(note: string): void;
 }
 
-/** One order at a time; what is told is shown here, too. */
+/** Runs one command at a time, and also shows its progress messages here. */
 export async function scale(cluster: LocalCluster, options: ScaleOptions): Promise<void> {
   const { isShown, isStopping, isScaling } = cluster;
   if (!isShown || isStopping || isScaling)
@@ -82,7 +82,10 @@ async function resize(cluster: LocalCluster, options: ScaleOptions): Promise<voi
   tell(counted(count, "node"));
 }
 
-/** Nodes that are down and were removed meanwhile do not come back. About any other somebody has to decide. */
+/**
+ * Nodes that are down and were removed meanwhile do not come back. The operator has to decide about
+ * other down nodes.
+ */
 async function forgetRemoved(cluster: LocalCluster): Promise<void> {
   const down = cluster.nodes.filter(({ isReady, isRunning }) => !isReady || !isRunning);
   if (down.length === 0) return;
@@ -98,7 +101,7 @@ async function forgetRemoved(cluster: LocalCluster): Promise<void> {
   );
 }
 
-/** The node owns its share, and no change is under way. */
+/** Waits until the node owns its share and no layout change is under way. */
 async function settled(
   cluster: LocalCluster,
   id: string,
@@ -143,12 +146,12 @@ async function letLastGo(
         `\`${clusterCommand(`--start ${id}`, last.plan)}\``,
     );
   cluster.forget(last);
-  // It has handed over all of it, and would not start again with it.
+  // The node has handed over all its data, and would refuse to start with this directory.
   rmSync(dataDir, { recursive: true, force: true });
   tell(`${id} has left`);
 }
 
-/** False for one that somebody has started again meanwhile. */
+/** Returns false for a node that was restarted meanwhile. */
 async function hasLeft(cluster: LocalCluster, node: ChildNode): Promise<boolean> {
   for (const untilMs = performance.now() + NEWS_MS_MAX; ; await Bun.sleep(LOOK_EVERY_MS)) {
     const members = await cluster.members();
@@ -161,7 +164,10 @@ function isTooFew(thrown: unknown): thrown is HutchError {
   return thrown instanceof HutchError && thrown.code === "would-underreplicate";
 }
 
-/** As a wrong value: what is advised for the code of `cause` is `--force`, which scaling does not have. */
+/**
+ * Reports an invalid value, because the advice for the code of `cause` is `--force`, which scaling
+ * does not have.
+ */
 function tooFew(count: number, cause: HutchError): HutchError {
   const reason = cause.message.replace(/^C/, "c");
   return new HutchError("bad-config", `Cannot use --scale "${count}": ${reason}`, { cause });

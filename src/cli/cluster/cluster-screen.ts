@@ -1,4 +1,4 @@
-/** What `hutch cluster` shows once its nodes are up: where they are, and what to try. */
+/** The screen that `hutch cluster` shows once its nodes are up: their addresses, and commands to try. */
 import { dirname } from "node:path";
 import type { NodePlan } from "./cluster-plan.ts";
 import type { ChildNode } from "./crew.ts";
@@ -40,7 +40,7 @@ export function showScreen(nodes: readonly ChildNode[]): void {
 
 const INDENT = "  ";
 
-/** What a narrow terminal has no room for is in `hutch nodes`, too. */
+/** Columns that do not fit a narrow terminal are also in `hutch nodes`. */
 const COLUMNS: readonly Column<ChildNode>[] = [
   { title: "", cell: () => ({ text: "up", style: "green" }) },
   { title: "", cell: ({ plan }, at) => ({ text: plan.id.padEnd(3), style: nodeStyle(at) }) },
@@ -53,14 +53,17 @@ const COLUMNS: readonly Column<ChildNode>[] = [
 /** A node alone has neither peers nor a rack that matters. */
 const COLUMNS_OF_ONE = COLUMNS.filter(({ dropRank = 0 }) => dropRank < 2);
 
-/** An order to the cluster of this node, from another terminal in the same folder. */
+/** The command that controls this node's cluster from another terminal in the same folder. */
 export function clusterCommand(order: string, { dataDir }: Pick<NodePlan, "dataDir">): string {
   const whole = dirname(dataDir);
   const where = whole === ".hutch" ? "" : ` --data-dir ${shellWord(whole)}`;
   return asCalled(`hutch cluster ${order}${where}`);
 }
 
-/** What the user has to know first, and then the lines. Any node takes any request, so each line asks another one. */
+/**
+ * Returns introductory notes, then the commands. Any node serves any request, so each command uses
+ * another node.
+ */
 function linesToTry(plans: readonly NodePlan[]): readonly string[] {
   const urls = [0, 1, 2].map((index) => plans[index % plans.length]!.url);
   const [first, second, third] = urls.map((url) => url.replace("127.0.0.1", "localhost"));
@@ -77,7 +80,7 @@ function linesToTry(plans: readonly NodePlan[]): readonly string[] {
     ];
   }
   if (wantsToken) {
-    // The user has the tokens, and with TLS the certificate: where they are is not known here.
+    // The user has the tokens, and with TLS the certificate; their paths are unknown here.
     const who = `--token-file TOKEN-FILE${first!.startsWith("https:") ? " --ca CERTIFICATE" : ""}`;
     return [
       "clients need a token (`hutch token create` makes one); try:",
@@ -97,7 +100,7 @@ function linesToTry(plans: readonly NodePlan[]): readonly string[] {
   return lines.map((line) => line.replace("http://", ""));
 }
 
-/** A browser knows neither the authority nor the token. */
+/** A browser knows neither the CA nor the token. */
 function signIn({ tokenFile, ca }: NonNullable<NodePlan["credentials"]>): string {
   return `  (sign in with what is in ${tokenFile}; the browser warns until it knows ${ca})`;
 }

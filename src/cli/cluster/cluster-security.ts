@@ -1,14 +1,15 @@
 /**
- * What `hutch cluster --secure` makes, once, beside the data, and gives to its nodes:
+ * The files that `hutch cluster --secure` creates once, beside the data, for its nodes:
  *
- *   security/  cluster.keys                          gossip and links are sealed with it
+ *   security/  cluster.keys                          encrypts and authenticates gossip and links
  *              ca.pem  ca-key.pem                    signs the certificates of the nodes
  *              n1.pem  n1-key.pem  ...               for clients (tls-cert) and for links (peer-cert); renewed before
  *                                                    they expire
  *              tokens.json                           digests of the tokens
  *              admin.token  app.token  metrics.token may do everything, read and write keys, read /metrics
  *
- * Files with secrets are readable by their owner only. What is there stays: clients keep what they were given.
+ * Files with secrets are readable by their owner only. Existing files are kept, so the credentials
+ * of clients stay valid.
  */
 import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -21,7 +22,7 @@ import { newToken } from "../admin/token.ts";
 
 const DIRECTORY = "security";
 const AUTHORITY_NAME = "hutch cluster authority";
-/** A certificate with less time than this is made anew at the next start. */
+/** A certificate that expires sooner than this is renewed at the next start. */
 const RENEW_BEFORE_MS = 30 * 24 * 60 * 60 * 1000;
 
 const TOKENS = {
@@ -36,17 +37,20 @@ export interface ClusterSecurity {
   readonly credentials: Credentials;
 }
 
-/** Files of what clients show, and of whom they believe. */
+/** The token and CA files for clients. */
 interface Credentials {
   /** May do everything. */
   readonly tokenFile: string;
   /** May read and write keys. */
   readonly appTokenFile: string;
-  /** Of the authority; for `--cacert` of curl and `HUTCH_CA`. */
+  /** The CA certificate, for `--cacert` of curl and `HUTCH_CA`. */
   readonly ca: string;
 }
 
-/** Makes what is missing. @throws HutchError `bad-config` where the files cannot be written or are not ours alone */
+/**
+ * Creates the missing files. @throws HutchError `bad-config` if the files cannot be written or are
+ * not private
+ */
 export function secureCluster(dataDir: string, nowMs: number): ClusterSecurity {
   const directory = join(dataDir, DIRECTORY);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -76,7 +80,7 @@ export function secureCluster(dataDir: string, nowMs: number): ClusterSecurity {
   };
 }
 
-/** The digests last: a start that was cut short makes all of them again. */
+/** Writes the digests last, so that all tokens are created again after an interrupted start. */
 function makeTokens(at: (name: string) => string): void {
   const entries = Object.entries(TOKENS).map(([id, roles]) => {
     const { token, sha256 } = newToken();
@@ -86,7 +90,7 @@ function makeTokens(at: (name: string) => string): void {
   writeSecretFile(at("tokens.json"), showTokenFile(entries));
 }
 
-/** The certificate last, as above. */
+/** Writes the certificate last, for the same reason. */
 function authorityIn(at: (name: string) => string, nowMs: number): Authority {
   if (!existsSync(at("ca.pem"))) {
     const made = makeAuthority(AUTHORITY_NAME, nowMs);

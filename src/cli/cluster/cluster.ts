@@ -1,10 +1,10 @@
 /**
- * `hutch cluster`: nodes as child processes of this one, which stays in the foreground and stops them when it is
- * stopped.
+ * `hutch cluster`: nodes as child processes of this one, which stays in the foreground and stops
+ * them when it is stopped.
  *
- *   1. all start at once; one that cannot start (a port in use, say) ends the whole, with its exit code
- *   2. all are ready: the screen with what to try
- *   3. a node that dies is reported and the others go on; it starts again only with `--restart`, as what it has to say
+ *   1. all start at once; one that cannot start (a port in use, say) stops the cluster, with its exit code
+ *   2. all are ready: a screen suggests commands
+ *   3. a node that dies is reported and the others go on; it starts again only with `--restart`, as its last output
  *      would be lost in the noise of a loop
  *   4. `hutch cluster --scale N` of another process makes nodes join or leave (`cluster-scale.ts`), and so does
  *      `--autoscale` of this one (`autoscale.ts`)
@@ -42,21 +42,22 @@ export async function runCluster(options: Options): Promise<void> {
   const limits = autoscaleFrom(options);
   const usual = limits ? nodesWithin(limits, known.nodes) : (known.nodes ?? NODES_DEFAULT);
   const nodes = options["nodes"] ?? String(usual);
-  // Nodes know each other by these ports. A new cluster takes them from the other ones, so that a second one needs one
-  // flag for both. A fork is a new cluster too, and the ports of its original may be in use.
+  // Nodes know each other by these ports. A new cluster derives them from the client ports, so that
+  // one flag moves both for a second cluster. A fork is a new cluster too, and the ports of its
+  // original may be in use.
   const keptPort = knobText(options, "forkCluster") === "" ? known.peerBasePort : undefined;
   const peerBasePort =
     options["peerBasePort"] ?? String(keptPort ?? Number(options["basePort"]) + PEER_PORTS_ABOVE);
-  // Each node needs its own, and would take the one of the environment or the file as it is.
+  // Each node needs its own port, but would use the one from the environment or the file unchanged.
   const redisPort = knobText(options, "redisPort") || undefined;
   const asked = { ...options, peerBasePort, redisPort };
   const defaults = defaultsFor(options);
-  // What cannot be is refused before anything is made.
+  // Rejects invalid options before anything is created.
   planCluster({ ...asked, nodes }, defaults);
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const security = options["secure"] === true ? secureCluster(dataDir, Date.now()) : undefined;
   const planned = planCluster({ ...asked, nodes }, defaults, security);
-  // A number that somebody asks for brings removed nodes back, as new ones.
+  // An explicit node count brings removed nodes back, as new ones.
   const isCountAsked = options["nodes"] !== undefined || limits !== undefined;
   const removed = (known.removed ?? []).filter((each) => !isCountAsked || each > planned.length);
   const plans = planned.filter((plan) => !removed.includes(numberOf(plan)));
@@ -66,7 +67,7 @@ export async function runCluster(options: Options): Promise<void> {
   lookAtData(dataDir, isFresh);
   if (isFresh) forget(dataDir);
   tellMissing(dataDir, plans);
-  // Nodes that are left out this time stay members. Data of earlier versions say nothing of how many there are.
+  // Nodes that are left out this time stay members. Earlier versions did not record the node count.
   const before = nodesWithData(dataDir).length === 0 ? 0 : (known.nodes ?? NODES_DEFAULT);
   remember(dataDir, {
     peerBasePort: Number(peerBasePort),
@@ -87,12 +88,13 @@ export async function runCluster(options: Options): Promise<void> {
   await runUntilStopped(cluster, { dataDir, planFor }, limits);
   if (cluster.isShown) return;
   const made = nodesWithData(dataDir).map((id) => Number(id.slice(1)));
-  // It never ran: the next start should not have to repeat what did not work. Ports go with the data.
+  // The cluster never ran, so the next start need not reuse the settings that failed. Ports are
+  // kept only with data.
   if (made.length === 0) forget(dataDir);
   else remember(dataDir, { nodes: nodesAfterFailure(known.nodes, before, planned.length, made) });
 }
 
-/** Takes signals and orders meanwhile, and sets the exit code. */
+/** Handles signals and commands while the cluster runs, and sets the exit code. */
 async function runUntilStopped(
   cluster: LocalCluster,
   { dataDir, planFor }: Pick<ScaleOptions, "dataDir" | "planFor">,
@@ -103,7 +105,7 @@ async function runUntilStopped(
       note("");
       cluster.stop();
     });
-  // However this process ends, no node stays behind unseen.
+  // Leaves no orphaned node, however this process ends.
   process.on("exit", () => cluster.stop());
   const resize = (count: number, tell: (note: string) => void): Promise<void> =>
     scale(cluster, { count, dataDir, planFor, tell });
@@ -123,11 +125,11 @@ async function runUntilStopped(
 }
 
 /**
- * Nodes that have data may have joined a cluster that was there before. A new one is founded when all of its nodes are
- * there.
+ * Nodes that have data may have joined a cluster that was there before. A new one is founded when
+ * all of its nodes are there.
  *
- * @param before how many it had; 0 for a new one
- * @param made numbers of those that have data
+ * @param before the previous node count; 0 for a new cluster
+ * @param made the numbers of the nodes that have data
  */
 export function nodesAfterFailure(
   known: number | undefined,
@@ -139,7 +141,7 @@ export function nodesAfterFailure(
   return mayHaveMembers ? Math.max(before, ...made) : known;
 }
 
-/** For the cluster that another process runs; `undefined` where this one is to run one. */
+/** Returns the command for a cluster that another process runs; `undefined` if this process is to run one. */
 function orderFrom({ scale: nodes, kill, start }: Options): ClusterOrder | undefined {
   if (typeof kill === "string") return { kill };
   if (typeof start === "string") return { start };
@@ -149,7 +151,8 @@ function orderFrom({ scale: nodes, kill, start }: Options): ClusterOrder | undef
 }
 
 /**
- * Knobs that a cluster on one machine sets unless a person did. Logs are read here where nobody pipes them elsewhere.
+ * The default settings of a local cluster, unless the user has set them. On a terminal, logs are
+ * formatted for people.
  */
 function defaultsFor(options: Options): Record<string, string> {
   const isOpen = (key: "preset" | "logFormat" | "logLevel"): boolean =>
@@ -165,8 +168,8 @@ function defaultsFor(options: Options): Record<string, string> {
 }
 
 /**
- * Refuses data on which somebody else runs, before anything starts. For a fresh cluster it deletes what earlier runs
- * left, of nodes that this run does not have too.
+ * Refuses data that another process is using, before anything starts. For a fresh cluster it
+ * deletes the data of earlier runs, including that of nodes which this run does not have.
  */
 function lookAtData(dataDir: string, isFresh: boolean): void {
   const directories = nodesWithData(dataDir).map((id) => join(dataDir, id));
@@ -187,7 +190,7 @@ function nodesWithData(dataDir: string): readonly string[] {
   return ids.filter((id) => existsSync(join(dataDir, id, LOCK_FILE)));
 }
 
-/** The others go on with a node of an earlier run as with one that is down, and its keys lack an owner. */
+/** The cluster treats an omitted node of an earlier run as down, so its keys lack a replica. */
 function tellMissing(dataDir: string, plans: readonly NodePlan[]): void {
   const missing = nodesWithData(dataDir).filter((id) => plans.every((plan) => plan.id !== id));
   if (missing.length === 0) return;

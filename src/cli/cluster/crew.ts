@@ -1,9 +1,9 @@
 /**
- * Nodes as child processes: which run, which start again later, and with which exit code all of it ends. Of several
- * clusters on one machine, each is such a child.
+ * Supervises nodes as child processes: tracks which ones run, schedules restarts, and determines
+ * the exit code. With several clusters on one machine, each cluster is such a child.
  *
- * A node that got the Ctrl-C of the terminal *and* our SIGTERM would take the second for "stop at once"; so it is in a
- * process group of its own, as all of them are (`self.ts`).
+ * A node that got the Ctrl-C of the terminal *and* our SIGTERM would take the second for "stop at
+ * once"; so it is in a process group of its own, as all of them are (`self.ts`).
  */
 import { renameSync, rmSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
@@ -13,16 +13,19 @@ import { eachLine } from "../console/lines.ts";
 import { howItEnded, selfCommand } from "../console/self.ts";
 import { READY_MARK } from "../console/terminal.ts";
 
-/** What a child is, and what the program is called with for it. */
+/** The identity of a child, and its program arguments. */
 export interface ChildPlan {
   readonly id: string;
   readonly args: readonly string[];
 }
 
-/** Behind the name of a data directory: what a node has left there that is no longer a member. */
+/** The suffix for the data directory of a node that is no longer a member. */
 export const ASIDE = ".removed";
 
-/** A node that has left does not start again with its data. The next ones of that name replace them. */
+/**
+ * A node that has left cannot restart with its data. This replaces data set aside earlier under the
+ * same name.
+ */
 export function setAside(dataDir: string): string {
   const aside = `${dataDir}${ASIDE}`;
   rmSync(aside, { recursive: true, force: true });
@@ -42,9 +45,9 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
   readonly plan: Plan;
   readonly #crew: Crew<Plan>;
   #child: Child | undefined;
-  /** Of the process that runs now. */
+  /** Whether the current process is ready. */
   isReady = false;
-  /** It was told to end. */
+  /** Whether the node was asked to stop. */
   isAsked = false;
 
   constructor(plan: Plan, crew: Crew<Plan>) {
@@ -60,7 +63,10 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
     return this.#child?.pid;
   }
 
-  /** Settles when it is ready, or with how it has ended before. @param more arguments of this one start */
+  /**
+   * Settles when the node is ready, or with its exit if that comes first. @param more extra
+   * arguments for this start
+   */
   start(more: readonly string[] = []): Promise<NodeEnd | undefined> {
     const child = Bun.spawn({
       ...selfCommand([...this.plan.args, ...more]),
@@ -74,12 +80,12 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
     return promise;
   }
 
-  /** Nothing happens where it does not run. */
+  /** Does nothing if the node is not running. */
   signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
   }
 
-  /** Asks it to end cleanly; asked again, it ends at once. A node that somebody has paused is woken for it. */
+  /** Requests a graceful shutdown; a second request ends the node at once. A paused node is resumed first. */
   stop(): void {
     this.isAsked = true;
     this.#child?.kill("SIGTERM");
@@ -87,7 +93,7 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
   }
 
   async #watch(child: Child, settle: (end?: NodeEnd) => void): Promise<void> {
-    // Its own word that it is ready counts: what answers on its port may be another program.
+    // Only the node's own ready line counts, because another program may respond on its port.
     const onPrinted = (line: string): void => {
       if (!line.includes(this.#crew.readyMark)) return this.#crew.printed(this, line);
       this.isReady = true;
@@ -108,14 +114,14 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
 
   #endOf(child: Child): NodeEnd {
     const { exitCode, signalCode } = child;
-    // It was told to end before it had come so far as to listen to signals: nothing is lost.
+    // The node was stopped before it had installed its signal handlers, so nothing is lost.
     const isEarly = signalCode === "SIGTERM" && this.isAsked && !this.isReady;
     if (exitCode === 0 || isEarly) return { exitCode: EXIT.ok, how: "has stopped" };
     return { exitCode: exitCode ?? EXIT.io, how: howItEnded(child) };
   }
 }
 
-/** Hears what its nodes do. */
+/** Receives the events of its nodes. */
 export abstract class Crew<Plan extends ChildPlan = NodePlan> {
   readonly nodes: ChildNode<Plan>[];
   /** In the line that a child prints when it is ready. */
@@ -134,7 +140,7 @@ export abstract class Crew<Plan extends ChildPlan = NodePlan> {
     if (this.nodes.every(({ isReady }) => isReady)) this.#up.resolve();
   }
 
-  /** Settles when all were ready once. */
+  /** Settles once every node has been ready. */
   get up(): Promise<void> {
     return this.#up.promise;
   }
@@ -143,9 +149,9 @@ export abstract class Crew<Plan extends ChildPlan = NodePlan> {
     this.endIfEmpty(exitCode);
   }
 
-  /** @param line of its log */
+  /** @param line a line of the node's log */
   abstract logged(node: ChildNode<Plan>, line: string): void;
-  /** @param _line what else it says on standard output */
+  /** @param _line any other line of the node's standard output */
   printed(_node: ChildNode<Plan>, _line: string): void {}
 
   get isStopping(): boolean {
@@ -171,36 +177,36 @@ export abstract class Crew<Plan extends ChildPlan = NodePlan> {
   }
 
   startLater(node: ChildNode<Plan>, delayMs: number): void {
-    // One that has died twice within its pause starts once, and not at all after a stop.
+    // A node that has died twice within its backoff restarts once, and not at all after a stop.
     clearTimeout(this.#timers.get(node));
     const timer = setTimeout(() => {
       this.#timers.delete(node);
-      // Somebody may have started it meanwhile, or removed it.
+      // The node may have been started or removed meanwhile.
       if (!node.isRunning && this.nodes.includes(node)) void node.start();
     }, delayMs);
     this.#timers.set(node, timer);
   }
 
-  /** No longer one of them; it does not run. */
+  /** Removes a node that is not running from the group. */
   forget(node: ChildNode<Plan>): void {
     this.nodes.splice(this.nodes.indexOf(node), 1);
   }
 
-  /** @param exitCode of the whole, where a node's end is the reason */
+  /** @param exitCode the overall exit code, if the exit of a node causes the stop */
   stop(exitCode = 0): void {
     this.startNoMore();
     for (const node of this.nodes) node.stop();
     this.endIfEmpty(exitCode);
   }
 
-  /** What runs goes on until it is told to end. */
+  /** Running nodes continue until they are stopped. */
   startNoMore(): void {
     this.#isStopping = true;
     for (const timer of this.#timers.values()) clearTimeout(timer);
     this.#timers.clear();
   }
 
-  /** @param exitCode of the node that ended just now: the answer where nobody asked it to end */
+  /** @param exitCode the code of the node that just exited; it becomes the result if no stop was requested */
   endIfEmpty(exitCode = 0): void {
     if (this.#isStopping) this.#exitCode ||= exitCode;
     if (this.#timers.size > 0 || this.isRunning) return;

@@ -1,6 +1,7 @@
 /**
- * The nodes of a cluster on this machine while they run. One that dies is reported, and started again where that is
- * wanted; one that was removed meanwhile is left out, or begins anew where somebody has asked for it.
+ * The running nodes of a local cluster. A crashed node is reported, and restarted if that is
+ * enabled. A node that was removed meanwhile is left out, or starts empty if the user has requested
+ * it.
  */
 import { existsSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
@@ -13,15 +14,15 @@ import { type NodePlan, numberOf } from "./cluster-plan.ts";
 import { clusterCommand, showScreen } from "./cluster-screen.ts";
 import { ChildNode, Crew, type NodeEnd, setAside } from "./crew.ts";
 
-/** A node that recovers a large log takes its time; after this the person is told where to look. */
+/** Recovering a large write-ahead log is slow. After this time the user is told where to look. */
 const START_MS_MAX = 60_000;
 const RESTART_DELAY_MS = 1000;
 const READY_LOOK_MS = 20;
-/** A node that dies more often than this within the window stays where it is. */
+/** A node that dies more often than this within the window is not restarted. */
 const RESTARTS_MAX = 10;
 const RESTART_WINDOW_MS = 60_000;
 
-/** It has left by itself, or did not start with its data. */
+/** The node has left by itself, or has refused to start with its data. */
 const MAY_BE_REMOVED: readonly number[] = [EXIT.ok, EXIT.refused];
 
 /** The nodes of `hutch cluster`. */
@@ -31,9 +32,9 @@ export class LocalCluster extends Crew {
   readonly #idWidth: number;
   /** When each node was started again, within the window. */
   readonly #restarts = new Map<ChildNode, number[]>();
-  /** Nodes that have ended before all were ready: they begin anew once at most. */
+  /** Nodes that exited before all were ready. Each starts empty at most once. */
   readonly #renewed = new Set<ChildNode>();
-  /** The last node, which leaves, and what waits for its end. */
+  /** The last node while it leaves, and the callback for its exit. */
   #leaving: { readonly node: ChildNode; readonly ended: (end: NodeEnd) => void } | undefined;
   /** Nodes that were added and are not ready yet. */
   readonly #adding = new Set<ChildNode>();
@@ -41,7 +42,7 @@ export class LocalCluster extends Crew {
   /** All nodes were up once. */
   isShown = false;
 
-  /** @param onLeftOut where it is given, a node that was removed is left out at the start, and does not begin anew */
+  /** @param onLeftOut if given, a removed node is left out at startup instead of starting empty */
   constructor(plans: readonly NodePlan[], canRestart: boolean, onLeftOut?: () => void) {
     super(plans);
     this.#onLeftOut = onLeftOut;
@@ -60,7 +61,8 @@ export class LocalCluster extends Crew {
   /** Starts one more; settles when it is ready. */
   async add(plan: NodePlan): Promise<void> {
     const node = new ChildNode(plan, this);
-    // In the place of one that was removed, so that the last one is the last that leaves.
+    // Inserts the node at the position of a removed one, so that nodes still leave in reverse
+    // order.
     const after = this.nodes.findIndex((each) => numberOf(each.plan) > numberOf(plan));
     this.nodes.splice(after < 0 ? this.nodes.length : after, 0, node);
     this.#adding.add(node);
@@ -71,19 +73,22 @@ export class LocalCluster extends Crew {
     throw new HutchError("unavailable", `Cannot add ${plan.id}: it ${end.how}`);
   }
 
-  /** The last node is about to end by itself; settles with how it has. The caller finds out whether it has left. */
+  /**
+   * Expects the last node to exit by itself, and settles with its exit. The caller finds out
+   * whether it has left.
+   */
   lastEnds(): Promise<NodeEnd> {
     const { promise, resolve } = Promise.withResolvers<NodeEnd>();
     this.#leaving = { node: this.nodes.at(-1)!, ended: resolve };
     return promise;
   }
 
-  /** It stays after all. */
+  /** Cancels the expected departure of the last node. */
   lastStays(): void {
     this.#leaving = undefined;
   }
 
-  /** `kill -9`: the node has no chance to say goodbye. */
+  /** `kill -9`: the node cannot shut down gracefully. */
   kill(id: string): void {
     const { pid } = this.named(id);
     if (pid === undefined) throw new HutchError("unavailable", `Cannot kill ${id}: it is down`);
@@ -94,7 +99,7 @@ export class LocalCluster extends Crew {
   async startAgain(id: string): Promise<void> {
     const node = this.named(id);
     if (node.isRunning) throw new HutchError("unavailable", `Cannot start ${id}: it runs`);
-    await this.#tryToMakeRoom(node);
+    await this.#tryToSetAside(node);
     if ((await node.start()) !== undefined)
       throw new HutchError("unavailable", `Cannot start ${id}: it ended`);
   }
@@ -110,7 +115,7 @@ export class LocalCluster extends Crew {
   }
 
   logged(node: ChildNode, line: string): void {
-    // What a single node advises names options that this command does not have.
+    // The advice of a single node names options that this command does not have.
     if (line.startsWith("try: ")) return;
     const index = this.nodes.indexOf(node);
     const prefix = `${node.plan.id.padEnd(this.#idWidth)} |`;
@@ -130,14 +135,14 @@ export class LocalCluster extends Crew {
   }
 
   /**
-   * What a node cannot have at its start it will not have a moment later; only one that was removed while it was down
-   * is left out or begins anew.
+   * A startup failure would recur on a retry. Only a node that was removed while it was down is
+   * left out or starts empty.
    */
   async #endedEarly(node: ChildNode, { exitCode, how }: NodeEnd): Promise<void> {
     const isFirst = !this.#renewed.has(node);
     this.#renewed.add(node);
     if (isFirst && MAY_BE_REMOVED.includes(exitCode) && (await this.#hasReady()))
-      if (await this.#tryToMakeRoom(node, this.#onLeftOut && "is left out"))
+      if (await this.#tryToSetAside(node, this.#onLeftOut && "is left out"))
         return this.#goOnAfterRemoval(node);
     if (!this.isStopping) this.#giveUp(node, exitCode, how);
     this.endIfEmpty(exitCode);
@@ -152,8 +157,8 @@ export class LocalCluster extends Crew {
     this.endIfEmpty();
   }
 
-  /** Where the others cannot say that it was removed, it starts with the data that it has. */
-  async #tryToMakeRoom({ plan }: ChildNode, outcome?: string): Promise<boolean> {
+  /** If the other nodes cannot confirm its removal, the node starts with its existing data. */
+  async #tryToSetAside({ plan }: ChildNode, outcome?: string): Promise<boolean> {
     try {
       return await this.makeRoom(plan, note, outcome);
     } catch {
@@ -161,7 +166,7 @@ export class LocalCluster extends Crew {
     }
   }
 
-  /** Waits until a node can be asked; false where none will be. */
+  /** Waits until some node can serve requests. Returns false if none will. */
   async #hasReady(): Promise<boolean> {
     while (!this.isStopping && this.isRunning) {
       if (this.nodes.some(({ isReady, isRunning }) => isReady && isRunning)) return true;
@@ -170,7 +175,7 @@ export class LocalCluster extends Crew {
     return false;
   }
 
-  /** What a node cannot have at its start it will not have a moment later. */
+  /** A startup failure would recur on a retry. */
   #giveUp({ plan }: ChildNode, exitCode: number, how: string): void {
     const { id, listen, peer } = plan;
     note(
@@ -194,11 +199,11 @@ export class LocalCluster extends Crew {
     this.startLater(node, RESTART_DELAY_MS);
   }
 
-  /** What the end of a node means for the others, and what helps. */
+  /** Describes the effect of a node's exit on the cluster, and the remedy. */
   #outlook(plan: NodePlan): string {
     const runningCount = this.nodes.filter(({ isRunning }) => isRunning).length;
     if (runningCount === 0) return "no node is left";
-    // One owner of a key may be away where it has three; of two neither may.
+    // A key with three replicas tolerates one down; a key with two tolerates none.
     const goesOn = runningCount >= 2 && runningCount === this.nodes.length - 1;
     return (
       (goesOn ? "reads and writes go on" : "some keys may have too few nodes left") +
@@ -211,7 +216,7 @@ export class LocalCluster extends Crew {
       if (!isReady) note(`node ${plan.id} is still starting; see the lines above`);
   }
 
-  /** Sets data of a node aside that was removed from the cluster. True where there were some. */
+  /** Sets aside the data of a node that was removed from the cluster. Returns true if there was any. */
   async makeRoom(
     { id, dataDir }: NodePlan,
     tell: (note: string) => void,
@@ -224,7 +229,7 @@ export class LocalCluster extends Crew {
     return true;
   }
 
-  /** Those of the layout, and those that have yet to hand over what they hold, by their names. */
+  /** The names of the nodes in the layout, and of those that still have data to hand over. */
   async members(): Promise<ReadonlySet<string>> {
     const client = this.client();
     const { nodes, change } = await ask(client, "/v1/cluster/layout");
@@ -235,7 +240,7 @@ export class LocalCluster extends Crew {
     return members;
   }
 
-  /** Of a node that answers. */
+  /** Returns a client for a node that responds. */
   client(): Client {
     const node = this.nodes.find(({ isReady, isRunning }) => isReady && isRunning);
     if (node === undefined)

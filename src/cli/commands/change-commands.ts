@@ -252,7 +252,7 @@ export const CHANGE_COMMANDS: Commands = {
   },
 };
 
-/** What every command takes that becomes a version of the layout. */
+/** The options of every command that creates a layout version. */
 function changeCommand(program: HutchCommand, usage: string, summary: string): HutchCommand {
   return clientCommand(program, usage, summary)
     .option(...YES)

@@ -1,5 +1,5 @@
 /**
- * What commands share: their form, and options that many of them take. What they do is loaded when they run, so that
+ * The structure and options that commands share. Their implementations are loaded lazily, so that
  * `hutch get` never loads the store.
  */
 
@@ -7,7 +7,7 @@ import { type CommandOptions, Option } from "commander";
 import { type BriefHelp, briefHelp } from "../console/brief-help.ts";
 import type { HutchCommand } from "../console/hutch-command.ts";
 
-/** Those below one heading of the help, each by its name. */
+/** The commands below one heading of the help, by name. */
 export type Commands = Readonly<Record<string, (program: HutchCommand) => unknown>>;
 
 export const CONFIG_OPTION = "configuration file, TOML or JSON (also HUTCH_CONFIG)";
@@ -16,15 +16,15 @@ export const YES = ["--yes", "do not ask for confirmation"] as const;
 
 export const jsonOption = () => new Option("--json", "print JSON");
 
-/** An option that is given several times means all of them. */
+/** Collects all values of a repeated option. */
 export function oneMore(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
 }
 
-/** Credentials matter to few: `--url` is enough for the others. */
+/** Few users need credentials; `--url` is enough for the others. */
 export const USUALLY = { without: "token-file ca config" } satisfies BriefHelp;
 
-/** What every command that talks to a node takes. */
+/** The options of every command that talks to a node. */
 export function clientCommand(
   program: HutchCommand,
   usage: string,
@@ -44,7 +44,7 @@ export function clientCommand(
   return briefHelp(command, brief);
 }
 
-/** What the commands take that show a picture of the cluster. */
+/** The options of the commands that show a view of the cluster. */
 export function viewCommand(
   program: HutchCommand,
   usage: string,
@@ -56,7 +56,7 @@ export function viewCommand(
     .option("--watch", "refresh every second, until Ctrl-C");
 }
 
-/** Of `hutch scale`, and of `hutch cluster --autoscale`. */
+/** Shared by `hutch scale` and `hutch cluster --autoscale`. */
 export const PER_NODE_OPTION = [
   "--per-node <NUMBER>",
   "target requests a second for each node (default: as many as keep it 60 % busy)",

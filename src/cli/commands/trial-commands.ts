@@ -112,7 +112,7 @@ With --rate, latency counts from the time at which an operation was due, not fro
 which it was sent. This avoids coordinated omission when the server stalls.
 `;
 
-/** What a plan says already. */
+/** The options whose values a plan already contains. */
 const DRAWN = "seed seeds for nodes racks clients length faults changes set workload jobs".split(
   " ",
 );

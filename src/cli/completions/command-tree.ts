@@ -1,7 +1,7 @@
-/** The commands of the program with what each takes, as the scripts for all shells need them. */
+/** The commands of the program with their options and arguments, as input for the completion scripts. */
 import type { Argument, Command, Option } from "commander";
 
-/** What is offered for the value of an option, or for an argument: files, folders, some words, or nothing. */
+/** The completions for the value of an option, or for an argument: files, folders, some words, or nothing. */
 export type Offer = "" | "file" | "directory" | `choice ${string}`;
 
 export interface OptionNode {
@@ -21,7 +21,7 @@ export interface CommandNode {
   readonly offer: Offer;
 }
 
-/** Every command with what it takes, the program itself first. */
+/** Every command with its options and arguments, the program itself first. */
 export function commandNodes(command: Command, path = ""): CommandNode[] {
   const help = command.createHelp();
   const commands = help.visibleCommands(command);
@@ -93,7 +93,7 @@ export function shortly(about: string): string {
   return first.replaceAll(/\s+/g, " ");
 }
 
-/** Options of all commands that take a value: a script skips the word behind them. */
+/** Options of all commands that take a value: a script skips the word after them. */
 export function flagsWithValue(nodes: readonly CommandNode[]): string[] {
   const flags = nodes.flatMap(({ options }) =>
     options.filter(({ value }) => value !== undefined).map(({ flag }) => flag),

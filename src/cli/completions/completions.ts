@@ -1,10 +1,10 @@
 /**
- * `hutch completions`: scripts for shells, made from the tree of commands, so that they know what this very program
- * knows.
+ * `hutch completions`: scripts for shells, made from the tree of commands, so that they match this
+ * build.
  *
- * All three scripts work alike. They walk the words typed so far down the tree (an option that takes a value takes the
- * next word with it), and offer what fits there: the choices of an option, files where a file is wanted, options after
- * a dash, else the commands below.
+ * All three scripts work alike. They walk the words typed so far down the tree (an option that
+ * takes a value takes the next word with it), and offer the matching completions: the choices of an
+ * option, files where a file is wanted, options after a dash, else the commands below.
  */
 import type { Command } from "commander";
 import { commandNodes } from "./command-tree.ts";

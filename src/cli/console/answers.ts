@@ -1,4 +1,7 @@
-/** What a node answers to the commands. Our own server made it: its contract has the fields, and nothing is checked. */
+/**
+ * The types of a node's responses to the commands. They come from our own server and follow its
+ * OpenAPI document, so they are not validated.
+ */
 import type { Client } from "../../client/client.ts";
 import type {
   CacheReport,
@@ -17,7 +20,7 @@ import type { ScaleSummary } from "../../quorum/scaling.ts";
 /** `problem` stands for the properties where the node cannot serve the bucket. */
 export type ListedBucket = BucketProperties & { readonly name: string; readonly problem?: string };
 
-/** Times are in text, as RFC 3339 has them. */
+/** Times are RFC 3339 strings. */
 export type HeldForNodeJson = Omit<HeldForNode, "oldestMs"> & { readonly oldest: string };
 export type KeptSnapshot = Omit<SnapshotSummary, "createdMs"> & { readonly created: string | null };
 

@@ -11,7 +11,7 @@ export interface BriefHelp {
   /** Names of the options to show, with spaces between them, in their order; without it all but `without`. */
   readonly only?: string;
   readonly without?: string;
-  /** Stands below the whole help. */
+  /** Text that is printed below the full help. */
   readonly more?: string;
 }
 
@@ -56,7 +56,7 @@ export function briefProgramHelp<Shown extends Command>(program: Shown): Shown {
   });
 }
 
-/** @param more below the whole help */
+/** @param more text that is printed below the full help */
 function shortened<Shown extends Command>(
   command: Shown,
   more: string,

@@ -1,9 +1,9 @@
 /**
- * What stands between the client port and strangers: tokens, certificate, audit log, as the configuration names them;
- * and the tokens that this node shows to others.
+ * Protects the client port from untrusted clients with the configured tokens, certificate and audit
+ * log. Also holds the tokens that this node presents to others.
  *
- * All are read again on SIGHUP. What cannot be used then is refused and said, and the old one stays: a typing
- * error in a file must not lock everybody out, and must not let anybody in.
+ * All are read again on SIGHUP. An invalid file is reported and the previous content stays in use:
+ * a typing error must neither lock all clients out nor let any in.
  */
 import { createHash } from "node:crypto";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -26,10 +26,10 @@ import { parseSecretFile, refusePipes } from "./key-file.ts";
 import { readLinkTokens } from "./link-tokens.ts";
 import { readCertificate } from "./pem-file.ts";
 
-/** A node that is open to everybody says so again and again. */
+/** A node that is open to all clients repeats its warning at this interval. */
 const PUBLIC_WARNING_MS = 60_000;
 const DAY_MS = 24 * 60 * 60 * 1000;
-/** A certificate that ends so soon is warned of, every day. */
+/** A certificate that expires within this time causes a daily warning. */
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
 
 type CertifiedPort = Pick<HttpServer, "useCertificate">;
@@ -60,7 +60,7 @@ export class ClientSecurity {
     return this.#certificate;
   }
 
-  /** What the node needs of it. */
+  /** The ports that the node needs from this object. */
   get ports(): Pick<NodePorts, "access" | "auditSink" | "defineMetrics" | "outbound"> {
     const access = this.#access;
     const auditFile = this.#auditFile;
@@ -72,7 +72,7 @@ export class ClientSecurity {
     };
   }
 
-  /** Hears SIGHUP where there is something to read again, and warns the operator for as long as the process runs. */
+  /** Handles SIGHUP if there are files to reload, and warns the operator for as long as the process runs. */
   watch(ports: readonly CertifiedPort[], onFailure: (error: HutchError) => void): void {
     this.#warnIfPublic();
     if (this.#certificate !== undefined) {
@@ -110,13 +110,13 @@ export class ClientSecurity {
     try {
       for (const port of ports) port.useCertificate(certificate);
     } catch (error) {
-      // The old listener is gone and the new one could not be: the node can be reached by nobody.
+      // The old listener is closed and the new one failed, so the node is unreachable.
       if (error instanceof HutchError) onFailure(error);
       else throw error;
     }
   }
 
-  /** Runs `read`, and says how it went; `undefined` where there is nothing or it failed. */
+  /** Runs `read` and logs the outcome. Returns `undefined` if there is nothing to read or it failed. */
   #again<Result>(what: string, read: () => Result | undefined): Result | undefined {
     try {
       const result = read();

@@ -1,4 +1,4 @@
-/** A file with settings, as TOML or JSON. What is wrong is said without a word of it: it may hold secrets. */
+/** A file with settings, as TOML or JSON. Errors never quote its content, because it may hold secrets. */
 
 import { readFileSync, statSync } from "node:fs";
 import { textByMark } from "../../base/byte-order-mark.ts";
@@ -7,9 +7,9 @@ import { kindOfFile, withoutQuotes } from "../../base/secrets.ts";
 import type { ConfigFile } from "../../config/load-config.ts";
 import { withReason } from "./with-reason.ts";
 
-/** A page, not a data set. */
+/** A configuration file is small. */
 const FILE_BYTES_MAX = 1024 * 1024;
-/** In a longer one the place of a mistake is not looked for. */
+/** In a longer file, errors are reported without a line number. */
 const LINES_TRIED_MAX = 1000;
 
 /** Reads TOML, or JSON where the name ends so. @throws HutchError `bad-config` */
@@ -39,7 +39,7 @@ export function readConfigFile(path: string): ConfigFile {
   };
 }
 
-/** `line 3: `: the one behind the longest beginning that is good TOML. The parser does not say it. */
+/** `line 3: `: the line after the longest prefix that is valid TOML. The parser does not report it. */
 function placeOfMistake(text: string): string {
   const lines = text.split("\n");
   if (lines.length > LINES_TRIED_MAX) return "";

@@ -1,11 +1,11 @@
-/** Asking before something is done that cannot be undone by a second command. */
+/** Asks for confirmation before an action that another command cannot undo. */
 
 import { createInterface } from "node:readline/promises";
 import { HutchError } from "../../base/errors.ts";
 import { note } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
 
-/** True for yes: from `--yes`, or typed. Throws `usage` where nobody can be asked. */
+/** True for yes: from `--yes`, or typed. Throws `usage` if no prompt is possible. */
 export async function confirm(question: string, options: Options): Promise<boolean> {
   if (options["yes"] === true) return true;
   if (process.stdin.isTTY !== true)

@@ -14,15 +14,15 @@ import { configFrom, ownVariable } from "./knob-options.ts";
 import { TypingMistake } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
 
-/** Addresses in `--url`; more would be a list to load from elsewhere. */
+/** The limit on addresses in `--url`. A longer list would belong in a file. */
 const URLS_MAX = 64;
-/** For administration: nodes may ask each other, or agree on something, before they answer. */
+/** For administration: nodes may ask each other, or agree on something, before they respond. */
 export const ANSWER_TIMEOUT_MS = 30_000;
 
 /**
- * A client for `--url`, else `HUTCH_URL`, else where the configuration says that a node here listens.
+ * A client for `--url`, else `HUTCH_URL`, else the address of the local node in the configuration.
  *
- * @param timeoutMs an answer that is not complete by then counts as none; 0: for as long as it takes
+ * @param timeoutMs a response that is incomplete by then counts as a failure; 0 means no limit
  */
 export function connect(options: Options, timeoutMs = 0): Client {
   return new Client({ urls: urlsFrom(options), send: sendAs(options, timeoutMs) });
@@ -42,7 +42,7 @@ export function urlsFrom(options: Options): string[] {
   );
 }
 
-/** Where clients reach a node with this configuration from its own machine. */
+/** The URL at which local clients reach a node with this configuration. */
 export function urlOf({ listen, tlsCert }: Pick<Config, "listen" | "tlsCert">): string {
   const { host, port } = listen;
   const own = isEverywhere(host) ? (host === "::" ? "::1" : "127.0.0.1") : host;
@@ -50,10 +50,10 @@ export function urlOf({ listen, tlsCert }: Pick<Config, "listen" | "tlsCert">): 
 }
 
 /**
- * A client of one node, whichever answers at the given address: that may stand for many, and lead to no other one. So
- * requests name their node, and any other passes them on.
+ * A client for one specific node. The given address may be a load balancer and the only way in, so
+ * each request names its node, and any other node forwards it.
  *
- * @param wanted left out: the one that answers first
+ * @param wanted defaults to the first node that responds
  * @param timeoutMs as above
  */
 export async function connectTo(
@@ -65,13 +65,13 @@ export async function connectTo(
   let node = wanted;
   const named: Send = (url, request) => {
     const headers = new Headers(request.headers);
-    // A proxy may keep from us who has answered.
+    // A proxy may hide which node has responded.
     if (node) headers.set("X-Node", node);
     return send(url, { ...request, headers });
   };
   const client = new Client({ urls: urlsFrom(options), send: named });
   node ??= await client.nodeName();
-  if ((await client.nodeName().catch(nobodyIfOld)) === node) return client;
+  if ((await client.nodeName().catch(noNameIfOld)) === node) return client;
   const { nodes } = await ask(client, "/v1/cluster/nodes");
   const found = nodes.find(({ id }) => id === node);
   if (found === undefined)
@@ -79,14 +79,15 @@ export async function connectTo(
   return connectBeside(options, found.address, timeoutMs);
 }
 
-/** The program of one of the two nodes knows nothing of such requests. */
-function nobodyIfOld(thrown: unknown): string {
+/** One of the two nodes runs a version that does not support such requests. */
+function noNameIfOld(thrown: unknown): string {
   if (thrown instanceof HutchError && thrown.code === "not-implemented") return "";
   throw thrown;
 }
 
 /**
- * A client at the own address of another node: nodes know addresses, and all of them are encrypted or none is.
+ * A client for another node's own address. Nodes know only addresses, and either all use TLS or
+ * none does.
  *
  * @param timeoutMs as above
  */
@@ -95,7 +96,7 @@ export function connectBeside(options: Options, address: string, timeoutMs = 0):
   return connect({ ...options, url: `${protocol}//${address}` }, timeoutMs);
 }
 
-/** Before anything is done for it. @throws HutchError `bad-bucket` */
+/** Validates a bucket name before it is used. @throws HutchError `bad-bucket` */
 export function checkBucket(name: string): string {
   const mistake = bucketNameMistake(name);
   if (mistake === "") return name;

@@ -1,9 +1,10 @@
 /**
- * How commands show who they are and whom they believe: a token from a file or `HUTCH_TOKEN`, certificates of
- * authorities from `--ca`.
+ * The credentials of commands: a token from a file or `HUTCH_TOKEN`, and CA certificates from
+ * `--ca`.
  *
- * A token on the command line works and is warned of: every process of the machine can read it there, and the shell
- * keeps it. So is one that leaves the machine unencrypted: it can be read on its way.
+ * A token on the command line works but causes a warning: every process of the machine can read it
+ * there, and the shell keeps it. So does one that leaves the machine unencrypted: it can be read in
+ * transit.
  */
 import { homedir } from "node:os";
 import { HutchError } from "../../base/errors.ts";
@@ -19,7 +20,7 @@ import type { Options } from "./option-values.ts";
 
 /**
  * `fetch` with the credentials of a command.
- * @param timeoutMs an answer that is not complete by then counts as none; 0: for as long as it takes
+ * @param timeoutMs a response that is incomplete by then counts as a failure; 0 means no limit
  */
 export function sendAs(options: Options, timeoutMs = 0): Send {
   const send = senderOf(options, timeoutMs);
@@ -47,7 +48,7 @@ function senderOf(options: Options, timeoutMs: number): Send {
       ...request,
       ...pastProxy(url),
       headers,
-      // A token is for the node that was named, and for none that it redirects to.
+      // A token must go only to the named node, never to the target of a redirect.
       redirect: "error",
       ...(given.length === 0 ? {} : { signal: AbortSignal.any(given) }),
       ...(ca === "" ? {} : { tls: { ca } }),
@@ -57,14 +58,14 @@ function senderOf(options: Options, timeoutMs: number): Send {
 
 let hasWarned = false;
 
-/** Once, however many nodes are asked how often. */
+/** Warns once, regardless of the number of nodes and requests. */
 function warnOfReadable(url: string): void {
   if (hasWarned || !travelsReadable(url)) return;
   hasWarned = true;
   note("hutch: the token can be read on its way: want an https:// address");
 }
 
-/** Whether what is sent there leaves this machine unencrypted. */
+/** Whether traffic to this URL leaves the machine unencrypted. */
 export function travelsReadable(url: string): boolean {
   const { protocol, hostname } = new URL(url);
   return protocol === "http:" && !isLoopback(hostname) && !isEverywhere(hostname);
@@ -72,7 +73,8 @@ export function travelsReadable(url: string): boolean {
 
 /**
  * "" for none.
- * @throws HutchError `bad-config` for what no token can be; it is not repeated, as it may be one with a slip
+ * @throws HutchError `bad-config` for a malformed token; the message omits it, as it may be a
+ * mistyped secret
  */
 export function tokenFrom(options: Options): string {
   const token = givenToken(options).trim();

@@ -11,7 +11,7 @@ import { type ErrorCode, HutchError, PROBLEM_KINDS, type RestCode } from "../../
 export const EXIT = {
   ok: 0,
   notFound: 1,
-  /** Of `hutch sim`. */
+  /** Used by `hutch sim`. */
   broken: 1,
   usage: 64,
   unavailable: 69,
@@ -23,7 +23,7 @@ export const EXIT = {
   refused: 78,
 } as const;
 
-/** Of what a node answers, by the status of the answer; any other one says that the request can never be accepted. */
+/** Exit codes by HTTP status. Any other status means that the request can never be accepted. */
 const EXIT_BY_STATUS: Readonly<Record<number, number>> = {
   401: EXIT.permission,
   403: EXIT.permission,
@@ -36,7 +36,7 @@ const EXIT_BY_STATUS: Readonly<Record<number, number>> = {
   504: EXIT.temporary,
 };
 
-/** Codes that no node answers with, and those whose status says too little. */
+/** Error codes that no node returns, and those whose status is too unspecific. */
 const EXIT_BY_CODE: Readonly<
   Record<Exclude<ErrorCode, RestCode>, number> & Partial<Record<RestCode, number>>
 > = {

@@ -1,8 +1,8 @@
 /**
- * Following long work of a node to its end: a bar with rate and remaining time on a terminal, one line at the end
- * elsewhere.
+ * Follows a node's job to its end: a bar with rate and remaining time on a terminal, one line at
+ * the end elsewhere.
  *
- * The work is the node's: Ctrl-C ends the looking, not the work.
+ * The job runs on the node, so Ctrl-C stops only the display.
  */
 
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
@@ -17,18 +17,18 @@ import type { Options } from "./option-values.ts";
 
 const POLL_INTERVAL_MS = 500;
 
-/** How far work is; `bytes` where it says how many it has moved. */
+/** The progress of a job, with `bytes` if it reports the amount of data moved. */
 export type Standing = Pick<Job, "state" | "progress" | "detail"> & { readonly bytes?: number };
 
 export interface Followed {
   ask(): Promise<Standing>;
-  /** What shows it later, when nobody looks any more. */
+  /** The command that shows the job later, after this one has stopped following it. */
   readonly how: string;
   /** How its failure is reported. */
   readonly failure: ErrorCode;
 }
 
-/** Until the work ends; throws where it fails. `--no-wait`: not at all. */
+/** Waits until the job ends, and throws if it fails. Returns at once with `--no-wait`. */
 export async function followJob(id: string, options: Options, followed: Followed): Promise<void> {
   if (options["wait"] === false) {
     note(`job ${id} is running; ${followed.how} shows how far it is`);
@@ -48,20 +48,20 @@ export async function followJob(id: string, options: Options, followed: Followed
 }
 
 async function watchToEnd(id: string, options: Options, { ask, failure }: Followed): Promise<void> {
-  const { state, detail } = await lastStanding(ask);
+  const { state, detail } = await finalStatus(ask);
   const isDone = state === "done";
   if (isDone) note(`done: ${visible(detail)}`);
   if (options["json"] === true) print(JSON.stringify({ id, state, detail }, null, 2));
   if (!isDone) throw new HutchError(failure, `Cannot finish job ${id}: ${detail}`);
 }
 
-async function lastStanding(ask: Followed["ask"]): Promise<Standing> {
+async function finalStatus(ask: Followed["ask"]): Promise<Standing> {
   const progress = new Progress();
   try {
     for (;;) {
-      const standing = await withRetries(ask);
-      if (standing.state !== "running") return standing;
-      progress.reported(standing.progress, visible(standing.detail), standing.bytes);
+      const status = await withRetries(ask);
+      if (status.state !== "running") return status;
+      progress.reported(status.progress, visible(status.detail), status.bytes);
       await Bun.sleep(POLL_INTERVAL_MS);
     }
   } finally {
@@ -73,10 +73,13 @@ export async function askJob(client: Client, id: string): Promise<Standing> {
   return (await client.json(`/v1/admin/jobs/${encodeURIComponent(id)}`)) as Job;
 }
 
-/** The node that started the job has left, or is away. */
+/** The node that started the job has left, or is down. */
 const GONE: readonly ErrorCode[] = ["no-such-job", "unavailable"];
 
-/** A change of the ring: the job, with what was sent; where its node is gone, what any other one knows. */
+/**
+ * Returns the progress of a layout change: the job with the bytes sent, or another node's view if
+ * its node is gone.
+ */
 export async function askChange(client: Client, id: string): Promise<Standing> {
   const { change } = await ask(client, "/v1/cluster/layout");
   const moved = change === null ? {} : { bytes: change.bytesSent };

@@ -1,7 +1,7 @@
 /**
- * A command that answers slips of typing as the rest of the program answers mistakes: a sentence, and what to type
- * instead. The parser says what it does not know. What was meant is guessed by the letters, by the beginning of a
- * longer word, and by what other programs call it.
+ * A command that reports typing mistakes like any other error: with a sentence and a suggestion.
+ * The parser reports the unknown word. The suggestion is chosen by similar spelling, by prefix, and
+ * by the names that other programs use.
  */
 
 import { homedir } from "node:os";
@@ -13,7 +13,7 @@ import { TypingMistake } from "./terminal.ts";
 
 type OtherWords = Readonly<Record<string, readonly string[]>>;
 
-/** The first one that there is, is meant; where there is none, nothing is. */
+/** The first candidate that exists is suggested. If none exists, there is no suggestion. */
 const OTHER_COMMANDS: OtherWords = {
   set: ["put"],
   write: ["put"],
@@ -57,7 +57,7 @@ const OTHER_OPTIONS: OtherWords = {
   password: ["token-file"],
 };
 
-/** What a word processor makes of two dashes. */
+/** Word processors replace two dashes with these characters. */
 const LONG_DASH = /^[\u2010-\u2015\u2212]+-*/;
 
 export class HutchCommand extends Command {
@@ -85,11 +85,11 @@ export class HutchCommand extends Command {
 
   /** @param load the function that does the work: it is loaded when the command runs, and gets arguments and options */
   does(load: () => Promise<Parameters<Command["action"]>[0]>): this {
-    // Behind them stands the command itself.
+    // The command object itself follows the arguments.
     return this.action(async (...given) => (await load()).apply(this, given.slice(0, -1)));
   }
 
-  /** What to type, below its help. */
+  /** Adds example commands below the help. */
   examples(...lines: readonly string[]): this {
     this.exampleLines = lines;
     return this.addHelpText(
@@ -98,7 +98,7 @@ export class HutchCommand extends Command {
     );
   }
 
-  /** Where the parser ends that has found a mistake; it names the thing between quotes. */
+  /** The parser calls this for a mistake, with the offending word in quotes. */
   override error(message: string, { code = "" }: ErrorOptions = {}): never {
     const thing = /'(.*)'/s.exec(message)?.[1] ?? "";
     const flags = thing.replaceAll(/[<>]/g, "");
@@ -120,7 +120,10 @@ export class HutchCommand extends Command {
     }
   }
 
-  /** Where the parser comes to for `help`. It takes one word, and shows all commands where it does not know that. */
+  /**
+   * The parser calls this for `help`. Its own version takes one word, and shows all commands if
+   * that word is unknown.
+   */
   protected _dispatchHelpCommand(): never {
     return this.#helpOn(this.args.slice(1));
   }
@@ -175,7 +178,7 @@ export class HutchCommand extends Command {
         );
   }
 
-  /** `meant`, with the port that was typed behind `flag`, where that was one. */
+  /** Returns `meant`, with the value that was typed after `flag` if that was a port. */
   #withPort(flag: string, meant: Option): string {
     // The parser keeps them, undeclared.
     const { rawArgs } = this.#root as unknown as { readonly rawArgs: readonly string[] };

@@ -1,6 +1,6 @@
 /**
- * The file with the cluster's keys: read only where nobody but its owner can, replaced in one step, so that a node that
- * reads it sees the old or the new keys and never half of them.
+ * The file with the cluster's keys: it is read only if it is private to its owner, and replaced
+ * atomically, so that a node that reads it sees the old or the new keys and never half of them.
  */
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { textByMark } from "../../base/byte-order-mark.ts";
@@ -17,8 +17,8 @@ const OTHERS_MODE = 0o077;
 const INHERITED = /^\/(?:dev\/fd|proc\/self\/fd)\/\d+$|^\/dev\/stdin$/;
 
 /**
- * For what a node reads again while it runs: a named pipe has no end until somebody writes, and meanwhile nobody is
- * answered.
+ * Checks the files that a running node reloads. Reading a named pipe blocks until a writer appears,
+ * and the node would serve no requests meanwhile.
  * @throws HutchError `bad-config`
  */
 export function refusePipes(...paths: readonly string[]): void {
@@ -29,7 +29,10 @@ export function refusePipes(...paths: readonly string[]): void {
   }
 }
 
-/** The text of a file that holds a secret. @throws HutchError `bad-config` where others may read it, or nobody can */
+/**
+ * The text of a file that holds a secret. @throws HutchError `bad-config` if others may read it, or
+ * it is unreadable
+ */
 export function readSecretFile(path: string): string {
   try {
     const mode = statSync(path).mode & 0o777;
@@ -51,18 +54,18 @@ export function readSecretFile(path: string): string {
   }
 }
 
-/** The text of a file that everybody may read. @throws HutchError `bad-config` */
+/** The text of a file that need not be private. @throws HutchError `bad-config` */
 export function readTextFile(path: string): string {
   return withReason("bad-config", `Cannot read "${path}"`, () => textByMark(readFileSync(path)));
 }
 
-/** What `parse` makes of a secret file; what it has against the text comes with the file's name. */
+/** Parses a secret file with `parse`, and adds the file's name to its errors. */
 export function parseSecretFile<Content>(path: string, parse: (text: string) => Content): Content {
   const text = readSecretFile(path);
   return withReason("bad-config", path, () => parse(text));
 }
 
-/** In the order of the file; the first seals. @throws HutchError `bad-config` */
+/** Returns the keys in file order; the first one encrypts. @throws HutchError `bad-config` */
 export function readKeyFile(path: string): Uint8Array[] {
   return parseKeyFile(readSecretFile(path));
 }
@@ -71,11 +74,14 @@ export function writeKeyFile(path: string, secrets: readonly Uint8Array[]): void
   writeSecretFile(path, formatKeyFile(secrets));
 }
 
-/** Readable by its owner alone from its first moment: into a new file, which nobody can have opened or linked. */
+/**
+ * Writes a file that is private from its creation. The file is new, so no other process can have
+ * opened or linked it.
+ */
 export function writeSecretFile(path: string, text: string): void {
   const beside = `${path}.new`;
   withReason("bad-config", `Cannot write "${path}"`, () => {
-    // What a start that was cut short has left, or what somebody has laid there.
+    // Removes a file that an interrupted start has left, or that another process has put there.
     rmSync(beside, { force: true });
     writeFileSync(beside, text, { mode: PRIVATE_MODE, flag: "wx" });
     renameSync(beside, path);

@@ -1,5 +1,6 @@
 /**
- * The knobs of `config.ts` as flags of a command, and the configuration that flags, variables and file make together.
+ * The settings of `config.ts` as flags of a command, and the configuration that flags, variables
+ * and file make together.
  */
 
 import { homedir } from "node:os";
@@ -18,7 +19,7 @@ import { readConfigFile } from "./config-file.ts";
 import { parseVariable } from "../../base/spellings.ts";
 import type { Options } from "./option-values.ts";
 
-/** Gives `command` a flag for every knob but those of `except`, under the headings of the table. */
+/** Gives `command` a flag for every setting but those of `except`, under the headings of the table. */
 export function addKnobOptions(command: Command, except: readonly KnobKey[] = []): Command {
   for (const key of KNOB_KEYS) {
     if (except.includes(key)) continue;
@@ -32,7 +33,7 @@ export function addKnobOptions(command: Command, except: readonly KnobKey[] = []
   return command;
 }
 
-/** The knobs among parsed options, by property name, still as text. */
+/** The settings among parsed options, by property name, still as strings. */
 export function knobFlags(options: Options): Partial<Record<KnobKey, unknown>> {
   const flags: Partial<Record<KnobKey, unknown>> = {};
   for (const key of KNOB_KEYS) {
@@ -42,7 +43,7 @@ export function knobFlags(options: Options): Partial<Record<KnobKey, unknown>> {
   return flags;
 }
 
-/** The knobs among parsed options as arguments for another process, without those of `except`. */
+/** The settings among parsed options as arguments for another process, without those of `except`. */
 export function knobArguments(options: Options, except: readonly KnobKey[]): string[] {
   const flags = Object.entries(knobFlags(options)) as [KnobKey, unknown][];
   return flags
@@ -53,7 +54,7 @@ export function knobArguments(options: Options, except: readonly KnobKey[]): str
     });
 }
 
-/** What `hutch cluster` decides for each of its nodes by itself. */
+/** The settings that `hutch cluster` chooses for each of its nodes. */
 export const CLUSTER_KNOBS: readonly KnobKey[] = [
   "nodeId",
   "cores",
@@ -74,7 +75,7 @@ export function configFrom(options: Options): LoadedConfig {
   });
 }
 
-/** What flag, variable or file say of one knob, as it stands there; "" for nothing. */
+/** Returns the raw value of a setting from its flag, variable or file; "" if it is not set. */
 export function knobText(options: Options, key: KnobKey): string {
   const said = knobFlags(options)[key] ?? (ownVariable(variableName(key)) || undefined);
   return String(said ?? configFileOf(options)?.content[knobName(key)] ?? "");
@@ -86,7 +87,7 @@ function configFileOf({ config }: Options): ConfigFile | undefined {
   return readConfigFile(atHome(named, homedir()));
 }
 
-/** A variable of the program, such as `HUTCH_URL`, which is no knob of a node; "" where it is not set. */
+/** A variable of the program, such as `HUTCH_URL`, which is not a node setting; "" where it is not set. */
 export function ownVariable(name: string): string {
   return parseVariable(process.env[name] ?? "");
 }

@@ -1,6 +1,6 @@
 /** The lines of a stream as they come. */
 
-/** What comes without an end of line is passed on in pieces of this length. */
+/** A longer line is passed on in pieces of this length. */
 export const LINE_LENGTH_MAX = 64 * 1024;
 
 /**

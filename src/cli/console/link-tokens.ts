@@ -1,4 +1,7 @@
-/** The file of `link-tokens`: the tokens that this cluster shows to others, a line for each of their hosts. */
+/**
+ * The file of `link-tokens`: the tokens that this cluster presents to other clusters, a line for
+ * each of their hosts.
+ */
 import { HutchError } from "../../base/errors.ts";
 import type { HostTokens } from "../../bun/outbound.ts";
 import { parseSecretFile, refusePipes } from "./key-file.ts";
@@ -6,8 +9,8 @@ import { parseSecretFile, refusePipes } from "./key-file.ts";
 const LINE = /^(?<host>[^\s/@#]+)\s+(?<token>[!-~]+)$/;
 
 /**
- * `us.example:7001 TOKEN`, where `hutch token create --role link` there has made the token. Lines that begin with # say
- * nothing.
+ * `us.example:7001 TOKEN`, where `hutch token create --role link` there has made the token. Lines
+ * that begin with # are comments.
  *
  * @throws HutchError `bad-config`, never with a token
  */

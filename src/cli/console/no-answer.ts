@@ -1,11 +1,14 @@
-/** Why a node gave no answer, and what helps, for people at a terminal. The runtime's words are for programmers. */
+/**
+ * Explains why a node did not respond, and the remedy, to users at a terminal. The runtime's
+ * messages are for programmers.
+ */
 import { messageOf } from "../../base/errors.ts";
 
 export class NoAnswer extends Error {
   override readonly name = "NoAnswer";
-  /** Of the runtime: it tells whether anything was sent. */
+  /** The runtime's error code, which tells whether anything was sent. */
   readonly code: string;
-  /** "" for what helps against any silence. */
+  /** "" selects the general advice for an unresponsive node. */
   readonly advice: string;
 
   constructor(code: string, reason: string, advice = "") {
@@ -15,7 +18,7 @@ export class NoAnswer extends Error {
   }
 }
 
-/** What the runtime calls it, and what that means; with what helps, where that is something of its own. */
+/** The runtime's error codes with their meanings, and with specific advice where there is any. */
 const REASONS: Readonly<Record<string, readonly [reason: string, advice?: string]>> = {
   ENOTFOUND: ["no machine is known by that name"],
   EAI_AGAIN: ["no machine is known by that name"],
@@ -30,7 +33,7 @@ const REASONS: Readonly<Record<string, readonly [reason: string, advice?: string
   ],
 };
 
-/** @param ca the file of authorities that was given; "" for none */
+/** @param ca the CA file that was given; "" for none */
 export function noAnswer(thrown: unknown, url: string, ca: string): unknown {
   const { code } = thrown as { readonly code?: unknown };
   if (typeof code !== "string") return thrown;
@@ -38,13 +41,13 @@ export function noAnswer(thrown: unknown, url: string, ca: string): unknown {
   return reason === "" ? thrown : new NoAnswer(code, reason, advice);
 }
 
-/** The message of anything that was thrown, also for a connection that broke in the middle of an answer. */
+/** The message of anything that was thrown, also for a connection that broke in the middle of a response. */
 export function failureText(thrown: unknown): string {
   const isBroken = thrown instanceof Error && "code" in thrown && thrown.code === "ECONNRESET";
   return isBroken ? "The connection broke before all was there" : messageOf(thrown);
 }
 
-/** "" for what is no silence of a node. */
+/** Returns "" for an error that does not mean an unresponsive node. */
 function reasonOf(code: string, { protocol, port }: URL, ca: string): readonly [string, string?] {
   const isPlain = protocol === "http:";
   if (code === "ECONNREFUSED" && port !== "") return [`nobody listens on port ${port}`];
@@ -58,7 +61,7 @@ function reasonOf(code: string, { protocol, port }: URL, ca: string): readonly [
       "it closed the connection",
       `the same again${isPlain ? "; or --url https://HOST:PORT, where it wants https" : ""}`,
     ];
-  // All that is left of https: nobody who is believed has signed the certificate.
+  // The remaining HTTPS errors mean that no trusted CA has signed the certificate.
   if (!/CERT|SIGNATURE/.test(code)) return [""];
   const signer = `"${ca}" has not signed its certificate`;
   return [

@@ -1,9 +1,9 @@
-/** What the options of a command say, and one sentence for every value that cannot be. */
+/** Parses the option values of a command, with a one-sentence error for every invalid value. */
 
 import { HutchError } from "../../base/errors.ts";
 import { formatDurationMs, parseDurationMs } from "../../base/spellings.ts";
 
-/** As the program has them: `fromLine` for `--from-line`. */
+/** Options under their property names: `fromLine` for `--from-line`. */
 export type Options = Readonly<Record<string, unknown>>;
 
 export function flagOf(name: string): string {
@@ -27,7 +27,7 @@ export function optionValue<Value>(
   return value;
 }
 
-/** @throws HutchError `bad-config` for what is none from `min` to `max` */
+/** @throws HutchError `bad-config` unless the value is an integer from `min` to `max` */
 export function wholeNumber(
   options: Options,
   name: string,
@@ -45,7 +45,7 @@ export function numberIfGiven(options: Options, name: string, max?: number, min?
   return options[name] === undefined ? undefined : wholeNumber(options, name, max, min);
 }
 
-/** In ms. @throws HutchError `bad-config` for what is no time from `min` to `max` */
+/** In ms. @throws HutchError `bad-config` unless the value is a duration from `min` to `max` */
 export function duration(options: Options, name: string, min: number, max: number): number {
   const parse = (text: string): number | undefined => {
     const ms = parseDurationMs(text);

@@ -1,11 +1,14 @@
-/** Certificates and private keys as PEM. What is in another form is told what it is, and how it becomes PEM. */
+/**
+ * Certificates and private keys as PEM. The error for a file in another format names that format
+ * and says how to convert it.
+ */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { kindOfFile } from "../../base/secrets.ts";
 import { type Certificate, checkCertificate } from "../../bun/certificate.ts";
 import { readSecretFile, readTextFile } from "./key-file.ts";
 
-/** How a sequence of ASN.1 begins, which PEM has in base64: its sign, its length, and what comes first in it. */
+/** The start of an ASN.1 sequence, which PEM holds in base64: its tag, its length and its first element. */
 const DER = /^0.{1,3}[\x00-\x08]/s;
 const ENCRYPTED = /BEGIN ENCRYPTED|^Proc-Type: .*ENCRYPTED/m;
 

@@ -1,12 +1,12 @@
-/** How far something is: a bar with rate and remaining time on a terminal, gone at the end; elsewhere nothing. */
+/** A progress bar with rate and remaining time. It appears only on a terminal, and is cleared at the end. */
 import { countText, cutTo, sizeText } from "./table.ts";
 import { clearPassingLine, drawPassingLine, note } from "./terminal.ts";
 
 const BAR_PLACES = 40;
 const DETAIL_PLACES = 60;
-/** Nobody reads faster. */
+/** Faster updates would be unreadable. */
 const DRAW_MS = 100;
-/** What is smaller has come before anybody has read it. */
+/** A smaller transfer finishes before the bar can be read. */
 const SHOWN_BYTES_MIN = 1024 * 1024;
 
 export class Progress {
@@ -15,13 +15,16 @@ export class Progress {
   #first: { readonly share: number; readonly bytes: number } | undefined;
   readonly #clear = (): void => this.stop();
 
-  /** Of records, counted in a `unit` such as `keys`. @param share of the whole; not finite where nobody knows */
+  /**
+   * Shows progress in records, counted in a `unit` such as `keys`. @param share of the total; not
+   * finite if unknown
+   */
   counted(share: number, records: number, unit: string): void {
     const rate = Math.round(records / this.#seconds);
     this.#draw(share, `${countText(records)} ${unit} | ${countText(rate)}/s`);
   }
 
-  /** Of bytes on their way, as the client tells it. */
+  /** Shows the progress of a transfer, as the client reports it. */
   readonly transferred = (doneBytes: number, totalBytes = 0): void => {
     if (totalBytes < SHOWN_BYTES_MIN) return;
     const rate = sizeText(Math.round(doneBytes / this.#seconds));
@@ -31,7 +34,7 @@ export class Progress {
     );
   };
 
-  /** Of work that a node does and reports. @param bytes in all, where the work moves some */
+  /** Shows the progress that a node reports for a job. @param bytes the total, if the job moves data */
   reported(share: number, detail: string, bytes = 0): void {
     const first = (this.#first ??= { share, bytes });
     const seconds = this.#seconds;
@@ -39,7 +42,7 @@ export class Progress {
     this.#draw(share, `${cutTo(detail, DETAIL_PLACES)} | ${rate}`);
   }
 
-  /** @param summary "" says nothing */
+  /** @param summary "" prints nothing */
   stop(summary = ""): void {
     clearPassingLine();
     process.off("exit", this.#clear);
@@ -65,7 +68,7 @@ export class Progress {
   }
 }
 
-/** `90 s`, `2 min`; a question mark where nobody can say. */
+/** `90 s`, `2 min`; a question mark if the time is unknown. */
 export function spanText(seconds: number): string {
   if (!Number.isFinite(seconds)) return "?";
   const whole = Math.round(seconds);
@@ -73,7 +76,7 @@ export function spanText(seconds: number): string {
   return whole < 7200 ? `${Math.round(whole / 60)} min` : `${Math.round(whole / 3600)} h`;
 }
 
-/** Bytes where some move, else shares of the whole. */
+/** The rate in bytes if data moves, otherwise as a share of the total. */
 export function rateText(sharePerSecond: number, bytesPerSecond: number): string {
   if (bytesPerSecond > 0) return `${sizeText(Math.round(bytesPerSecond))}/s`;
   return `${(sharePerSecond * 60 * 100).toFixed(1)} %/min`;

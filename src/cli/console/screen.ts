@@ -1,12 +1,12 @@
 /**
- * A terminal's alternate screen, on which pictures follow each other in place; the person's own screen comes back as it
- * was.
+ * A terminal's alternate screen, on which frames are drawn in place. The user's own screen is
+ * restored afterwards.
  */
 
 import type { Options } from "./option-values.ts";
 import { CLEAR_LINE, NO_WRAP, WRAP, harmless, print } from "./terminal.ts";
 
-/** Of a terminal that does not say. */
+/** For a terminal that does not report its width. */
 const WIDTH_DEFAULT = 80;
 const ROWS_DEFAULT = 24;
 
@@ -16,13 +16,13 @@ const LEAVE = "\x1b[?7h\x1b[?25h\x1b[?1049l";
 const HOME = "\x1b[H";
 const CLEAR_BELOW = "\x1b[J";
 
-/** The reader of a pipe has all the room there is. */
+/** A pipe has no width limit. */
 export function terminalWidth(): number {
   if (process.stdout.isTTY !== true) return Number.POSITIVE_INFINITY;
   return process.stdout.columns || WIDTH_DEFAULT;
 }
 
-/** Prints an answer as `--json` wants it, or as lines for a terminal of so many places. */
+/** Prints a response as JSON with `--json`, otherwise as lines for the terminal's width. */
 export function printAnswer<Answer>(
   answer: Answer,
   { json }: Options,
@@ -32,7 +32,7 @@ export function printAnswer<Answer>(
   for (const line of lines(answer, terminalWidth())) print(line);
 }
 
-/** Lines that a picture may have. */
+/** The number of lines that a frame may have. */
 export function terminalRows(): number {
   return Math.max(1, (process.stdout.rows || ROWS_DEFAULT) - 1);
 }
@@ -45,13 +45,13 @@ export class AlternateScreen {
     process.stdout.write(ENTER);
   }
 
-  /** Overwrites in place, as clearing first would flicker; what is below the terminal's last line is left out. */
+  /** Overwrites in place, as clearing first would flicker; lines beyond the terminal's height are dropped. */
   draw(lines: readonly string[]): void {
     this.#lines = lines;
     process.stdout.write(HOME + inPlace(lines.slice(0, terminalRows())));
   }
 
-  /** @param keepsLast prints the last picture below what stood there before */
+  /** @param keepsLast prints the last frame below the earlier output */
   close(keepsLast = true): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
@@ -60,12 +60,15 @@ export class AlternateScreen {
   }
 }
 
-/** Over what stands there. */
+/** Overwrites the previous frame. */
 function inPlace(lines: readonly string[]): string {
   return lines.map((line) => `${harmless(line)}${CLEAR_LINE}\n`).join("") + CLEAR_BELOW;
 }
 
-/** A few lines of standard error that are drawn again in place, below what stood there before; gone when cleared. */
+/**
+ * A few lines of standard error that are drawn again in place, below the earlier output, until they
+ * are cleared.
+ */
 export class Redrawn {
   #height = 0;
 

@@ -1,10 +1,11 @@
 /**
- * This program as a child process of itself, run from a checkout, a package or an executable that `bun build --compile`
- * has made of it.
+ * This program as a child process of itself, run from a checkout, a package or an executable that
+ * `bun build --compile` has made of it.
  *
- * An executable takes its arguments at once, and Bun's options from `BUN_OPTIONS`. Otherwise the child gets Bun's own
- * options of this process (`--preload`). Either way the system ends it with this process (`--no-orphans`). It has a
- * process group of its own: Ctrl-C in a terminal is for this process, which knows what the child has to do first.
+ * An executable takes its arguments at once, and Bun's options from `BUN_OPTIONS`. Otherwise the
+ * child gets Bun's own options of this process (`--preload`). Either way the system ends it with
+ * this process (`--no-orphans`). It has a process group of its own: Ctrl-C in a terminal is for
+ * this process, which decides how the child shuts down.
  */
 
 import { fileURLToPath } from "node:url";
@@ -13,8 +14,8 @@ import { EXIT } from "./exit-codes.ts";
 import { eachLine } from "./lines.ts";
 
 const NO_ORPHANS = "--no-orphans";
-/** Of what a process said at its end. */
-const LAST_WORDS_MAX = 20;
+/** The limit on the final output that is kept of a process. */
+const LAST_LINES_MAX = 20;
 
 export function selfCommand(args: readonly string[]) {
   const { BUN_BE_BUN: _, ...env } = process.env;
@@ -31,12 +32,12 @@ export function howItEnded({ exitCode, signalCode }: Bun.Subprocess): string {
   return signalCode === null ? `ended with exit code ${exitCode}` : `was ended by ${signalCode}`;
 }
 
-/** It may not listen before it has said so. */
+/** The child may not be listening before it has sent this message. */
 const READY = "ready";
 
 /**
- * A child that works for this process: orders go to it, news come back, as plain data. The process that shows how
- * far the work is must not wait for it, nor make it wait.
+ * A worker process that receives commands and sends reports, as plain data. The process that shows
+ * the progress must neither wait for the worker nor block it.
  */
 export class HelperProcess<Order, News> {
   readonly ready: Promise<void>;
@@ -45,7 +46,7 @@ export class HelperProcess<Order, News> {
 
   /**
    * @param command whose `--child` calls `serveOrders`
-   * @param ended hears how, with its last words, where nobody has closed it
+   * @param ended receives the cause and the final output if the child exits without being closed
    */
   constructor(command: string, told: (news: News) => void, ended: (how: string) => void) {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -62,7 +63,7 @@ export class HelperProcess<Order, News> {
     this.#child = child;
     const words: string[] = [];
     const said = eachLine(child.stderr, (line) => {
-      if (words.push(line) > LAST_WORDS_MAX) words.shift();
+      if (words.push(line) > LAST_LINES_MAX) words.shift();
     });
     void Promise.all([child.exited, said]).then(() => {
       if (!this.#isClosed) ended([howItEnded(child), ...words].join("\n"));
@@ -73,14 +74,14 @@ export class HelperProcess<Order, News> {
     void this.ready.then(() => this.#child.send(order));
   }
 
-  /** Also in the middle of its work; nothing is told of it any more. */
+  /** Ends the child, even in the middle of its work. No further events are reported. */
   close(): void {
     this.#isClosed = true;
     this.#child.kill("SIGKILL");
   }
 }
 
-/** In such a child: does what it is told, until the process that started it ends. */
+/** Runs in the child: executes commands until the parent process exits. */
 export function serveOrders<Order, News>(
   work: (order: Order, tell: (news: News) => void) => void,
 ): void {

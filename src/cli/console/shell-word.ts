@@ -1,4 +1,7 @@
-/** Texts of others in what a shell reads: completion scripts, and commands that are shown to be copied. */
+/**
+ * Quotes untrusted strings for a shell: in completion scripts, and in commands that are shown for
+ * copying.
+ */
 
 import { utf8 } from "../../base/bytes.ts";
 import { visible } from "../../base/visible.ts";
@@ -16,7 +19,7 @@ const SPELLED: Readonly<Record<string, string>> = {
   "\\": "\\\\",
 };
 
-/** One word, in which a shell sees nothing of its own, and which means this very text. */
+/** Returns one shell word that has no special characters and expands to exactly this string. */
 export function shellWord(text: string): string {
   if (/^[A-Za-z0-9_@%+=:,./-]+$/.test(text)) return text;
   return visible(text) !== text ? `$'${Array.from(text, spelled).join("")}'` : quoted(text);

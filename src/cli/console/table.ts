@@ -1,6 +1,7 @@
 /**
- * Tables as `nodetool` prints them: columns of text with two spaces between, no lines around. A table that is wider
- * than the terminal first gives up the columns that say so, then cuts the longest cells of those that may be cut.
+ * Tables as `nodetool` prints them: columns of text with two spaces between, no lines around. A
+ * table that is wider than the terminal first drops its optional columns, then truncates the
+ * longest cells of those that allow it.
  *
  *   state  node  address         partitions  share
  *   up     n1    127.0.0.1:7001         256  ██████▋      33.3 %
@@ -8,24 +9,24 @@
 
 import { type Style, styled, visible } from "./terminal.ts";
 
-/** A column of a table, and what stands there in the line of each row. */
+/** A column of a table, and its cell for each row. */
 export interface Column<Row> {
   readonly title: string;
   cell(row: Row, index: number): Cell;
   readonly align?: "right";
-  /** Cells may be cut to this many places. Left out: they never are. */
+  /** Cells may be truncated to this width. Without it they never are. */
   readonly widthMin?: number;
   /** Whether the column may be left out; the greatest goes first. Left out: it never is. */
   readonly dropRank?: number;
 }
 
-/** A count, or text from anywhere: control characters are shown, not obeyed. */
+/** A count, or text from anywhere: control characters are displayed, not interpreted. */
 export type Cell = string | number | { readonly text: string; readonly style: Style };
 
 const GAP = "  ";
 const ELLIPSIS = "…";
 
-/** A header, and a line for each row. @param width places of the terminal */
+/** A header, and a line for each row. @param width terminal columns */
 export function tableLines<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
@@ -101,7 +102,7 @@ function padded(
   return align === "right" ? space + shown : shown + space;
 }
 
-/** `text` in at most `places` places of a terminal, with an ellipsis where something is missing. */
+/** Truncates `text` to `places` terminal columns, with an ellipsis if something is missing. */
 export function cutTo(text: string, places: number): string {
   if (Bun.stringWidth(text) <= places) return text;
   let cut = "";
@@ -114,7 +115,7 @@ export function cutTo(text: string, places: number): string {
 
 const EIGHTHS = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
 
-/** A bar of `share`, 0..1, of `places` places, to an eighth of a place. */
+/** A bar for `share` (0..1) that is `places` columns wide, with a resolution of an eighth of a column. */
 export function bar(share: number, places: number): string {
   const eighths = Math.round(Math.min(1, Math.max(0, share)) * places * 8);
   return ("█".repeat(eighths >> 3) + EIGHTHS[eighths & 7]!).padEnd(places);

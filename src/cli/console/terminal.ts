@@ -1,4 +1,7 @@
-/** What the program says and how: answers on standard output, all else on standard error, colours for people only. */
+/**
+ * The program's output: results on standard output, all else on standard error, and colours only on
+ * terminals.
+ */
 
 import { styleText } from "node:util";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
@@ -17,10 +20,13 @@ export function nodeStyle(index: number): Style {
   return NODE_STYLES[index % NODE_STYLES.length]!;
 }
 
-/** What a node prints on standard output once it is ready; `hutch cluster` waits for it. */
+/** The text that a node prints on standard output once it is ready; `hutch cluster` waits for it. */
 export const READY_MARK = " is ready on ";
 
-/** The same, of a node that shares its machine (`--cores`): it answers the shared address, or it does not come back. */
+/**
+ * The same, of a node that shares its machine (`--cores`): it serves the shared address, or it does
+ * not come back.
+ */
 export const SHARING_MARK = " shares ";
 export const LEFT_MARK = " has left the cluster";
 
@@ -42,23 +48,26 @@ export const CLEAR_LINE = "\x1b[K";
 export const NO_WRAP = "\x1b[?7l";
 export const WRAP = "\x1b[?7h";
 
-/** What may steer a terminal in a text of ours: colours, tabs and ends of lines. */
+/** The control sequences that our own text may contain: colours, tabs and line ends. */
 const STEERING = /(\x1b\[[\d;]*m|[\t\n])/;
 
-/** `text` for a terminal. Names, keys and messages of others in it are shown as they are, whatever they hold. */
+/**
+ * Escapes `text` for a terminal, so that untrusted names, keys and messages in it are displayed
+ * literally.
+ */
 export function harmless(text: string): string {
   const parts = text.split(STEERING);
   return parts.map((part, index) => (index % 2 === 0 ? visible(part) : part)).join("");
 }
 
-/** One line of the answer. */
+/** Prints one line of the result. */
 export function print(line = ""): void {
   process.stdout.write(`${harmless(line)}\n`);
 }
 
 let isPassingLineShown = false;
 
-/** A line of standard error that goes again, such as a bar: the next one takes its place, and so does a note. */
+/** Draws a transient line on standard error, such as a bar. The next such line or note replaces it. */
 export function drawPassingLine(line: string): void {
   process.stderr.write(`${NO_WRAP}\r${harmless(line)}${CLEAR_LINE}${WRAP}`);
   isPassingLineShown = true;
@@ -69,13 +78,16 @@ export function clearPassingLine(): void {
   isPassingLineShown = false;
 }
 
-/** One line for the person at the terminal; not part of the answer. Commands between backticks are as called. */
+/**
+ * Prints one line for the user that is not part of the result. Commands in backticks use the name
+ * as invoked.
+ */
 export function note(line: string): void {
   clearPassingLine();
   process.stderr.write(`${harmless(line.replaceAll(/`hutch(?=[ `])/g, `\`${NAME}`))}\n`);
 }
 
-/** A slip in what somebody typed, with what to type instead. */
+/** A typing mistake, with a suggested correction. */
 export class TypingMistake extends HutchError {
   readonly advice: string;
 
@@ -85,14 +97,14 @@ export class TypingMistake extends HutchError {
   }
 }
 
-/** What was thrown for a port; one in use is told with the `option` that chooses another. */
+/** Returns a bind error. For a port in use it adds advice that names the `option` for another port. */
 export function withPortAdvice(thrown: unknown, option: string): unknown {
   if (!(thrown instanceof HutchError) || thrown.code !== "port-in-use") return thrown;
   const advice = `stop the other program, or choose another address with ${option}`;
   return new TypingMistake(thrown.message, advice, thrown.code);
 }
 
-/** Says what failed, one line per error, with what to try where there is something. */
+/** Prints one line per error, with advice where there is any. */
 export function complain(thrown: unknown): void {
   const label = styled("red", "hutch:", process.stderr);
   for (const line of failureText(thrown).split("\n"))

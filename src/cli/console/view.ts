@@ -1,9 +1,9 @@
 /**
- * What `status ring nodes explain` share: one answer of the cluster as text or JSON, once or again every second.
+ * Shared by `status ring nodes explain`: shows one response as text or JSON, once or every second.
  *
- * `--watch` on a terminal draws on its alternate screen and leaves the person's own screen as it was, with the last
- * picture below what stood there. Elsewhere it prints one picture after the other. A node that is away is part of the
- * picture, not the end of it.
+ * On a terminal, `--watch` draws on the alternate screen, then restores the user's screen and
+ * prints the last frame below it. Elsewhere it prints one frame after the other. An unreachable
+ * node is shown in the frame and does not end the watch.
  */
 
 import { messageOf } from "../../base/errors.ts";
@@ -15,14 +15,14 @@ import { AlternateScreen, printAnswer, terminalWidth } from "./screen.ts";
 import { note, print, styled, visible } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
 
-/** A stopped node takes requests and answers none; the next address gets its turn after this. */
+/** A paused node accepts requests but never responds, so the next address is tried after this time. */
 export const VIEW_TIMEOUT_MS = 3000;
 const WATCH_INTERVAL_MS = 1000;
 
 /**
- * Shows an answer as `--json`, `--watch` and the terminal want it.
+ * Shows a response according to `--json`, `--watch` and the terminal.
  *
- * @param lines it as text, for a terminal of so many places
+ * @param lines formats the response for a terminal of the given width
  */
 export async function showView<Answer>(
   options: Options,
@@ -40,7 +40,7 @@ export async function showView<Answer>(
 
 type Picture = () => Promise<readonly string[]>;
 
-/** One picture after the other, until Ctrl-C. */
+/** Draws one frame after the other, until Ctrl-C. */
 export async function watch(picture: Picture, isJson: boolean): Promise<void> {
   const isScreen = process.stdout.isTTY === true && !isJson;
   const end = () => {

@@ -1,12 +1,12 @@
-/** What failed, for a person: what was tried, and what the system has against it. */
+/** Error messages for users: the attempted action, and the system's reason for its failure. */
 
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import { systemReason } from "../../base/system-reason.ts";
 
 /**
- * What `work` gives.
+ * Returns the result of `work`.
  *
- * @param tried such as `Cannot read "a.csv"`; the reason stands behind it
+ * @param tried such as `Cannot read "a.csv"`; the reason is appended
  * @throws HutchError of the `code`, whatever `work` throws
  */
 export function withReason<Result>(code: ErrorCode, tried: string, work: () => Result): Result {

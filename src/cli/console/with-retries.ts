@@ -1,4 +1,4 @@
-/** Trying again what failed because a node was away or busy, with pauses that grow. */
+/** Retries with backoff after failures caused by a node that is down or busy. */
 
 import { isAwayOrBusy } from "../../client/retry.ts";
 import { failureText } from "./no-answer.ts";
@@ -10,9 +10,9 @@ const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 5000;
 
 /**
- * Runs `attempt`, which may be repeated without harm, until it works or has failed too often.
+ * Runs `attempt`, which must be idempotent, until it works or has failed too often.
  *
- * @param next what the person is told before each pause, behind the reason: "trying again"; "" tells nothing
+ * @param next the message before each pause, after the reason: "trying again"; "" prints nothing
  * @param shouldRetry which failures are worth another attempt
  */
 export async function withRetries<Result>(

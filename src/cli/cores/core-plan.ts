@@ -1,10 +1,11 @@
 /**
- * What `hutch serve --cores` starts: the nodes of one machine, from its configuration alone.
+ * The plan of `hutch serve --cores`: the nodes of one machine, from its configuration alone.
  *
- *   n1    own address LISTEN+1   peers PEER      data DIR/core1      all answer LISTEN, and are on the same host
+ *   n1    own address LISTEN+1   peers PEER      data DIR/core1      all serve LISTEN, and are on the same host
  *   n1-2              LISTEN+2         PEER+1         DIR/core2
  *
- * The first has the names and the peer address that a lone node would have, so that it can have been one.
+ * The first has the names and the peer address that a lone node would have, so that it can have
+ * been one.
  */
 import { HutchError } from "../../base/errors.ts";
 import { isEverywhere, numericHost } from "../../base/this-machine.ts";
@@ -18,13 +19,13 @@ import { coreFolder } from "../serve/core-folders.ts";
 import type { Options } from "../console/option-values.ts";
 
 export interface CorePlanRequest {
-  /** Of the command; all but what is planned here goes to every node. */
+  /** The command's options. All except those planned here are passed to every node. */
   readonly options: Options;
   readonly loaded: Pick<LoadedConfig, "config" | "origins">;
   readonly dataDir: string;
   /** Numbers of the nodes, in order. */
   readonly cores: readonly number[];
-  /** Of the whole machine. */
+  /** The memory of the whole machine. */
   readonly memoryBytes: number;
 }
 
@@ -42,7 +43,7 @@ const PLANNED: readonly KnobKey[] = [
   "memoryLimitBytes",
 ];
 
-/** @throws HutchError `bad-config` where the ports do not do */
+/** @throws HutchError `bad-config` if the ports are unsuitable */
 export function planCores(request: CorePlanRequest): readonly NodePlan[] {
   const { options, cores } = request;
   const { config, origins } = request.loaded;
@@ -100,12 +101,12 @@ function behind({ host, port }: Address, count: number): Address {
   return { host, port: port + count };
 }
 
-/** `host:port` with the port so much higher; "" stays. */
+/** Returns `host:port` with `count` added to the port; "" stays "". */
 function moved(address: string, count: number): string {
   return address.replace(/\d+$/, (port) => `${Number(port) + count}`);
 }
 
-/** Where others reach it. */
+/** The address at which peers reach the node. */
 function peerOf({ peer, advertise }: Config, core: number): string {
   return advertise === "" ? formatAddress(behind(peer, core - 1)) : moved(advertise, core - 1);
 }

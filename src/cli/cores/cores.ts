@@ -1,11 +1,12 @@
 /**
- * `hutch serve --cores`: several nodes on one machine, as the child processes of this one, behind one address.
+ * `hutch serve --cores`: several nodes on one machine, as the child processes of this one, behind
+ * one address.
  *
- *   1. what all of them would fail at is looked at first: settings, ports, data of more nodes than wanted
- *   2. until the first node answers the shared address, this process does; then the system deals out connections
+ *   1. common causes of failure are checked first: settings, ports, data of more nodes than wanted
+ *   2. until the first node serves the shared address, this process does; then the kernel distributes connections
  *   3. a node that dies starts again, after a second at first and a minute at last; one that was refused stays down;
  *      the others go on. One that leaves the cluster is not started again
- *   4. a signal stops one after the other, so that those that are left answer for those that go
+ *   4. a signal stops one after the other, so that the remaining nodes serve the requests
  *
  * The exit code is 0, or that of the first node that ended otherwise, as `hutch serve` has it.
  */
@@ -38,7 +39,10 @@ import type { Options } from "../console/option-values.ts";
 
 const RESTART_MS_MIN = 1000;
 const RESTART_MS_MAX = 60_000;
-/** What a service manager does not start again either: usage, data directory, permission, refused. */
+/**
+ * The exit codes that a service manager does not restart either: usage, data directory, permission,
+ * refused.
+ */
 const FINAL_CODES: readonly number[] = [
   EXIT.usage,
   EXIT.dataDirectory,
@@ -85,10 +89,11 @@ export function requireSharedPorts(platform: string): void {
 }
 
 /**
- * The numbers of the nodes to run: those that have data, and as many new ones as are wanted besides.
+ * The numbers of the nodes to run: those that have data, and as many new ones as are wanted
+ * besides.
  *
  * @param wanted 0 for one on each core
- * @throws HutchError `data-refused` where somebody wants fewer than have data
+ * @throws HutchError `data-refused` if fewer nodes are requested than have data
  */
 export function chooseCores(dataDir: string, wanted: number, known: readonly number[]): number[] {
   const own = Math.min(availableParallelism(), CORES_MAX);
@@ -100,12 +105,13 @@ export function chooseCores(dataDir: string, wanted: number, known: readonly num
   return [...known, ...free.slice(0, count - known.length)].sort((a, b) => a - b);
 }
 
-/** Answers for the nodes while none of them can. Throws where the address is another program's. */
+/** Responds on the shared address until a node can. Throws if another program has the address. */
 function openPlaceholder(config: Config, logger: Logger): HttpServer {
   const { certificate } = new ClientSecurity(config, logger);
   const { host: hostname, port } = config.listen;
   const options = { app: new Door(config.nodeId), hostname, port, logger, certificate };
-  // Others that share theirs would let us in, and clients would meet now these nodes, now those.
+  // Another process that shares its port would let us bind too, and clients would reach both sets
+  // of nodes at random.
   void startHttpServer(options).stop(0);
   return startHttpServer({ ...options, isShared: true });
 }
@@ -116,16 +122,16 @@ interface MachineOptions {
   readonly plans: readonly NodePlan[];
   readonly placeholder: HttpServer;
   readonly logger: Logger;
-  /** No node has data yet: what one cannot have now, none will miss. */
+  /** No node has data yet, so a node that fails to start leaves no data unavailable. */
   readonly isFresh: boolean;
 }
 
 class Machine extends Crew {
   readonly #options: MachineOptions;
-  /** How long each waits before it starts again, and since when it is ready. */
+  /** Each node's restart backoff, and the time at which it became ready. */
   readonly #restartMs = new Map<ChildNode, number>();
   readonly #readyMs = new Map<ChildNode, number>();
-  /** Those that answer the shared address. */
+  /** The nodes that serve the shared address. */
   readonly #sharing = new Set<ChildNode>();
   readonly #left = new Set<ChildNode>();
   #isAnnounced = false;
@@ -135,16 +141,16 @@ class Machine extends Crew {
     this.#options = options;
   }
 
-  /** All read their files again; one that starts does so anyway, and a signal might end it. */
+  /** Makes all nodes reload their files. A starting node reads them anyway, and a signal might kill it. */
   reload(): void {
     for (const node of this.nodes) if (node.isReady) node.signal("SIGHUP");
   }
 
-  /** @param exitCode where something else than a node is the reason */
+  /** @param exitCode the exit code if the cause is not a node */
   override stop(exitCode = 0): void {
     this.startNoMore();
     void this.#options.placeholder.stop(0);
-    // A node that takes longer than one may holds up none of the others.
+    // A node that exceeds its shutdown timeout must not delay the others.
     setTimeout(() => this.#stopAll(), this.#options.config.shutdownTimeoutMs).unref();
     this.#stopNext();
     this.endIfEmpty(exitCode);
@@ -182,14 +188,14 @@ class Machine extends Crew {
       this.endIfEmpty(end.exitCode);
       return this.#stopNext();
     }
-    if (this.#left.has(node)) this.#bury(node);
+    if (this.#left.has(node)) this.#retire(node);
     else this.#mourn(node, end);
     this.#announce();
     this.endIfEmpty(end.exitCode);
   }
 
-  /** It has handed over what it had, and would not start again with it. */
-  #bury(node: ChildNode): void {
+  /** The node has handed over its data, and would refuse to start with this directory. */
+  #retire(node: ChildNode): void {
     const { id, dataDir } = node.plan;
     this.forget(node);
     const isOwn = dataDir !== this.#options.dataDir;
@@ -214,7 +220,7 @@ class Machine extends Crew {
     this.startLater(node, delayMs);
   }
 
-  /** Once, when all that run answer clients. */
+  /** Announces once, when all running nodes serve clients. */
   #announce(): void {
     const { config, dataDir } = this.#options;
     const nodes = this.nodes.filter(({ isRunning }) => isRunning);
@@ -226,7 +232,7 @@ class Machine extends Crew {
   }
 }
 
-/** The one log of all of them says whose each line is: as a field of a JSON line, else in front of it. */
+/** Labels a line of the shared log with its node: as a field of a JSON line, otherwise as a prefix. */
 export function labelled(line: string, id: string): string {
   return line.startsWith('{"') ? `{"nodeId":"${id}",${line.slice(1)}` : `${id} | ${line}`;
 }

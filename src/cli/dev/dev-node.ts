@@ -1,4 +1,7 @@
-/** What `hutch/dev` gives, in this process on Bun (`start.ts`) or as a child on Node (`start-on-node.ts`). */
+/**
+ * The node that `hutch/dev` starts, in this process on Bun (`start.ts`) or as a child on Node
+ * (`start-on-node.ts`).
+ */
 
 import { resolve } from "node:path";
 
@@ -15,24 +18,25 @@ export interface DevNode {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** What an implementation starts. */
+/** The result of an implementation's start. */
 export interface Started {
   readonly url: string;
   stop(): Promise<void>;
 }
 
-/** By the folder that somebody has named, or by the place in the order of starts. */
+/** Running nodes by their explicit data directory, or by their position in the order of starts. */
 type Running = Map<string, Promise<DevNode>>;
 
-/** Modules that are loaded anew share nothing else with those before them. */
+/** Reloaded modules share no other state with their earlier instances. */
 const shared = globalThis as { hutchDevNodes?: Running };
 
 /** Counts from the beginning when `bun --hot` loads this anew, with all other modules. */
 let starts = 0;
 
 /**
- * The node that runs on the same folder already, or that the same start gave before `bun --hot` loaded the program
- * anew; else what `begin` starts. Without `--hot` two starts are two nodes, so that tests side by side do not meet.
+ * Returns the node that runs on the same folder already, or that the same start gave before `bun
+ * --hot` loaded the program anew; otherwise calls `begin`. Without `--hot` two starts are two
+ * nodes, so that parallel tests are isolated.
  */
 export function runningOr(
   { dataDir }: DevOptions,

@@ -15,7 +15,7 @@ import { type DevNode, type DevOptions, runningOr, type Started } from "./dev-no
 export type { DevNode, DevOptions } from "./dev-node.ts";
 
 const HOST = "127.0.0.1";
-/** A request that is not answered by then is the program's own, which wants to end. */
+/** A request that is still open by then belongs to the host program, which is shutting down. */
 const GRACE_MS = 1000;
 
 /** The log belongs to the host program. A line that cannot be written is dropped and does not end that program. */
@@ -34,7 +34,7 @@ const logger: Logger = {
  */
 export function start(options: DevOptions = {}): Promise<DevNode> {
   return runningOr(options, async (dataDir) => {
-    if (dataDir === undefined) return startInPassing();
+    if (dataDir === undefined) return startTemporary();
     mkdirSync(dataDir, { recursive: true });
     return startIn(dataDir);
   });
@@ -42,7 +42,8 @@ export function start(options: DevOptions = {}): Promise<DevNode> {
 
 async function startIn(dataDir: string): Promise<Started> {
   let node: Node;
-  // Clients learn the port from the node, so it has to be known first; nobody asks before `start` is back.
+  // Clients learn the port from the node, so it has to be known first; no request arrives before
+  // `start` returns.
   const app: FetchApp = { fetch: (request, timeouts) => node.app.fetch(request, timeouts) };
   const server = startHttpServer({ app, hostname: HOST, port: 0, logger });
   const listen = `${HOST}:${server.port}`;
@@ -64,10 +65,11 @@ async function startIn(dataDir: string): Promise<Started> {
 }
 
 /**
- * In a folder that goes away with this process, however it ends: a shell removes it when its input has ended, which is
- * when the last of this process has. It is in a group of its own, where no Ctrl-C reaches it.
+ * Starts in a temporary folder that is removed however this process ends: a shell removes it when
+ * its input closes, which happens when this process is gone. The shell has its own process group,
+ * so Ctrl-C does not reach it.
  */
-async function startInPassing(): Promise<Started> {
+async function startTemporary(): Promise<Started> {
   const folder = mkdtempSync(join(tmpdir(), "hutch-dev-"));
   const remover = Bun.spawn(["sh", "-c", 'read -r _; rm -rf "$1"', "hutch", folder], {
     stdio: ["pipe", "ignore", "ignore"],

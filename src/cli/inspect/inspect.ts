@@ -1,4 +1,4 @@
-/** `hutch inspect wal|sstable|manifest FILE`: what is in a file of a data directory, and whether it is sound. */
+/** `hutch inspect wal|sstable|manifest FILE`: shows the contents of a data file, and whether it is intact. */
 import { statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import "../../bun/native-kernels.ts";
@@ -55,7 +55,7 @@ export function inspectFile(kind: keyof typeof INSPECTORS, file: string, options
   if (!isSound) process.exitCode = EXIT.io;
 }
 
-/** Keys stand in quotes, and a key may say what it likes. */
+/** Keys are quoted, and may contain any text. */
 function saysDamaged(line: string): boolean {
   return /damaged:/i.test(line.replaceAll(/"(?:[^"\\]|\\.)*"/g, ""));
 }
@@ -63,7 +63,7 @@ function saysDamaged(line: string): boolean {
 /** Records listed one by one; a segment of small writes has hundreds of thousands. */
 const RECORDS_SHOWN_MAX = 50;
 
-/** The description of the log at `path`; damage is a line of it. */
+/** The description of the write-ahead log at `path`; damage is a line of it. */
 function inspectLog(disk: Disk, path: string, kind: LogKind): string[] {
   const scan = scanLog(path, readWholeFile(disk, path));
   const { header } = scan;
@@ -137,7 +137,7 @@ function recordText(record: LogRecord): string {
 
 const KEY_TEXT_LENGTH_MAX = 64;
 
-/** The description of the table at `path`; damage is a line of it. */
+/** The description of the SSTable at `path`; damage is a line of it. */
 export function inspectTable(disk: Disk, path: string): string[] {
   let tableFile: TableFile;
   try {
@@ -162,7 +162,7 @@ export function inspectTable(disk: Disk, path: string): string[] {
   }
 }
 
-/** What `describe` says, or that it cannot. */
+/** Returns the output of `describe`, or a line that reports its failure. */
 function lines(part: string, describe: () => string[]): string[] {
   try {
     return describe();

@@ -1,9 +1,9 @@
 /**
  * `hutch repair --data-dir`: makes the data directory of a stopped node openable again.
  *
- * The directory is opened as by a node and let go as after a crash: what was repaired may have forgotten writes, so the
- * next start takes a new incarnation and never mints a dot under the old name. Among others the node compares all that
- * it has with them before it serves.
+ * The directory is opened as by a node and closed as after a crash. The repair may have lost
+ * writes, so the next start takes a new incarnation and never assigns a dot under the old name. In
+ * a cluster, the node runs anti-entropy on all its data before it serves.
  */
 
 import { statSync } from "node:fs";
@@ -30,7 +30,7 @@ export async function repairDirectory(options: Options): Promise<void> {
   try {
     const acceptLoss = options["acceptLoss"] === true;
     const { config } = loadConfig({ flags: {}, environment: {} });
-    // Nothing is collected.
+    // Nothing is garbage-collected.
     const usual = { ...config, retention: () => ({}) };
     const report = await repairStore(ports, usual, directory, acceptLoss);
     printAnswer(report, options, reportLines);

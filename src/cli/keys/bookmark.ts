@@ -1,8 +1,8 @@
 /**
- * How far long work has come, in a small file, so that it goes on after an interruption.
+ * Records the progress of a long job in a small file, so that it can resume after an interruption.
  *
- * A bookmark holds only for what it names: where anything of that has changed, there is none and the work begins anew,
- * which is always right. It is replaced in one step, so a reader finds the old one or the new one.
+ * A bookmark is valid only for its subject. If any part of that has changed, the job starts over,
+ * which is always safe. The file is replaced atomically.
  */
 
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -12,17 +12,17 @@ import { withRetries } from "../console/with-retries.ts";
 import { ask } from "../console/answers.ts";
 import { note } from "../console/terminal.ts";
 
-/** All that the work depends on. Compared as text, so the order of the names counts. */
+/** Everything that the job depends on. It is compared as a string, so the order of the names counts. */
 export type Subject = Readonly<Record<string, string | number>>;
 
 export class Bookmark {
   readonly #path: string;
   readonly #subject: string;
-  /** Why no place is kept; "" where it is. */
+  /** The reason why no position is saved; "" if it is. */
   #whyNone = "";
   #isSaid = false;
 
-  /** @param subject or the reason why an interruption makes the work begin anew, which is said once */
+  /** @param subject the subject, or the reason why the job cannot resume, which is reported once */
   constructor(path: string, subject: Subject | string) {
     this.#path = path;
     this.#subject = JSON.stringify(subject);
@@ -33,7 +33,7 @@ export class Bookmark {
     return this.#whyNone === "";
   }
 
-  /** What was saved for this very subject; `undefined` without it. */
+  /** Returns the position saved for this subject, or `undefined`. */
   load(): unknown {
     if (!this.isKept) return undefined;
     try {
@@ -67,7 +67,10 @@ export class Bookmark {
   }
 }
 
-/** `work` in the cluster that answers, or why nobody can say which that is. */
+/**
+ * Returns the subject for `work` in the responding cluster, or the reason why that cluster cannot
+ * be identified.
+ */
 export async function subjectIn(client: Client, work: Subject): Promise<Subject | string> {
   try {
     const { id } = await withRetries(() => ask(client, "/v1/cluster"));

@@ -29,7 +29,7 @@ export async function listBuckets(options: Options): Promise<void> {
   for (const line of cacheLines(await ask(client, "/v1/caches"), terminalWidth())) print(line);
 }
 
-/** A cache has one copy, which nothing can be in conflict with. */
+/** A cache has one replica, so it has no conflicts. */
 const COLUMNS: readonly Column<ListedBucket>[] = [
   { title: "bucket", widthMin: 12, cell: ({ name }) => name },
   { title: "copies", align: "right", cell: ({ n }) => String(n) },
@@ -84,7 +84,7 @@ const CACHE_COLUMNS: readonly Column<CacheSummary>[] = [
   { title: "evicted", align: "right", cell: ({ evictions }) => evictions },
 ];
 
-/** How full caches are, and how often they have what is asked. */
+/** The usage and hit rate of each cache. */
 export function cacheLines({ caches, silent }: CacheReport, width: number): readonly string[] {
   if (caches.length === 0) return [];
   const missing = silent.length === 0 ? [] : [`without ${visible(silent.join(", "))}: no answer`];
@@ -136,7 +136,7 @@ const PROPERTY_COLUMNS: readonly Column<Property>[] = [
   { title: "value", cell: ([, value]) => value },
 ];
 
-/** @param answer lacks what the node of an earlier version does not know; there it is as usual */
+/** @param answer lacks the properties that an older node does not know; these have their defaults */
 export function propertyLines(answer: Partial<BucketProperties>, width: number): readonly string[] {
   const shape = { ...DEFAULT_BUCKET_PROPERTIES, ...answer };
   const rows: readonly Property[] = [
@@ -163,7 +163,7 @@ function cacheRows({ cache }: BucketProperties): readonly Property[] {
   ];
 }
 
-/** A node names members of the body; the person at the terminal has typed flags, and looks for those. */
+/** A node's error names members of the body, but the user has typed flags and looks for those. */
 function inFlags(thrown: unknown, change: object): unknown {
   if (!(thrown instanceof HutchError)) return thrown;
   const message = thrown.message.replaceAll(/"(\w+)"/g, (quoted, name: string) =>

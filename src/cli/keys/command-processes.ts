@@ -98,7 +98,7 @@ interface LivingProcess {
   readonly session: number;
 }
 
-/** Without zombies, which nobody may ever reap in a container. `undefined` on a system without Linux's /proc. */
+/** Omits zombies, which may never be reaped in a container. `undefined` on a system without Linux's /proc. */
 function livingProcesses(): LivingProcess[] | undefined {
   if (procFile(process.pid, "stat") === undefined) return undefined;
   const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);

@@ -1,4 +1,4 @@
-/** `hutch explain BUCKET/KEY`: what each owner holds of a key, and whether that is the same. */
+/** `hutch explain BUCKET/KEY`: shows each replica's state of a key, and whether they agree. */
 
 import { keyPath } from "../../client/client.ts";
 import type { ExplainAnswer, ExplainedReplica } from "../../quorum/administration.ts";
@@ -44,7 +44,7 @@ function dotsCell({ dots, reachable }: ExplainedReplica): Cell {
   return { text: reachable ? "nothing" : "no answer", style: "dim" };
 }
 
-/** What an owner holds that does not answer is not known. */
+/** The state of a replica that does not respond is unknown. */
 function differenceOf(owners: readonly ExplainedReplica[]): string {
   const [first, ...others] = owners.filter(({ reachable }) => reachable);
   const silent = owners.filter(({ reachable }) => !reachable).map(({ node }) => node);

@@ -1,4 +1,4 @@
-/** The lines of an export, for a reader that continues behind its last key after a failure. */
+/** The lines of an export, for a reader that continues after its last key after a failure. */
 
 import { concatBytes } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
@@ -23,7 +23,7 @@ export interface WholeLines {
   readonly count: number;
 }
 
-/** Only whole lines reach the file: what a broken connection left of one is asked for again. */
+/** Only whole lines reach the file: a partial line from a broken connection is requested again. */
 export async function* wholeLines(stream: ReadableStream<Uint8Array>): AsyncGenerator<WholeLines> {
   let pending: Uint8Array[] = [];
   for await (const chunk of stream) {

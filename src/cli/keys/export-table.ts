@@ -1,9 +1,10 @@
 /**
- * Keys as rows of CSV with all that belongs to them, as `hutch import` takes them back.
+ * Keys as rows of CSV with their values and metadata, in the form that `hutch import` reads.
  *
- * A spreadsheet runs a cell that begins like a formula, and any writer of the key may have put one there. Such a key
- * or value goes in base64, which never begins so for it. Other bytes may have a base64 that does; a space in front
- * keeps it a text and is no part of it.
+ * A spreadsheet runs a cell that begins like a formula, and any writer of the key may have put one
+ * there. Such a key or value goes in base64, which never starts like a formula for such text. Other
+ * bytes may have a base64 that does; a space in front marks it as text and is not part of the
+ * value.
  */
 import { base64url, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -20,7 +21,7 @@ const COLUMNS = [
   "meta",
   "expiresAt",
 ];
-/** Signs in their wide form count too, for some languages; so does what a spreadsheet leaves out in front of them. */
+/** Full-width signs count too, in some locales, and so do leading characters that a spreadsheet ignores. */
 const FORMULA = /^\s*[=+\-@\uff1d\uff0b\uff0d\uff20]/;
 const NUMBER = /^[+-]?\d+(?:[.,]\d+)?(?:[Ee][+-]?\d+)?$/;
 /** At the start of a row they would mean something else: that another file begins there, or that the row is empty. */
@@ -28,12 +29,12 @@ const MISTAKABLE = /^\ufeff|^\s+$/;
 
 export class ExportTable {
   readonly heading: string;
-  /** Keys and values that went in base64 for what they begin with. */
+  /** The number of keys and values that were written in base64 because of their first characters. */
   movedCount = 0;
   readonly #isPlain: boolean;
   readonly #separator: string;
 
-  /** @param isPlain for readers that run nothing: all text goes as it is */
+  /** @param isPlain for readers that evaluate no formulas: all text is written verbatim */
   constructor(isPlain: boolean, separator = ",") {
     this.#isPlain = isPlain;
     this.#separator = separator;
@@ -60,7 +61,7 @@ export class ExportTable {
     return formatCsvRecord(cells, this.#separator);
   }
 
-  /** For the text, and for base64. */
+  /** Returns the text cell and the base64 cell. */
   #cells(text: string | undefined, encoded: string | undefined): [string, string] {
     if (text === undefined) return ["", this.#harmless(encoded)];
     const isMoved = !this.#isPlain && isFormula(text);

@@ -1,10 +1,11 @@
 /**
- * Where an export goes. A plain file changes in one step: the export grows beside it in FILE.hutch-part, which takes
- * its name once all is there. So a reader of FILE finds the old export or the new one. A part that was cut short goes
- * on from its bookmark, if that is of the same bucket.
+ * The destination of an export. A plain file is replaced atomically: the export is written to
+ * FILE.hutch-part, which is renamed when it is complete. A reader of FILE therefore finds the old
+ * export or the new one. An interrupted part resumes from its bookmark, if that belongs to the same
+ * bucket.
  *
- * When an export begins, the old bookmark goes before the old part. A crash in between leaves a part that nobody goes
- * on with.
+ * When an export begins, the old bookmark is removed before the old part. A crash in between leaves
+ * a part that is never resumed.
  */
 
 import {
@@ -32,13 +33,13 @@ import { Bookmark, type Subject } from "./bookmark.ts";
 
 /** An export may hold secrets: a new file is its owner's alone. */
 const PRIVATE_MODE = 0o600;
-/** What an interruption loses at most. */
+/** The most progress that an interruption loses. */
 const BOOKMARK_EVERY_BYTES = 1024 * 1024;
 
 export abstract class ExportTarget {
-  /** Behind which key to go on; `undefined` at the start. */
+  /** The key after which to resume; `undefined` at the start. */
   lastKey: Uint8Array | undefined;
-  /** By gzip. Each write is whole by itself, and so is the file after any of them. */
+  /** Whether the output is gzipped. Each write is self-contained, so the file is valid after any of them. */
   isPacked = false;
 
   /** @param lastKey the last one in `bytes`, which end with it */
@@ -47,16 +48,16 @@ export abstract class ExportTarget {
   }
 
   protected abstract put(bytes: Uint8Array, lastKey?: Uint8Array): Promise<void>;
-  /** All is there. */
+  /** Called when the export is complete. */
   finish(): void {}
-  /** It ends here and may go on another time. */
+  /** Called when the export is interrupted; it may resume later. */
   breakOff(): void {}
 }
 
 /**
- * @param subject what an export depends on that can go on, or why it cannot
- * @param isFresh whatever was begun is dropped
- * @param mode of a file that is new
+ * @param subject the subject of a resumable export, or the reason why it cannot resume
+ * @param isFresh discards a partial export
+ * @param mode the permissions of a new file
  */
 export function openTarget(
   file: string,
@@ -120,7 +121,7 @@ class OpenFile extends ExportTarget {
   }
 }
 
-/** How much of a part is whole. */
+/** The extent of a part that is complete. */
 interface Place {
   readonly beganAt: string;
   readonly bytes: number;
@@ -149,18 +150,18 @@ class PartFile extends ExportTarget {
     this.#old = old;
     this.#part = partOf(path);
     this.#bookmark = new Bookmark(markOf(path), subject);
-    if (!isFresh) this.#goOn();
+    if (!isFresh) this.#resume();
     if (this.lastKey === undefined) {
       this.#bookmark.remove();
       rmSync(this.#part, { force: true });
     }
-    // A new one is a file that was not there, which nobody else can have opened or linked.
+    // A new part is created exclusively, so no other process can have opened or linked it.
     const flags = this.lastKey === undefined ? "wx" : "a";
     this.#descriptor = openSync(this.#part, flags, mode);
   }
 
-  /** Takes up the place of an earlier export, if all that it had written by then is there. */
-  #goOn(): void {
+  /** Resumes at the position of an earlier export, if all the data written up to there is present. */
+  #resume(): void {
     // Written by this class for this very subject.
     const place = this.#bookmark.load() as Place | undefined;
     if (place === undefined || !existsSync(this.#part)) return;
@@ -201,7 +202,10 @@ class PartFile extends ExportTarget {
   }
 }
 
-/** @throws HutchError `io-error`, which nobody takes for a node that is away: half of `bytes` may be written */
+/**
+ * @throws HutchError `io-error`, which is not mistaken for a node that is down: half of `bytes` may
+ * be written
+ */
 function writeWhole(descriptor: number, bytes: Uint8Array): void {
   withReason("io-error", "Cannot write the file", () => {
     for (let offset = 0; offset < bytes.length;) offset += writeSync(descriptor, bytes, offset);

@@ -1,10 +1,11 @@
 /**
  * `hutch export`: a bucket into a file.
  *
- * NDJSON has one line per key with its whole causal state, in byte order. An export that was interrupted, or a
- * connection that broke, goes on behind the last whole line. The parts then come from different moments; each key is
- * whole. CSV has one row per key with its value and what belongs to that, without its history, and starts anew each
- * time. The name of the file says which, with commas or tabs, and whether gzip packs it.
+ * NDJSON has one line per key with its whole causal state, in byte order. An export that was
+ * interrupted, or a connection that broke, resumes after the last whole line. The parts then come
+ * from different moments; each key is whole. CSV has one row per key with its value and metadata,
+ * without its history, and starts anew each time. The file name selects the format, the separator
+ * (comma or tab) and gzip compression.
  */
 
 import { fromBase64url, utf8 } from "../../base/bytes.ts";
@@ -24,7 +25,7 @@ const PAGE_KEYS = 1000;
 const TABLE_NAME = /\.(?:csv|tsv|tab)(?:\.gz)?$/i;
 const TABBED_NAME = /\.(?:tsv|tab)(?:\.gz)?$/i;
 
-/** Lines say of large values only how large they are. */
+/** The lines contain only the sizes of large values. */
 export async function exportFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
   const client = connect(options);
@@ -78,7 +79,7 @@ function tellLeftOut(largeCount: number): void {
   );
 }
 
-/** In a text its quotes would be escaped. */
+/** Inside a string, these quotes would be escaped. */
 const LARGE = Buffer.from(`"large":{"size":`);
 
 function largeCountOf(lines: Uint8Array): number {

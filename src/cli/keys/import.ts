@@ -1,10 +1,11 @@
 /**
  * `hutch import`: the records of a file into a bucket, in chunks, resumable.
  *
- * A file is read twice: first to see that all of it is text, so that one in another character set changes nothing.
- * Then, behind each chunk that the node has acknowledged, FILE.hutch-progress says which record comes next. A chunk
- * whose answer was lost is sent again; importing a record twice leaves the same as importing it once. That place holds
- * for this very cluster, bucket and file, read in this way; for any other the import begins anew.
+ * A file is read twice: first to see that all of it is text, so that one in another character set
+ * changes nothing. Then, after each chunk that the node has acknowledged, FILE.hutch-progress says
+ * which record comes next. A chunk whose response was lost is sent again; importing a record is
+ * idempotent. That position is valid only for the same cluster, bucket and file, read in this way;
+ * for any other the import begins anew.
  */
 import { type Stats, readFileSync, readdirSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
@@ -26,19 +27,28 @@ import { Bookmark, subjectIn } from "./bookmark.ts";
 import { type Options, wholeNumber } from "../console/option-values.ts";
 import { systemReason } from "../../base/system-reason.ts";
 
-/** One request: repeated cheaply, fills group commits, and the node reports as many bad records one by one. */
+/**
+ * The size of one request. It is cheap to retry, fills group commits, and the node lists this many
+ * bad records.
+ */
 const CHUNK_RECORDS_MAX = 1000;
 const CHUNK_LENGTH_MAX = 4 * 1024 * 1024;
-/** Memory of so many characters that were sent is given up at once. The runtime alone waits for much more. */
+/**
+ * Garbage is collected after this many characters have been sent. The runtime alone would wait for
+ * much more.
+ */
 const COLLECT_EVERY_LENGTH = 2 * 1024 * 1024;
 /** Bad records shown one by one; the rest is counted. */
 const ERRORS_SHOWN_MAX = 20;
 /** For the keys that `--key` finds: 12,582,912 of them. The command says how many came beyond that. */
 const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
-/** Tables, packed or not; anything else is told by its first line. */
+/** Tables, compressed or not. Any other format is detected from its first line. */
 const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
 
-/** What an import goes on with: the record of that number, from 0, or else the first one from a line on. */
+/**
+ * The position at which an import resumes: the record of that number, from 0, or else the first one
+ * from a line on.
+ */
 interface Place {
   readonly record?: number;
   readonly line: number;
@@ -109,7 +119,7 @@ function rowOptionsOf(
   };
 }
 
-/** How far an import came, in a file beside the one that is read. */
+/** The progress of an import, in a file beside the input. */
 async function bookmarkOf(
   client: Client,
   bucket: string,
@@ -122,7 +132,7 @@ async function bookmarkOf(
       "a pipe cannot be read again, and the files of a folder may have changed",
     );
   const way = [format, mode, encoding, skipColumns, key].join(" ");
-  // The time of change is that of the content too, and nobody can set it.
+  // The ctime also changes with the content, and cannot be set by a user.
   const work = { import: bucket, size: stats.size, ctimeMs: stats.ctimeMs, way };
   return new Bookmark(`${path}.hutch-progress`, await subjectIn(client, work));
 }
@@ -179,7 +189,7 @@ async function* chunksOf(
   if (chunk !== undefined) yield chunk;
 }
 
-/** What the node says of those that can be sent. */
+/** Sends the valid records, and returns the node's response. */
 async function send(
   client: Client,
   bucket: string,
@@ -202,7 +212,7 @@ class Report {
     this.#source = source;
   }
 
-  /** @param sent those of `rows` that the node has answered about, one on each line */
+  /** @param sent those of `rows` that the node has responded to, one on each line */
   add(rows: readonly Row[], sent: readonly Row[], answer: ImportAnswer): void {
     const errors = [
       ...rows.flatMap(({ line, refusal }) =>
@@ -219,15 +229,15 @@ class Report {
   }
 }
 
-/** Where an import comes from: a file or a folder, which can be read twice, or a pipe, which cannot. */
+/** The source of an import: a file or a folder, which can be read twice, or a pipe, which cannot. */
 class ImportSource {
-  /** Of a plain file; `undefined` for anything else. */
+  /** Set for a plain file, otherwise `undefined`. */
   readonly stats: Stats | undefined;
   readonly path: string;
   readonly isFolder: boolean = false;
   bytesRead = 0;
   readonly #file: Bun.BunFile;
-  /** Of a folder: the paths below it, in order. Each stands for a line. */
+  /** For a folder, the paths below it, in order. Each stands for a line. */
   #paths: readonly string[] = [];
 
   /** @param path `-` for standard input */
@@ -292,14 +302,14 @@ function filesBelow(folder: string): { files: string[]; leftOut: string[] } {
   return { files: files.sort(), leftOut: leftOut.sort() };
 }
 
-/** A link that leads nowhere, or back to itself, is refused with its name, as what cannot be read. */
+/** A dangling or circular link is reported by name, like an unreadable file. */
 function isFileOrLost(path: string): boolean {
   return attempt(Error, () => statSync(path))?.isFile() !== false;
 }
 
 /** No record has a longer value. */
 export const FILE_BYTES_MAX = 16 * 1024 * 1024;
-/** What the runtime says of a file whose name tells nothing. */
+/** The type that the runtime gives a file with an unknown extension. */
 const UNKNOWN_TYPE = "application/octet-stream";
 
 /** A file as a record. One that is gone by now, or that may not be read, is refused alone. */

@@ -1,4 +1,7 @@
-/** `hutch get put patch delete list watch`: one key, a page of them, or what changes, from the shell. */
+/**
+ * `hutch get put patch delete list watch`: one key, a page of them, or a stream of changes, from
+ * the shell.
+ */
 
 import { utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -49,7 +52,7 @@ export async function getKey(address: string, options: Options): Promise<void> {
   if (reading.kind === "absent") process.exitCode = EXIT.notFound;
   if (isAbout) return print(reading.context);
   showReading(address, reading);
-  // What stands there is no value for the file.
+  // With siblings, the output is not a value that belongs in the file.
   if (file !== undefined && reading.kind === "siblings") process.exitCode = EXIT.refused;
 }
 
@@ -80,7 +83,7 @@ function showSiblings(address: string, siblings: readonly SiblingAnswer[], conte
   print(`  ${asCalled(commandToResolve(address, context))}`);
 }
 
-/** To be copied into a shell: it names this very key, and its name is no command. */
+/** The command is for copying into a shell, so the key is quoted and cannot be executed. */
 export function commandToResolve(address: string, context: string): string {
   return `hutch put ${shellWord(address)} VALUE --context ${shellWord(context)}`;
 }
@@ -144,15 +147,15 @@ function showWritten(written: Written, options: Options): void {
   if (options["json"] === true) print(JSON.stringify(written));
 }
 
-/** Keys on a page; what the interface takes at most. */
+/** The largest page that the API accepts. */
 const PAGE_KEYS_MAX = 10_000;
-/** Unless `--limit` says how many. */
+/** The default of `--limit`. */
 const SHOWN_KEYS = 1000;
 
 /**
  * Pages through until `--limit` is reached.
  *
- * @param place a bucket, or one with the beginning of keys behind a slash
+ * @param place a bucket, or one followed by a slash and a key prefix
  */
 export async function listKeys(place: string, options: Options): Promise<void> {
   const { bucket, prefix } = splitPlace(place, textOption(options, "prefix"));
@@ -180,7 +183,7 @@ export async function listKeys(place: string, options: Options): Promise<void> {
   if (!isLimited && cursor) note("there are more keys; --limit NUMBER shows so many");
 }
 
-/** What is there is shown all the same, but no script takes it for all. */
+/** An incomplete listing is still shown, but scripts must not mistake it for a complete one. */
 function tellGaps(): void {
   note("hutch: some partitions could not be read; the list has gaps");
   process.exitCode = EXIT.unavailable;
@@ -208,7 +211,7 @@ function showListed(listed: ListedJson, options: Options): void {
   print(value === undefined ? key : `${key}\t${visible(value)}`);
 }
 
-/** A line for each change, until somebody ends it. */
+/** Prints a line for each change, until it is interrupted. */
 export async function watchBucket(place: string, options: Options): Promise<void> {
   const { bucket, prefix } = splitPlace(place, textOption(options, "prefix"));
   const isJson = options["json"] === true;

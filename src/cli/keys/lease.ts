@@ -1,4 +1,4 @@
-/** `hutch lease BUCKET/KEY -- COMMAND`: runs a command while nobody else does. */
+/** `hutch lease BUCKET/KEY -- COMMAND`: runs a command while holding a lease, for mutual exclusion. */
 import { messageOf } from "../../base/errors.ts";
 import { HutchClient } from "../../client/hutch-client.ts";
 import type { Lease } from "../../client/lease.ts";
@@ -13,7 +13,7 @@ import { CommandProcesses } from "./command-processes.ts";
 const TTL_MS = { min: 5000, max: 24 * 3_600_000 };
 const WAIT_MS_MAX = 7 * 24 * 3_600_000;
 const LOOK_MS = 500;
-/** A command that does not end when it is told to is killed: somebody else works by then. */
+/** A command that ignores the request to stop is killed, because another holder has the lease by then. */
 const END_MS = 3000;
 
 export async function runLeased(
@@ -41,7 +41,7 @@ export async function runLeased(
   process.exitCode = EXIT.temporary;
 }
 
-/** Whatever comes of it, the command has been run, and says how that went. */
+/** Releases the lease. The command has already run, so its own result stands even if this fails. */
 async function giveBack(lease: Lease, address: string): Promise<void> {
   try {
     await lease.release();
@@ -54,13 +54,13 @@ async function giveBack(lease: Lease, address: string): Promise<void> {
 
 async function runWith(lease: Lease, address: string, command: readonly string[]): Promise<void> {
   let child: CommandProcesses | undefined;
-  // A terminal tells the command itself of Ctrl-C, and many take a second one for an order to drop everything.
+  // A terminal sends Ctrl-C to the command itself, and many programs abort at once on a second one.
   const isTold = (signal: NodeJS.Signals): boolean =>
     signal === "SIGINT" && child?.sharesTerminal === true && process.stdin.isTTY;
   const forward = (signal: NodeJS.Signals): void => {
     if (!isTold(signal)) child?.signal(signal);
   };
-  // Before the command is there: it must not go on alone.
+  // Installs the handlers before the command starts, so that it never outlives this process.
   for (const signal of SIGNALS) process.on(signal, forward);
   try {
     child = start(lease, command);
@@ -70,7 +70,7 @@ async function runWith(lease: Lease, address: string, command: readonly string[]
   }
 }
 
-/** What to exit with; a command that works without its lease is stopped. */
+/** Returns the exit code. A command that has lost its lease is stopped. */
 async function endOf(child: CommandProcesses, lease: Lease, address: string): Promise<number> {
   let killer: Timer | undefined;
   const lost = (): void => {

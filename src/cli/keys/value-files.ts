@@ -1,4 +1,7 @@
-/** Values from files and into files, of any size: a film takes no more memory than a picture. */
+/**
+ * Values from files and into files, of any size: they are streamed, so a video needs no more memory
+ * than an image.
+ */
 
 import { type Stats, createReadStream, fstatSync, readFileSync, statSync } from "node:fs";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
@@ -8,18 +11,18 @@ import type { UploadSource } from "../../client/upload.ts";
 import { visible } from "../console/terminal.ts";
 import { type ExportTarget, openTarget } from "./export-target.ts";
 
-/** Up to this a value is read before it is sent, so that it can be sent to another node, from wherever it comes. */
+/** A value up to this size is buffered, so that it can be retried on another node whatever its source. */
 const SMALL_BYTES_MAX = 1024 * 1024;
-/** As of any new file: what the user's `umask` leaves of it. */
+/** The usual mode of a new file, before the user's `umask` is applied. */
 const PUBLIC_MODE = 0o666;
 const INTERRUPTIONS = ["SIGINT", "SIGTERM"] as const;
 type Interruption = (typeof INTERRUPTIONS)[number];
-/** As shells tell it. */
+/** The exit codes that shells report for these signals. */
 const EXIT_BY_SIGNAL: Readonly<Record<Interruption, number>> = { SIGINT: 130, SIGTERM: 143 };
 
 export interface ValueSource {
   readonly source: UploadSource;
-  /** By the file's name; "" where that says nothing. */
+  /** Derived from the file name; "" if that is inconclusive. */
   readonly contentType: string;
 }
 
@@ -79,8 +82,8 @@ async function* continued(
 }
 
 /**
- * Writes a value as it comes into a file, or to standard output. The file is there once all of it is; until then, and
- * where it breaks off, it stays as it was.
+ * Streams a value to a file or to standard output. The file is replaced only when the value is
+ * complete, and stays unchanged after a failure.
  */
 export async function writeValue(
   stream: ReadableStream<Uint8Array>,
@@ -91,7 +94,7 @@ export async function writeValue(
     target?.breakOff();
     process.exit(EXIT_BY_SIGNAL[signal]);
   };
-  // Before there is a file that would stay.
+  // Installs the handlers before there is a file to clean up.
   for (const signal of INTERRUPTIONS) process.once(signal, leave);
   try {
     target = openTarget(file ?? "-", "a value is read anew", true, PUBLIC_MODE);
@@ -105,7 +108,7 @@ export async function writeValue(
   }
 }
 
-/** A bar is for people who wait for a file. A value for a terminal or another program has the place to itself. */
+/** The bar is shown only for output to a file, not while the value goes to a terminal or another program. */
 export function isWaitedFor(file: string | undefined): boolean {
   return file !== undefined || fstatSync(process.stdout.fd).isFile();
 }

@@ -1,6 +1,6 @@
 /**
- * A line between two clusters on one machine that is as long as one over an ocean: what goes in on one side comes out
- * on the other after a while, or, while the line is cut, never.
+ * Simulates a long-distance link between two local clusters. It delays all traffic, and delivers
+ * none during a network partition.
  */
 import { type Server, type Socket, connect, createServer } from "node:net";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -13,7 +13,7 @@ export class FarLine {
   readonly #delayMs: number;
   #isCut = false;
 
-  /** @param delayMs one way */
+  /** @param delayMs the one-way delay */
   constructor(targetPort: number, delayMs: number) {
     this.#delayMs = delayMs;
     this.#server = createServer({ allowHalfOpen: true }, (caller) => {

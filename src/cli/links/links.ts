@@ -12,12 +12,12 @@ import { showView } from "../console/view.ts";
 
 const ANSWER_TIMEOUT_MS = 10_000;
 
-/** One cluster, as the other one is to reach it. */
+/** One cluster, with the addresses at which the other reaches it. */
 interface Side {
   readonly client: Client;
   readonly name: string;
   readonly address: string;
-  /** Of the bucket, as they are. */
+  /** The bucket's current links. */
   readonly links: readonly string[];
 }
 
@@ -37,7 +37,7 @@ export async function link(bucket: string, options: Options): Promise<void> {
     const readOnly = isFollowing ? { readOnly: true } : {};
     await there.client.ask("PATCH", path, { links: withLink(there, here), ...readOnly, ...merge });
   } catch (thrown) {
-    // One side alone would wait for the other, and keep its deletions.
+    // A one-sided link would wait for the other side, and keep its tombstones.
     await here.client.ask("PATCH", path, { links: here.links });
     throw thrown;
   }
@@ -55,7 +55,7 @@ function withLink({ links }: Side, { address }: Side): readonly string[] {
   return links.includes(address) ? links : [...links, address];
 }
 
-/** At the cluster that is asked; the other one may be gone for good. */
+/** Changes only the addressed cluster, because the other one may be permanently gone. */
 export async function unlink(bucket: string, options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const path = `/v1/buckets/${checkBucket(bucket)}`;

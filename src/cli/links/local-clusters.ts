@@ -1,8 +1,9 @@
 /**
- * `hutch cluster --clusters eu,us`: a cluster for each name, on this machine, with a line between each two of them that
- * is as long as `--distance` and can be cut. Bucket `demo` is linked.
+ * `hutch cluster --clusters eu,us`: a cluster for each name, on this machine, with a simulated link
+ * between each pair that has the latency of `--distance` and can be partitioned. Bucket `demo` is
+ * linked.
  *
- *   clients     from the base port on, one cluster behind the other     nodes among each other: 100 above
+ *   clients     from the base port on, one cluster after the other     nodes among each other: 100 above
  *   lines       200 above: from each cluster to each node of every other one
  */
 import { join } from "node:path";
@@ -32,7 +33,7 @@ const LOOKS_MAX = 50;
 /** One cluster of them. */
 interface Side extends ChildPlan {
   readonly dataDir: string;
-  /** Of its nodes, for clients. */
+  /** The client ports of its nodes. */
   readonly ports: readonly number[];
 }
 
@@ -57,7 +58,7 @@ export async function runClusters(options: Options): Promise<void> {
     process.exitCode = await ended;
     control?.close();
   } else process.exitCode = exitCode;
-  // The lines hold the loop.
+  // The simulated links keep the event loop alive.
   process.exit();
 }
 
@@ -91,7 +92,7 @@ class LocalClusters extends Crew<Side> {
   /** `hutch cluster` says so once all its nodes are ready. */
   override readonly readyMark = " is running";
   readonly #lines: Lines;
-  /** Were up once: they may be killed, and started again. */
+  /** The clusters that have been up once, and may be killed and restarted. */
   readonly #known = new Set<Side>();
 
   constructor(sides: readonly Side[], lines: Lines) {
@@ -112,7 +113,7 @@ class LocalClusters extends Crew<Side> {
     this.endIfEmpty(exitCode);
   }
 
-  /** What is said of a cluster is done to all its nodes. */
+  /** A command for a cluster applies to all its nodes. */
   async obey(wanted: ClusterOrder, tell: (note: string) => void): Promise<void> {
     if ("mend" in wanted) return this.#lines.mend();
     if ("cut" in wanted) return this.#lines.cut(this.named(wanted.cut, "cluster").plan);
@@ -135,7 +136,7 @@ class LocalClusters extends Crew<Side> {
   }
 }
 
-/** The lines between the clusters. */
+/** The simulated links between the clusters. */
 class Lines {
   readonly #lines: readonly {
     readonly from: Side;
@@ -177,7 +178,7 @@ class Lines {
   }
 }
 
-/** What earlier runs have linked stays so. */
+/** The links of earlier runs are kept. */
 async function link(sides: readonly Side[], lines: Lines): Promise<void> {
   for (const side of sides) {
     const client = connect({ url: `http://localhost:${side.ports[0]}` });

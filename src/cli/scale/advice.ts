@@ -1,4 +1,4 @@
-/** How many nodes there should be: what is asked, the answer in words, and a hand that makes it so. */
+/** The recommended node count: the query, the advice as text, and the actuator (`Hand`) that applies it. */
 import { messageOf } from "../../base/errors.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { Client } from "../../client/client.ts";
@@ -7,11 +7,11 @@ import { type Options, durationIfGiven, numberIfGiven } from "../console/option-
 import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 
-/** As many as a layout has. */
+/** The most nodes that a layout can have. */
 export const NODES_MAX = 1024;
 const REQUESTS_MAX = 1e9;
 const WINDOW_MS = { min: 30_000, max: 3_600_000, usual: 1_800_000 } as const;
-/** The newest seconds are what changes an answer; more often nothing is new. */
+/** Only the newest seconds change the advice, so more frequent polls would show nothing new. */
 const SPANS = 30;
 const LOOK_MS_MAX = 10_000;
 
@@ -30,7 +30,7 @@ export async function askAdvice(client: Client, question: ScaleQuestion): Promis
   const { min, max, perNode, windowMs } = question;
   const query = new URLSearchParams({ min: `${min}`, max: `${max}`, window: `${windowMs}ms` });
   if (perNode > 0) query.set("perNode", `${perNode}`);
-  // Our own server made it; the fields are in its contract.
+  // The response comes from our own server, and its OpenAPI document defines the fields.
   return (await client.json(`/v1/cluster/scale?${query}`)) as ScaleSummary;
 }
 
@@ -74,15 +74,15 @@ export function adviceLines(advice: ScaleSummary, width: number): readonly strin
 
 const STEP_MS = 200;
 
-/** What can start and stop nodes. */
+/** An actuator that can start and stop nodes. */
 export interface Hand {
-  /** Hears every advice; settles when the next one may be asked for. */
+  /** Receives every advice, and settles when the next one may be requested. */
   follow(advice: ScaleSummary): Promise<void>;
   /** Nothing is left to resize. */
   isOver?(): boolean;
 }
 
-/** A node that does not answer and a hand that fails are told of once, and tried again. */
+/** An unresponsive node or a failing actuator is reported once, and retried. */
 export async function followAdvice(
   client: () => Client,
   question: ScaleQuestion,
@@ -101,7 +101,7 @@ export async function followAdvice(
     } catch (error) {
       if (hand.isOver?.() !== true) tell(`hutch: ${visible(messageOf(error))}`);
     }
-    // In short steps: its end should not have to wait for it.
+    // Sleeps in short steps, so that shutdown is not delayed.
     const untilMs = performance.now() + Math.min(LOOK_MS_MAX, question.windowMs / SPANS);
     while (hand.isOver?.() !== true && performance.now() < untilMs)
       await Bun.sleep(Math.min(STEP_MS, untilMs - performance.now()));

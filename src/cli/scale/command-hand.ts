@@ -7,12 +7,12 @@ import type { ScaleSummary } from "../../quorum/scaling.ts";
 import { withReason } from "../console/with-reason.ts";
 import type { Hand } from "./advice.ts";
 
-/** After a failure. */
+/** The delay before a retry after a failure. */
 const AGAIN_MS = 60_000;
 
 export class CommandHand implements Hand {
   readonly #command: string;
-  /** What it was run for and has done, as `nodes>wanted`. */
+  /** The last change that the command has completed, as `nodes>wanted`. */
   #done = "";
   #againAtMs = 0;
 
@@ -21,7 +21,7 @@ export class CommandHand implements Hand {
   }
 
   async follow({ nodes, wanted, hold }: ScaleSummary): Promise<void> {
-    // While something has to wait, the change that it has begun may be just that.
+    // A hold on the advice may be caused by the very change that the command has begun.
     if (wanted === nodes) return void (this.#done = hold === "" ? "" : this.#done);
     const change = `${nodes}>${wanted}`;
     if (change === this.#done || performance.now() < this.#againAtMs) return;
@@ -31,7 +31,7 @@ export class CommandHand implements Hand {
     this.#done = change;
   }
 
-  /** Without a shell: the name is one of a file, whatever is in it. */
+  /** Runs without a shell, so the name is always taken as a file name. */
   async #run(variables: Readonly<Record<string, string>>): Promise<void> {
     const env = { ...process.env, ...variables };
     const child = withReason("usage", `Cannot run "${this.#command}"`, () =>

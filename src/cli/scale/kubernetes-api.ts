@@ -12,10 +12,10 @@ import { HutchError, messageOf } from "../../base/errors.ts";
 const ANSWER_MS = 10_000;
 const DETAIL_LENGTH_MAX = 200;
 
-/** What a pod has of its service account. */
+/** The directory of a pod's service account. */
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/** What is looked at of one; the API has defaults for both. */
+/** The fields of a StatefulSet that are used. The API has defaults for both. */
 interface StatefulSetAnswer {
   readonly kind: "StatefulSet";
   readonly spec: {
@@ -25,12 +25,12 @@ interface StatefulSetAnswer {
 }
 
 export interface StatefulSetPlace {
-  /** Of the API: `https://kubernetes.default.svc` for a pod. */
+  /** The URL of the API: `https://kubernetes.default.svc` inside a pod. */
   readonly api: string;
   readonly name: string;
-  /** "": that of the pod that asks. */
+  /** "" means the namespace of the calling pod. */
   readonly namespace: string;
-  /** A folder with `token`, `ca.crt` and `namespace`; what is not there is not used. */
+  /** A folder with `token`, `ca.crt` and `namespace`; missing files are ignored. */
   readonly account?: string;
 }
 
@@ -46,7 +46,7 @@ export class StatefulSet {
   readonly #account: string;
   readonly #namespace: string;
 
-  /** @throws HutchError `usage` where nobody says in which namespace it is */
+  /** @throws HutchError `usage` if the namespace is unknown */
   constructor({ api, name, namespace, account = ACCOUNT }: StatefulSetPlace) {
     this.name = name;
     this.#api = api.replace(/\/+$/, "");
@@ -61,7 +61,7 @@ export class StatefulSet {
 
   async pods(): Promise<Pods> {
     const answer = await this.#ask("GET", this.#path);
-    // The version in its path says what it looks like, if it is one.
+    // The API version in the path fixes the shape, if the response is a StatefulSet.
     const set = (await answer.json().catch(() => undefined)) as StatefulSetAnswer | undefined;
     if (set?.kind !== "StatefulSet") throw this.#failure("GET", "its answer is none");
     const { spec } = set;
@@ -73,7 +73,7 @@ export class StatefulSet {
     await this.#ask("PATCH", `${this.#path}/scale`, { spec: { replicas: count } });
   }
 
-  /** It goes when its pod has gone. One that is not there is gone. */
+  /** The volume is deleted once its pod is gone. A missing volume counts as deleted. */
   async deleteVolume(claim: string): Promise<void> {
     await this.#ask("DELETE", `api/v1/${this.#within}/persistentvolumeclaims/${claim}`);
   }
@@ -87,9 +87,9 @@ export class StatefulSet {
   }
 
   async #ask(method: "GET" | "PATCH" | "DELETE", path: string, patch?: object): Promise<Response> {
-    const isSealed = this.#api.startsWith("https:");
-    // Both are replaced now and then while a pod runs. `kubectl proxy` has its own.
-    const [token, ca] = isSealed ? [this.#secret("token"), this.#secret("ca.crt")] : ["", ""];
+    const isTls = this.#api.startsWith("https:");
+    // Both are rotated while a pod runs. `kubectl proxy` has its own.
+    const [token, ca] = isTls ? [this.#secret("token"), this.#secret("ca.crt")] : ["", ""];
     const request: BunFetchRequestInit = {
       method,
       redirect: "manual",

@@ -2,12 +2,13 @@
  * The pods of a StatefulSet follow the advice, as `hutch-0`, `hutch-1`, ...
  *
  *   more   another number of pods; they join by themselves
- *   lost   pods that were ended without a word come back with their volumes: their nodes are members still
- *   less   the last node hands over all it holds and leaves -> its volume is deleted -> one pod less
+ *   lost   pods that were ended without leaving come back with their volumes: their nodes are members still
+ *   less   the last node hands over its data and leaves -> its volume is deleted -> one pod less
  *
- * A pod cannot tell its end from a restart, so somebody has to let its node leave before. A volume that stays would
- * bring a node back that has left, and it would refuse to start: so it is deleted while the number of pods still says
- * that there is something to do. Kubernetes keeps it until the pod has gone.
+ * A pod cannot distinguish its removal from a restart, so its node has to be told to leave first. A
+ * volume that stays would bring a node back that has left, and it would refuse to start: so it is
+ * deleted while the number of pods still says that there is something to do. Kubernetes keeps it
+ * until the pod has gone.
  */
 import type { Client } from "../../client/client.ts";
 import type { ScaleSummary } from "../../quorum/scaling.ts";
@@ -45,7 +46,10 @@ export class KubernetesHand implements Hand {
     await this.#set.resize(wanted);
   }
 
-  /** Somebody has ended pods whose nodes have not left: what these hold is on their volumes. */
+  /**
+   * Restores pods that were removed before their nodes had left, because their data is still on
+   * their volumes.
+   */
   async #bringBack({ count }: Pods): Promise<void> {
     const { nodes } = await ask(this.#client, "/v1/cluster/layout");
     const members = new Set(nodes.map(({ id }) => id));
@@ -60,11 +64,11 @@ export class KubernetesHand implements Hand {
     this.#leaving = last;
   }
 
-  /** Nothing while the node still has something to hand over. */
+  /** Does nothing while the node still has data to hand over. */
   async #finish(last: string, { count, volumes }: Pods): Promise<void> {
     const layout = await ask(this.#client, "/v1/cluster/layout");
     if (layout.change !== null) return;
-    // Somebody has taken it back, or this answer is of a node that has not heard of it yet.
+    // The departure was cancelled, or the responding node has not heard of it yet.
     if (layout.nodes.some(({ id }) => id === last)) return void (this.#leaving = undefined);
     note(`${last} has left: its pod and its volume are deleted`);
     for (const volume of volumes) await this.#set.deleteVolume(`${volume}-${last}`);

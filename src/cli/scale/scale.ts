@@ -1,5 +1,5 @@
 /**
- * `hutch scale`: how many nodes there should be, shown; or made so, once or for as long as it runs.
+ * `hutch scale`: shows the recommended node count, or applies it, once or continuously.
  *
  *   --exec          a command of the user
  *   --kubernetes    the pods of a StatefulSet
@@ -35,7 +35,7 @@ export async function scale(options: Options): Promise<void> {
   await followAdvice(() => client, question, hand);
 }
 
-/** A command that resizes has to say how far it may go. */
+/** A command that resizes needs explicit limits. */
 function limitedQuestion(options: Options, isActing: boolean): ScaleQuestion {
   const limitOf = (name: "min" | "max", usual: number): number => {
     if (options[name] !== undefined) return wholeNumber(options, name, NODES_MAX);

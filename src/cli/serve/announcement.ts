@@ -1,4 +1,4 @@
-/** What a node says on standard output when it is ready, and what to try then. */
+/** The message that a node prints on standard output when it is ready, with a command to try. */
 import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/knob-kinds.ts";
 import type { Node } from "../../node.ts";
@@ -7,7 +7,10 @@ import { READY_MARK, asCalled, print, styled } from "../console/terminal.ts";
 
 const READY_POLL_MS = 20;
 
-/** A node of several has to find the others and get what it missed, which may take for ever: signals are heard. */
+/**
+ * A cluster member has to find its peers and catch up, which may never finish, so signals are
+ * handled meanwhile.
+ */
 export async function announceOnceReady(
   node: Node,
   config: Config,
@@ -21,7 +24,7 @@ export async function announceOnceReady(
   if (isWelcome) welcome(config);
 }
 
-/** @param what there is to know besides */
+/** @param what additional information */
 export function announce(config: Config, what: string): void {
   print(`${styled("bold", `hutch ${config.nodeId}`)}${READY_MARK}${urlOf(config)}, ${what}`);
   print(`try: ${styled("cyan", commandToTry(config))}`);

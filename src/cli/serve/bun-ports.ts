@@ -1,4 +1,4 @@
-/** The real world for one node: the machine's clock, chance, disk and threads. */
+/** The real ports of one node: the machine's clock, randomness, disk and threads. */
 
 import { zstdCompression } from "../../bun/compression.ts";
 import { BunClock } from "../../bun/clock.ts";
@@ -21,13 +21,13 @@ import { VERSION } from "../../base/version.ts";
 export interface BunPortsOptions {
   readonly dataDir: string;
   readonly logger: Logger;
-  /** 0: what the control group or the machine has. */
+  /** 0 means the limit of the control group or the machine. */
   readonly memoryLimitBytes?: number;
   /** Bound already; left out for a node that stays alone. */
   readonly peers?: PeerPorts;
-  /** Of the client port, where the program has one. */
+  /** The load of the client port, if the program has one. */
   readonly server?: ServerLoad;
-  /** Where spans go; left out: nothing is traced. */
+  /** Receives the spans. Without it nothing is traced. */
   readonly tracer?: Tracer | undefined;
 }
 

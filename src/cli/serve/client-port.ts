@@ -1,13 +1,14 @@
 /**
- * Where clients connect to a node: its own address and, where several nodes run on one machine (`--cores`), the one
- * that all of them answer. There each node listens for itself, and the system deals new connections out to them.
+ * The client addresses of a node: its own address and, where several nodes run on one machine
+ * (`--cores`), the one that all of them serve. There each node listens for itself, and the kernel
+ * distributes new connections among them.
  */
 import { type HttpServer, type HttpServerOptions, startHttpServer } from "../../bun/http-server.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { ServerLoad } from "../../bun/process-meter.ts";
 import type { Address } from "../../config/knob-kinds.ts";
 
-/** Somebody else may have the shared address for a moment. */
+/** Another process may hold the shared address briefly. */
 const AGAIN_MS = 1000;
 
 export class ClientPort implements HttpServer, ServerLoad {
@@ -34,7 +35,7 @@ export class ClientPort implements HttpServer, ServerLoad {
     return this.#shared?.port;
   }
 
-  /** Settles when the node answers there, too; tries again for as long as it cannot. */
+  /** Settles when the node also listens on the shared address. Retries until it can. */
   async share({ host, port }: Address): Promise<void> {
     for (let hasTold = false; !this.#isStopping; await Bun.sleep(AGAIN_MS)) {
       try {

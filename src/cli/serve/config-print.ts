@@ -27,7 +27,10 @@ export function printConfig(options: Options): void {
   }
 }
 
-/** Numbers and truth as they are, everything else as text; JSON's and TOML's basic strings are written alike. */
+/**
+ * Numbers and booleans are written as they are, everything else as a string; JSON's and TOML's
+ * basic strings are written alike.
+ */
 function tomlValue(config: Config, key: KnobKey): string {
   const shown = showValue(key, config[key] as never);
   const isBare =

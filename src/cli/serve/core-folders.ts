@@ -11,33 +11,33 @@ import { HutchError } from "../../base/errors.ts";
 import type { Config } from "../../config.ts";
 import { LOCK_FILE } from "../../storage/file-names.ts";
 
-/** More than seeds can name would not find each other. */
+/** More nodes would exceed the limit on seeds, and not find each other. */
 export const CORES_MAX = 64;
 
-/** Where the data are that nobody has told a place for: beside the person who started the node. */
+/** The default location of the data, in the user's working directory. */
 const DEFAULT_PARENT = ".hutch";
 
 export function dataDirOf({ dataDir, nodeId }: Config): string {
   return dataDir || `${DEFAULT_PARENT}/${nodeId}`;
 }
 
-/** Of a directory that somebody has named only the last part is made. */
+/** For an explicitly named directory, only the last path component is created. */
 export function makeParent({ dataDir }: Config): void {
   if (dataDir === "") mkdirSync(DEFAULT_PARENT, { recursive: true, mode: 0o700 });
 }
 
-/** Where that cannot be, the first node says why. */
+/** If this fails, the first node reports the reason. */
 export function makeFolder(dataDir: string): void {
   try {
     mkdirSync(dataDir, { mode: 0o700 });
   } catch {
-    // Most often it is there.
+    // Usually the folder exists already.
   }
 }
 
 const hasData = (folder: string): boolean => existsSync(join(folder, LOCK_FILE));
 
-/** Of the node with this number; the first is 1. */
+/** The folder of the node with this number; the first is 1. */
 export function coreFolder(dataDir: string, core: number): string {
   return core === 1 && hasData(dataDir) ? dataDir : join(dataDir, `core${core}`);
 }
@@ -60,7 +60,7 @@ export function loneFolder(dataDir: string): string {
   return coreFolder(dataDir, cores[0]!);
 }
 
-/** Data of nodes that would not run are missed by all others. */
+/** The cluster would miss the data of nodes that do not run. */
 export function tooFew(dataDir: string, wanted: number, found: number): HutchError {
   return new HutchError(
     "data-refused",

@@ -1,4 +1,4 @@
-/** What the client port asks: the node, or nobody yet. */
+/** The entry point of the client port: the node, or a placeholder until it is open. */
 import { HutchError } from "../../base/errors.ts";
 import type { RequestTimeouts } from "../../bun/http-server.ts";
 import { problemDocument, problemHeaders } from "../../http/text/problem.ts";
@@ -23,7 +23,7 @@ export class Door {
   }
 }
 
-/** The process is up, and that is all. */
+/** Responds while the process is up but the node is not yet open. */
 function notYet(request: Request, nodeId: string): Response {
   const id = crypto.randomUUID();
   const base = { "Cache-Control": "no-store", "X-Request-Id": id, "X-Node": nodeId };

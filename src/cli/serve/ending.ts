@@ -2,22 +2,25 @@
 import { closeSync, openSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
 
-/** What comes within this time is one wish: a terminal sends Ctrl-C to launcher and node, and launchers pass it on. */
+/**
+ * Signals within this time count as one: a terminal sends Ctrl-C to launcher and node, and
+ * launchers forward it.
+ */
 const ONE_PRESS_MS = 300;
-/** Of a process that was told twice: what a shell reports for SIGTERM. */
+/** The exit code after a second signal, which is the code that a shell reports for SIGTERM. */
 const EXIT_AT_ONCE = 143;
 
 export class Ending {
   readonly #end = Promise.withResolvers<HutchError | undefined>();
   /** `undefined` for an orderly end. */
   readonly reason = this.#end.promise;
-  /** When it was told first. */
+  /** The time of the first shutdown request. */
   #askedMs: number | undefined;
 
   constructor() {
     for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => this.#onSignal());
-    // Nothing should come this far. What does has left something half done: the node ends, and recovers at its next
-    // start.
+    // No exception should reach this handler. One that does has left work half done, so the node
+    // exits, and recovers at its next start.
     process.on("uncaughtException", (error) => this.fail(asFailure(error)));
     process.on("unhandledRejection", (error) => this.fail(asFailure(error)));
   }
@@ -32,8 +35,9 @@ export class Ending {
   }
 
   /**
-   * A service is asked by SIGHUP to read its files again. A terminal that is closed says it too: nobody would see the
-   * node any more, so it ends, unless `nohup` or a file has taken its output. True where it ends.
+   * SIGHUP asks a service to reload its files. A closed terminal sends it too; the node would then
+   * run unseen, so it exits unless `nohup` or a file has taken its output. Returns true if it
+   * exits.
    */
   onHangUp(): boolean {
     const isAlone = process.stderr.isTTY && !hasTerminal();

@@ -6,16 +6,16 @@ import { requireHealth } from "./health.ts";
 import { ownVariable } from "../console/knob-options.ts";
 import type { Options } from "../console/option-values.ts";
 
-/** `>> .env`, on a file that has something in it. */
+/** Detects `>> .env` on a file that is not empty. */
 function isAppended(): boolean {
   const output = fstatSync(process.stdout.fd);
   return output.isFile() && output.size > 0;
 }
 
 export async function printEnvironment(options: Options): Promise<void> {
-  // A line that leads nowhere would be found much later.
+  // An unreachable address in the file would be noticed much later.
   await requireHealth(options, "/healthz");
-  // The last line of a file that people wrote may have no end.
+  // The last line of a file that people wrote may have no line end.
   if (isAppended()) print();
   print(`HUTCH_URL=${urlsFrom(options).join(",")}`);
   const ca = options["ca"] ?? ownVariable("HUTCH_CA");

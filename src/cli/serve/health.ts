@@ -6,10 +6,13 @@ import { sendAs } from "../console/credentials.ts";
 import { print } from "../console/terminal.ts";
 import type { Options } from "../console/option-values.ts";
 
-/** A node that takes longer is not well, whatever it would say. */
+/** A node that takes longer is unhealthy, whatever its response. */
 const ANSWER_MS = 2000;
 
-/** Prints one line. Throws `node-unreachable` where nobody answers, `unavailable` for one asked and not ready. */
+/**
+ * Prints one line. Throws `node-unreachable` if no node responds, and `unavailable` if readiness
+ * was requested and the node is not ready.
+ */
 export async function health(options: Options): Promise<void> {
   const isReady = options["ready"] === true;
   await requireHealth(options, isReady ? "/readyz" : "/healthz");
@@ -17,7 +20,10 @@ export async function health(options: Options): Promise<void> {
   print(`${isReady ? "ready" : "up"}${storage === "ok" ? "" : `; storage is ${storage}`}`);
 }
 
-/** What a node that is well says of its storage: it may take no writes. Any other one has said enough. */
+/**
+ * The storage state of a healthy node, which may be refusing writes. An unhealthy node needs no
+ * such detail.
+ */
 async function storageOf(options: Options): Promise<string> {
   const [url] = urlsFrom(options);
   try {
@@ -31,7 +37,7 @@ async function storageOf(options: Options): Promise<string> {
   }
 }
 
-/** Throws unless the node answers `path` well. */
+/** Throws unless the node responds to `path` with success. */
 export async function requireHealth(options: Options, path: "/healthz" | "/readyz"): Promise<void> {
   const [url] = urlsFrom(options);
   const send = sendAs(options, ANSWER_MS);

@@ -1,6 +1,6 @@
 /**
- * What a node does besides where others run on its machine. `hutch serve --cores` starts it with `--shared`, and hears
- * of these things on its standard output.
+ * The additional duties of a node that shares its machine with others. `hutch serve --cores` starts
+ * it with `--shared`, and reads its reports from its standard output.
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { hostOfAddress } from "../../base/this-machine.ts";
@@ -15,10 +15,13 @@ import type { ClientPort } from "./client-port.ts";
 import type { Options } from "../console/option-values.ts";
 
 const LOOK_EVERY_MS = 1000;
-/** A member that is not ready for so long may be all that is left of the cluster, and answers for what it has. */
+/**
+ * A member that is not ready for so long may be all that is left of the cluster, so it serves the
+ * data that it has.
+ */
 const PATIENCE_MS = 10_000;
 
-/** The address that all nodes of the machine answer; `undefined` for a node that has it for itself. */
+/** The address that all nodes of the machine serve; `undefined` for a node that has it for itself. */
 export function sharedAddress({ shared }: Options): Address | undefined {
   const read = shared === undefined ? undefined : address().read(shared);
   if (read instanceof Complaint) throw new HutchError("bad-config", `--shared: ${read.message}`);
@@ -38,7 +41,7 @@ export class Neighbour {
     node.onGone(() => print(`${name}${LEFT_MARK}`));
   }
 
-  /** Lets clients in by the shared address, where others answer better than a node that is not ready. */
+  /** Accepts clients on the shared address. Until the node is ready, the other nodes serve them better. */
   async share(server: ClientPort, shared: Address, ready: Promise<void>): Promise<void> {
     await Promise.race([ready, this.#patience()]);
     await server.share(shared);
@@ -51,9 +54,9 @@ export class Neighbour {
   }
 
   /**
-   * A node that was alone on its machine may stand in the ring with the name that all machines have until they are
-   * given one. Its neighbours have another, and then it would count as a machine of its own. What a person has said
-   * stays.
+   * A node that was alone on its machine may be in the layout with the default host name. Its
+   * neighbours have another name, so it would count as a separate machine. A name that the operator
+   * has set is kept.
    */
   async tellHost(): Promise<void> {
     const { cluster } = this.#node.inside;
@@ -62,7 +65,7 @@ export class Neighbour {
     for (; ; await Bun.sleep(LOOK_EVERY_MS)) {
       const own = cluster.layouts.current.newest.members.find((member) => member.id === id);
       const { host } = this.#config;
-      // One that is about to join brings the right one.
+      // A node that is about to join brings the correct name.
       if (own === undefined || own.zone.host !== KNOBS.host.default || own.zone.host === host)
         return this.#lookAtNames(cluster.layouts.current.newest.members);
       if (isBusy(cluster.layouts, id)) continue;
@@ -76,7 +79,10 @@ export class Neighbour {
     }
   }
 
-  /** Machines with one name count as one, and copies may meet on this one. One of its nodes says so. */
+  /**
+   * Machines with the same name count as one, so replicas may end up together on this one. One of
+   * its nodes warns.
+   */
   #lookAtNames(members: readonly LayoutMember[]): void {
     const { nodeId, host } = this.#config;
     if (members.find(({ zone }) => zone.host === host)?.name !== nodeId) return;
@@ -101,7 +107,7 @@ export function commonNames(members: readonly LayoutMember[]): string[] {
     .map(([place, addresses]) => `${place.split(" ").at(-1)!}: ${[...addresses].join(", ")}`);
 }
 
-/** Something else is under way, or somebody has yet to decide about it. */
+/** Another change is under way, or awaits the operator's decision. */
 function isBusy(layouts: LayoutManager, own: string): boolean {
   const { staged } = layouts.current;
   return layouts.progress() !== undefined || [...staged.keys()].some((node) => node !== own);

@@ -1,9 +1,9 @@
 /**
- * The ports to other nodes as the configuration wants them: plain, or sealed with the keys of `cluster-key-file`, with
- * the certificates of `peer-cert` or without.
+ * The ports to other nodes as the configuration wants them: plain, or encrypted and authenticated
+ * with the keys of `cluster-key-file`, with the certificates of `peer-cert` or without.
  *
- * SIGHUP reads the files again. One that cannot be used leaves things as they were: a node with the wrong keys would be
- * alone, one with the old ones is not.
+ * SIGHUP reads the files again. An invalid file changes nothing, because wrong keys would isolate
+ * the node and the old ones do not.
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { bunCipher } from "../../bun/cipher.ts";
@@ -47,7 +47,7 @@ export async function bindPeers(config: Config, logger: Logger): Promise<PeerPor
 }
 
 /**
- * The texts of the three files; undefined where none is wanted.
+ * The contents of the three files; undefined where none is wanted.
  * @throws HutchError `bad-config`, also for the certificate of another node
  */
 function peerTlsOf({ nodeId, peerCert, peerKey, peerCa }: Config): PeerTls | undefined {

@@ -18,7 +18,7 @@ export class RedisPort {
   #listener: RedisListener | undefined;
   #node: Node | undefined;
 
-  /** @param isShared all nodes of the machine answer there (`--cores`), each from when it can */
+  /** @param isShared all nodes of the machine serve the port (`--cores`), each as soon as it can */
   constructor(config: Config, security: ClientSecurity, isShared: boolean) {
     this.#config = config;
     this.#security = security;

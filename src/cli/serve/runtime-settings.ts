@@ -1,7 +1,7 @@
 /**
- * Settings that Bun reads when its process starts and at no other time. `hutch serve` gives them to itself: the process
- * becomes the same program once more (`execve`), with the same number, files and parent, some 20 ms later. What the
- * user has set stays.
+ * Settings that Bun reads when its process starts and at no other time. `hutch serve` gives them to
+ * itself: the process becomes the same program once more (`execve`), with the same process id,
+ * files and parent, some 20 ms later. The user's own values are kept.
  *
  * Under load on two cores they are worth a third more reads, and a tenth more writes.
  */

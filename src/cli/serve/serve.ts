@@ -36,7 +36,7 @@ import type { Options } from "../console/option-values.ts";
 export async function serve(options: Options): Promise<void> {
   const isWelcome = options["welcome"] === true;
   const { config: wanted, origins, warnings } = configFrom(options);
-  // Somebody who meets hutch for the first time sees what it says to people.
+  // A first-time user sees only the messages that are meant for people.
   const isQuiet = isWelcome && origins.logLevel === "default";
   const config: Config = isQuiet ? { ...wanted, logLevel: "warn" } : wanted;
   warnings.forEach(note);
@@ -92,14 +92,14 @@ export async function serve(options: Options): Promise<void> {
   void ending.reason.then(() => redis.stop());
   process.exitCode = await endOf(node, server, config, logger, await ending.reason);
   await Promise.race([tracer?.stop(), Bun.sleep(LAST_SPANS_MS)]);
-  // Whatever still holds the loop (a timer, an idle connection) has nothing left to do.
+  // Anything that keeps the event loop alive (a timer, an idle connection) has nothing left to do.
   process.exit();
 }
 
 /**
- * A node that waits for others to form a cluster may wait for ever, and so it hears a signal there: `undefined`. What
- * is open by then ends with the process, which is as safe as a crash; there was nobody to be told that something
- * worked.
+ * A node that waits for others to form a cluster may wait for ever, so a signal ends the wait and
+ * returns `undefined`. Open resources end with the process, which is as safe as a crash, because no
+ * request has been acknowledged.
  */
 function orEnd(opening: Promise<Node>, ending: Ending): Promise<Node | undefined> {
   const asked = ending.reason.then((failure) => {
@@ -130,7 +130,7 @@ async function openNode(
   }
 }
 
-/** What a collector that does not answer may cost a node that ends. */
+/** The longest time for which an unresponsive trace collector may delay shutdown. */
 const LAST_SPANS_MS = 1000;
 
 function tracerOf(config: Config, logger: Logger): OtlpTracer | undefined {
@@ -150,7 +150,7 @@ async function endOf(
 ): Promise<number> {
   if (failure !== undefined) {
     logger.error("node_failed", { code: failure.code, reason: failure.message });
-    // The disk cannot be trusted with an orderly end: stop answering and go.
+    // The disk cannot be trusted with an orderly end: stop serving and exit.
     void server.stop(0);
     return exitCodeOf(failure);
   }

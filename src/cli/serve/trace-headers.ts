@@ -24,7 +24,7 @@ export function traceHeadersIn(
   return Object.fromEntries(headers.filter((header) => header !== undefined));
 }
 
-/** `undefined` for nothing between two commas, or behind the last. */
+/** `undefined` for nothing between two commas, or after the last. */
 function headerIn(pair: string, variable: string, place: number): [string, string] | undefined {
   if (pair === "") return undefined;
   const equals = pair.indexOf("=");

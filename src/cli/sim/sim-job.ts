@@ -1,7 +1,9 @@
 /**
- * One run of `hutch sim`: draw the plan or take it, run it, shrink it where it is broken, keep what repeats it.
+ * One run of `hutch sim`: draw the plan or take it, run it, shrink it where it is broken, save the
+ * plan that reproduces it.
  *
- * A plan is saved before anything else is tried with it: it is still there when the shrinking is stopped.
+ * A plan is saved before anything else is tried with it: it is still there when the shrinking is
+ * stopped.
  */
 
 import { basename, join, dirname } from "node:path";
@@ -42,7 +44,7 @@ const LABORATORY = {
 };
 export type Laboratory = typeof LABORATORY;
 
-/** @param tell hears of a broken run before it is shrunk, and of the shrinking */
+/** @param tell receives a failed run before it is shrunk, and the progress of shrinking */
 export function doJob(
   job: SimJob,
   laboratory: Laboratory,
@@ -122,7 +124,7 @@ function withSmaller(
 
 interface Saved {
   readonly path: string;
-  /** Why it is not there. What was found is told all the same. */
+  /** The reasons why the plan was not saved. The findings are still reported. */
   readonly problems: readonly string[];
 }
 
@@ -150,19 +152,20 @@ function told({ plan: _, ...verdict }: Verdict): Told {
 export function serveJobs(): void {
   const rejections: unknown[] = [];
   process.on("unhandledRejection", (reason) => {
-    // A simulated process may die in the middle of work that nobody waits for.
+    // A simulated process may die in the middle of work that is not awaited.
     if (!(reason instanceof SimCrash)) rejections.push(reason);
   });
   serveOrders<SimJob, SimNews>((job, tell) => {
     const report = doJob(job, LABORATORY, tell);
-    // The runtime tells of them after this turn; later they would count against another run, or none.
+    // The runtime reports them after this turn; later they would count against another run, or
+    // none.
     setImmediate(() =>
       tell({ type: "done", report: withRejections(report, rejections.splice(0)) }),
     );
   });
 }
 
-/** A real node ends with the first rejection that nobody handles. */
+/** A real node ends with the first unhandled rejection. */
 function withRejections(report: SimReport, rejections: readonly unknown[]): SimReport {
   if (rejections.length === 0 || report.verdict.violations.length > 0) return report;
   const [first] = rejections;

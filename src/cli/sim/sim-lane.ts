@@ -1,9 +1,9 @@
 /**
- * A process of this program that does one run of `hutch sim` after the other; started with the first, started anew when
- * it has died or done many.
+ * A process of this program that does one run of `hutch sim` after the other; started with the
+ * first, started anew when it has died or done many.
  *
- * A process that dies, or says nothing for too long, makes its run a broken one: what ends a node's whole process is a
- * defect like any other.
+ * A process that dies, or is silent for too long, fails its run: a fault that kills a node's whole
+ * process is a defect like any other.
  */
 
 import { HelperProcess } from "../console/self.ts";
@@ -11,10 +11,10 @@ import { failedReport, type SimJob, type SimNews, type SimReport } from "./sim-p
 
 /** A new process has an empty heap. */
 const RUNS_PER_PROCESS_MAX = 200;
-/** A run takes a second; even a long one has an end, or is told by what it says while it shrinks. */
+/** A run takes a second. Even a long one ends within this time, or reports progress while it shrinks. */
 const SILENCE_MS_MAX = 15 * 60_000;
 
-/** What one lane does now, for the picture. */
+/** The current activity of one lane, for the display. */
 export interface LaneState {
   readonly name: string;
   readonly sinceMs: number;

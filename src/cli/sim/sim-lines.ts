@@ -1,4 +1,7 @@
-/** What `hutch sim` shows while it runs, of each run, and at its end: lines for people, objects for `--json`. */
+/**
+ * The output of `hutch sim` while it runs, for each run, and at its end: lines for people, objects
+ * for `--json`.
+ */
 
 import { STATES } from "../../simulator/troubles.ts";
 import type { PlanSizes } from "../../simulator/tell-plan.ts";
@@ -20,16 +23,19 @@ import {
 import { styled, visible } from "../console/terminal.ts";
 import type { LaneState } from "./sim-lane.ts";
 
-/** Of what was done to a cluster, unless `--trace` asks for all. */
+/** The limit on the listed actions against a cluster, unless `--trace` asks for all. */
 const TOLD_MAX = 40;
 const VIOLATIONS_MAX = 5;
-/** Of broken runs, that are named with their command. */
+/** The limit on failed runs that are listed with their command. */
 const NAMED_MAX = 100;
-/** Of what came of a run, at its beginning and at its end, and of one of its lines, unless `--trace` asks for all. */
+/**
+ * Limits on the lines at the start and end of a run's outcome, and on one line's length, unless
+ * `--trace` asks for all.
+ */
 const STORY_LINES_MAX = 60;
 const STORY_LINE_MAX = 300;
 
-/** How far a `hutch sim` is, or what it came to. */
+/** The progress or the final result of a `hutch sim`. */
 export interface Moment {
   readonly request: SimRequest;
   readonly totals: SimTotals;
@@ -37,7 +43,7 @@ export interface Moment {
   /** Since the start, and of the clock of the lanes. */
   readonly elapsedMs: number;
   readonly nowMs: number;
-  /** By a person. */
+  /** Whether the user has stopped it. */
   readonly isStopped: boolean;
 }
 
@@ -62,7 +68,7 @@ export function reportLine({ name, verdict }: SimReport): string {
   );
 }
 
-/** What was planned for a run, and what was done to its cluster. */
+/** The plan of a run, and the actions taken against its cluster. */
 export function storyLines({ name, sizes, verdict }: SimReport, isWhole: boolean): string[] {
   return [
     `${name}: ${sizeText(sizes)}`,
@@ -83,7 +89,7 @@ function sizeText({ nodes, clients, steps, faults, changes }: PlanSizes): string
   );
 }
 
-/** @param width places of the terminal */
+/** @param width terminal columns */
 export function endingLines(ending: Moment, width: number): string[] {
   const { request, totals } = ending;
   return [
@@ -247,8 +253,8 @@ export function endingJson({ totals, request, elapsedMs, isStopped }: Moment): o
 const letterOf = (index: number): string => String.fromCharCode(65 + index);
 
 /**
- * How often each kind struck, and in which states of the cluster; what never struck is named, for it has not been
- * tested.
+ * How often each kind struck, and in which states of the cluster; kinds that never struck are
+ * listed, because they are untested.
  *
  *   struck           all   A   B   C   D   E   F
  *   crash             12   7   0   1   2   3   0
@@ -308,7 +314,7 @@ const FACT_COLUMNS: readonly Column<Fact>[] = [
   { title: "", widthMin: 10, cell: ([, text]) => text },
 ];
 
-/** Names and what there is to say of them, in two columns. */
+/** Names and their descriptions, in two columns. */
 export function factLines(facts: readonly Fact[], width: number): string[] {
   return tableLines(FACT_COLUMNS, facts, width).slice(1);
 }
@@ -351,18 +357,18 @@ function pad(count: number): string {
 }
 
 const BAR_PLACES = 40;
-/** Of a bar with its figure. */
+/** The columns for the figure beside a bar. */
 const FIGURE_PLACES = 8;
 
 /**
- * The picture of a moment, which is drawn again and again.
+ * The live display, which is redrawn continuously.
  *
  *   hutch sim  seeds from 42 on  2 processes
  *   ██████████████▌                       36.0 %
  *   runs          18 of 50, 0 broken
  *   ...
  *
- * @param rows how many lines there is room for; the table of coverage gives up what is too much
+ * @param rows the available lines; the coverage table is shortened to fit
  */
 export function momentLines(moment: Moment, width: number, rows: number): string[] {
   const { request, totals } = moment;

@@ -1,4 +1,4 @@
-/** What the options of `hutch sim` ask for: which runs, what happens in them, how they are told. */
+/** The options of `hutch sim`: which runs to do, what happens in them, and how they are reported. */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { type KnobKey, KNOB_KEYS, knobName } from "../../config.ts";
@@ -42,7 +42,7 @@ export interface SimRequest {
   readonly isSaved: boolean;
 }
 
-/** What the machine has to say. */
+/** The inputs that come from the machine. */
 export interface SimMachine {
   readonly cores: number;
   freshSeed(): number;
@@ -61,7 +61,7 @@ const JOBS_MAX = 64;
 const WORDS_DEFAULT = 40;
 const WORDS_MAX = 10_000;
 
-/** @throws HutchError `usage` for what makes no sense, `bad-config` for a value that cannot be */
+/** @throws HutchError `usage` for invalid usage, `bad-config` for an invalid value */
 export function readSimRequest(options: Options, machine: SimMachine): SimRequest {
   const source = sourceOf(options, machine);
   const draw = drawOf(options, machine);
@@ -112,7 +112,7 @@ function drawOf(options: Options, machine: SimMachine): DrawOptions {
     workload: workloadOf(options["workload"], machine),
   };
   const given = Object.entries(all).filter(([, value]) => value !== undefined);
-  // Each has the type that `all` says; only what is left out is gone.
+  // Each has the type that `all` says; only the omitted options are missing.
   const draw = Object.fromEntries(given) as DrawOptions;
   checkKnobs(draw);
   return draw;
@@ -154,8 +154,8 @@ function knobsOf(settings: unknown): Partial<Record<KnobKey, string>> | undefine
 }
 
 /**
- * Each value, and what all of them are together, is checked as a node would do it, for rings that change and for those
- * that do not.
+ * Validates each setting and their combination as a node would, both with and without layout
+ * changes.
  */
 function checkKnobs(draw: DrawOptions): void {
   if (draw.knobs === undefined) return;
@@ -183,14 +183,14 @@ function workloadOf(path: unknown, machine: SimMachine): Workload | undefined {
   return typeof path === "string" ? readWorkload(path, machine.readFile(path)) : undefined;
 }
 
-const COPIES_DEFAULT = 3;
+const REPLICATION_FACTOR_DEFAULT = 3;
 const CONSISTENCY_DEFAULT = "QUORUM";
 
 type Issues = readonly { readonly path: readonly PropertyKey[]; readonly message: string }[];
 
 /**
- * A file of `--workload` (docs/simulator.md), checked as a node would check it: what no node takes would break every
- * run, and say nothing about nodes.
+ * A file of `--workload` (docs/simulator.md), checked as a node would check it: a workload that
+ * nodes reject would fail every run, and say nothing about nodes.
  *
  * @throws HutchError `usage`, one line for each thing that is wrong
  */
@@ -227,12 +227,12 @@ function bucketComplaints(bucket: PlannedBucket, workload: Workload): string[] {
   const { strictLevels, writeLevels, readLevels } = workload;
   const own = strict ? strictLevels : [...writeLevels, ...readLevels];
   const levels = new Set([parsed.data.consistency ?? CONSISTENCY_DEFAULT, ...own]);
-  // The bucket's own.
+  // "" means the bucket's own level.
   levels.delete("");
   return [
     ...complaintOf(() => checkBucket(name)),
     ...[...levels].flatMap((level) =>
-      complaintOf(() => checkDefaultConsistency(level, n ?? COPIES_DEFAULT, strict)),
+      complaintOf(() => checkDefaultConsistency(level, n ?? REPLICATION_FACTOR_DEFAULT, strict)),
     ),
   ].map(named);
 }

@@ -1,4 +1,4 @@
-/** What `hutch sim` and the processes that do its runs say to each other. */
+/** The messages between `hutch sim` and its worker processes. */
 
 import type { Violation } from "../../checkers/history.ts";
 import type { DrawOptions } from "../../simulator/draw-plan.ts";
@@ -8,7 +8,7 @@ import type { Verdict } from "../../simulator/verdict.ts";
 
 /** One run to do. */
 export interface SimJob {
-  /** What people call it: the seed, or the name of the plan's file. */
+  /** The display name: the seed, or the name of the plan's file. */
   readonly name: string;
   /** Where the plan comes from. */
   readonly source:
@@ -25,7 +25,7 @@ export interface SimJob {
 /** A verdict without its plan, which is in a file. */
 export type Told = Omit<Verdict, "plan">;
 
-/** A smaller plan that breaks the same. */
+/** A smaller plan that fails in the same way. */
 export interface Shrunk extends Pick<SimReport, "verdict" | "sizes" | "plan"> {
   /** How many runs it took to find it. */
   readonly runs: number;
@@ -35,14 +35,14 @@ export interface SimReport {
   readonly name: string;
   readonly verdict: Told;
   readonly sizes: PlanSizes;
-  /** Of a broken run, for people. */
+  /** The plan of a failed run, in readable form. */
   readonly plan: readonly string[];
-  /** Of the plan, the smaller one where there is one; "" where it was not saved. */
+  /** The path of the plan, the smaller one where there is one; "" where it was not saved. */
   readonly path: string;
   readonly shrunk?: Shrunk;
 }
 
-/** What a process says of its run. */
+/** A worker's reports about its run. */
 export type SimNews =
   /** Before it is shrunk. */
   | { readonly type: "broken"; readonly report: SimReport }
@@ -52,7 +52,7 @@ export type SimNews =
 /** Says that there was no verdict: the program failed, or its process did. */
 export const RUN_FAILED = "run";
 
-/** The report of a run that came to no verdict. What `message` has behind its first line is the story. */
+/** The report of a run that came to no verdict. The lines of `message` after the first become its story. */
 export function failedReport(name: string, message: string, path = ""): SimReport {
   const violation: Violation = { invariant: RUN_FAILED, message, key: "" };
   const verdict: Told = {

@@ -1,11 +1,11 @@
-/** What all runs of one `hutch sim` have come to. */
+/** The totals over all runs of one `hutch sim`. */
 
 import type { SimReport } from "./sim-protocol.ts";
 
 /** Fewer operations that succeeded prove nothing: a cluster that refuses everything never breaks a promise. */
 export const OK_SHARE_MIN = 0.3;
 
-/** Of broken runs, that are told in full. */
+/** The limit on failed runs that are reported in full. */
 export const STORIES_MAX = 3;
 
 export type Outcome = "held" | "broken" | "proves-nothing";
@@ -47,7 +47,7 @@ export class SimTotals {
     this.broken.push(this.broken.length < STORIES_MAX ? report : withoutStory(report));
   }
 
-  /** Of `count` operations in all; 0 where there was none. */
+  /** The share of `count` among all operations; 0 if there were none. */
   shareOf(count: number): number {
     return this.operations === 0 ? 0 : count / this.operations;
   }
@@ -58,7 +58,10 @@ export class SimTotals {
   }
 }
 
-/** A night with a bug in it must not fill the memory: plans have everything that is left out here. */
+/**
+ * A long session with a bug must not exhaust memory. The saved plans have everything that is
+ * omitted here.
+ */
 function withoutStory({ name, sizes, path, verdict }: SimReport): SimReport {
   return { name, sizes, path, plan: [], verdict: { ...verdict, told: [], story: "" } };
 }

@@ -1,4 +1,4 @@
-/** What `hutch sim` calls things: what is checked, each with a sentence for people, and kinds as options. */
+/** The vocabulary of `hutch sim`: the invariants, each with a sentence for people, and kinds as options. */
 
 /** By the names that violations carry. */
 export const INVARIANTS: Readonly<Record<string, string>> = {

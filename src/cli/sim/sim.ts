@@ -1,8 +1,8 @@
 /**
- * `hutch sim`: whole clusters in virtual time, from seeds or from a plan, until something breaks or enough has been
- * seen.
+ * `hutch sim`: whole clusters in virtual time, from seeds or from a plan, until something breaks or
+ * enough has been seen.
  *
- *   on a terminal   a picture that is drawn again and again, then the verdict
+ *   on a terminal   a live display, then the verdict
  *   elsewhere       a line for each of a few runs, or now and then, on standard error; the verdict on standard output
  *   --json          a line for each run and one for the verdict, and nothing else
  */
@@ -34,11 +34,11 @@ import type { Options } from "../console/option-values.ts";
 
 const DRAW_EVERY_MS = 250;
 const TELL_EVERY_MS = 10_000;
-/** More runs are told together. */
+/** More runs than this are reported in summary. */
 const RUNS_TOLD_MAX = 50;
 /** Of a plan or a workload: a plan of an hour with a hundred clients is smaller. */
 const FILE_BYTES_MAX = 256 * 1024 * 1024;
-/** Seeds that nobody asked for are short enough to be typed. */
+/** Random seeds are short enough to be typed. */
 const FRESH_SEEDS = 1_000_000_000;
 
 export async function sim(options: Options): Promise<void> {
@@ -52,7 +52,7 @@ export async function sim(options: Options): Promise<void> {
   const session = new SimSession(request, tellerOf(request));
   const stop = (): void => session.stop();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
-  // However this process ends, no run goes on unseen.
+  // Leaves no orphaned run, however this process ends.
   process.on("exit", stop);
   const totals = await session.run();
   process.off("exit", stop);
@@ -100,7 +100,7 @@ const JSON_TELLER: SimTeller = {
   ended: (moment) => print(JSON.stringify(endingJson(moment))),
 };
 
-/** Runs are told when they are over; one that is broken is told with the verdict. */
+/** Reports each run when it ends. A failed run is reported with the verdict. */
 class PlainTeller implements SimTeller {
   #timer: Timer | undefined;
 
@@ -117,7 +117,7 @@ class PlainTeller implements SimTeller {
   }
 }
 
-/** One run alone is told as a story, a few by a line each. */
+/** A single run is reported in full, and a few runs with one line each. */
 function tellRun(report: SimReport, { source: { count }, isTraced }: SimRequest): void {
   const isBroken = report.verdict.violations.length > 0;
   if ((isTraced || count === 1) && !isBroken)
@@ -162,11 +162,12 @@ export interface SimTeller {
 export type Lane = Pick<SimLane, "run" | "close" | "state">;
 
 /**
- * The runs: some lanes take one after the other until there is none left, the time is up, one is broken, or a person
- * has seen enough.
+ * The runs: some lanes take one after the other until there is none left, the time is up, one is
+ * broken, or a person has seen enough.
  *
- * The teller hears of each run, and looks at the moment when it wants. At the end of the time, and after a
- * broken run, the runs that are under way are waited for; on Ctrl-C they are not, and count for nothing.
+ * The reporter is notified of each run, and polls the progress when it needs it. At the end of the
+ * time, and after a broken run, the runs that are under way are waited for; on Ctrl-C they are not,
+ * and count for nothing.
  */
 export class SimSession {
   readonly #request: SimRequest;

@@ -12,7 +12,7 @@ import { removeUploaded } from "./removal.ts";
 
 interface Row {
   readonly name: string;
-  /** `partial` lacks nodes, and `unfinished` is an upload that is running or was interrupted. */
+  /** `partial` lacks some nodes, and `unfinished` is an upload that is running or was interrupted. */
   readonly state: "complete" | "partial" | "unfinished" | "damaged";
   readonly created: string | null;
   readonly nodes: readonly string[];

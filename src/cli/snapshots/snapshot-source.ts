@@ -55,7 +55,7 @@ export class SnapshotSource {
   }
 
   async #json<Answer>(path: string): Promise<Answer> {
-    // The node's contract guarantees the fields.
+    // The OpenAPI document guarantees the fields.
     return (await this.#retrying(() => this.#client.json(path))) as Answer;
   }
 

@@ -34,7 +34,10 @@ import { type UploadCounts, upload } from "./upload.ts";
 const HOUR_MS = 3_600_000;
 /** An older temporary snapshot is taken anew, and an older named one is not reported as a fresh backup. */
 const FRESH_MS_MAX = 12 * HOUR_MS;
-/** Node snapshots that are further apart are not combined under one name, because a restore would undo deletions. */
+/**
+ * Node snapshots that are further apart are not combined under one name, because a restore would
+ * undo deletes.
+ */
 const SPREAD_MS_MAX = HOUR_MS;
 const TEMPORARY = /^upload-[0-9a-f]{8}-[0-9a-f]{16}$/;
 

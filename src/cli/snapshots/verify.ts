@@ -81,7 +81,10 @@ async function problemsOf(
   return problems;
 }
 
-/** Any other failure, such as a place that does not answer, says nothing about the snapshot and is thrown on. */
+/**
+ * Any other failure, such as a place that does not respond, says nothing about the snapshot and is
+ * rethrown.
+ */
 function messageOfDamage(thrown: unknown): string {
   const isDamage =
     thrown instanceof HutchError && ["data-corrupt", "no-such-snapshot"].includes(thrown.code);

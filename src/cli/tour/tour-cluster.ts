@@ -19,7 +19,7 @@ const PORT_MAX = 32_000;
 const PORT_ATTEMPTS_MAX = 100;
 const START_MS_MAX = 60_000;
 const LOOK_MS = 20;
-/** Of what a node said at its end. */
+/** The limit on the final log lines that are kept of a node. */
 const LOG_LINES_MAX = 20;
 
 export class TourCluster extends Crew {
@@ -27,7 +27,7 @@ export class TourCluster extends Crew {
   readonly #lines: string[] = [];
 
   constructor() {
-    // Of another node, as a container has them.
+    // Removes the variables that configure another node, as in a container.
     for (const name of ["HUTCH_CONFIG", ...KNOB_KEYS.map(variableName)]) delete process.env[name];
     const directory = mkdtempSync(join(tmpdir(), "hutch-tour-"));
     const port = freePorts(2 * NODES);

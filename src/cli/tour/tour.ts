@@ -1,7 +1,7 @@
 /**
- * `hutch tour`: what a cluster does, on one that is started for it and removed afterwards. Each step says in a sentence
- * what to see, prints its curl line and the real answer. A step whose answer is not what the sentence says ends the
- * tour with an error, so that it is also a test.
+ * `hutch tour`: demonstrates hutch on a temporary cluster. Each step says in a sentence what to
+ * see, prints its curl line and the real response. A step whose response does not match the
+ * sentence ends the tour with an error, so that it is also a test.
  */
 
 import { STATUS_CODES } from "node:http";
@@ -15,7 +15,7 @@ import { pastProxy } from "../../base/this-machine.ts";
 import { cutTo } from "../console/table.ts";
 import type { Options } from "../console/option-values.ts";
 
-/** What happens in the background is over in a second or two; a busy machine may take longer. */
+/** Background work finishes in a second or two; a busy machine may take longer. */
 const PATIENCE_MS = 60_000;
 const LOOK_EVERY_MS = 100;
 const CONTEXT = "X-Causal-Context";
@@ -151,7 +151,7 @@ const STEPS: readonly Step[] = [
   },
 ];
 
-/** For a write that follows this answer. */
+/** For a write that follows this response. */
 function contextOf({ headers }: TourAnswer): Readonly<Record<string, string>> {
   return { [CONTEXT]: headers.get(CONTEXT) ?? "" };
 }
@@ -163,7 +163,7 @@ function hintsIn(body: string): number {
   return targets.reduce((sum, { count }) => sum + count, 0);
 }
 
-/** Shows the line and, once it is what it should be, the answer. */
+/** Shows the curl line, and then the response once it is as expected. */
 async function tell(request: TourRequest, isSo = (_body: string) => true): Promise<TourAnswer> {
   print(styled("cyan", `  $ ${curlLine(request)}`));
   const deadlineMs = performance.now() + PATIENCE_MS;
@@ -183,9 +183,9 @@ interface TourRequest {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** Of the answer, those that matter here. */
+  /** The response headers to show. */
   readonly shown?: readonly string[];
-  /** What the answer must be; the tour ends where it is not. */
+  /** The expected status. Any other ends the tour. */
   readonly status: number;
 }
 
@@ -207,7 +207,7 @@ function curlLine({ method = "GET", url, headers = {}, body, shown }: TourReques
   return words.join(" ");
 }
 
-/** Sends without a picture. */
+/** Sends a request without showing it. */
 async function sendRequest(request: TourRequest): Promise<TourAnswer> {
   const { method = "GET", url, headers = {}, body, status } = request;
   const response = await fetch(url, {
