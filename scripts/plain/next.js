@@ -178,8 +178,8 @@ class SharedStore {
     try {
       return await this.world.outside(work);
     } catch (thrown) {
-      const isAway = thrown instanceof HutchError && thrown.retry !== "no";
-      if (isAway)
+      const isUnavailable = thrown instanceof HutchError && thrown.retry !== "no";
+      if (isUnavailable)
         this.#awayUntilMs = this.world.nowMs() + PAUSE_MS;
       this.#complain(messageOf(thrown));
       return otherwise;

@@ -1,4 +1,4 @@
-/** Code that was written for other stores knows no siblings: the last write is the value. */
+/** Code that was written for other stores does not handle siblings, so the last write wins. */
 
 import { type Bucket, bytes, type HutchClient, type Sibling } from "../client/index.ts";
 
@@ -9,7 +9,7 @@ export function newest<Value>(siblings: readonly Sibling<Value>[]): Sibling<Valu
 /** For reads: the older siblings stay, so that a read deletes nothing. The next write replaces them. */
 export const KEEP_SIBLINGS = { writeBack: false } as const;
 
-/** Of bytes, each key with the newest of its values. */
+/** A bucket of bytes in which each key resolves to its newest value. */
 export function plainBucket(client: HutchClient, name: string): Bucket<Uint8Array> {
   return client.bucket(name, { codec: bytes(), resolve: (siblings) => newest(siblings).value });
 }

@@ -10,18 +10,18 @@ import { type Bucket, HutchClient, type HutchClientOptions } from "../client/ind
 import { utf8 } from "../base/bytes.ts";
 import { KEEP_SIBLINGS, plainBucket } from "./newest.ts";
 
-/** The nodes are named by `urls`, and what else a client takes, or by a `client` that there is. */
+/** The nodes are named by `urls`, with the other client options, or by an existing `client`. */
 export interface DriverOptions extends Partial<HutchClientOptions> {
   readonly client?: HutchClient | undefined;
   /** Default: `cache`. */
   readonly bucket?: string | undefined;
-  /** Seconds that a value lives if its own write does not say; 0 as in `ItemOptions`. */
+  /** The default TTL of a value in seconds; 0 as in `ItemOptions`. */
   readonly ttl?: number | undefined;
   /** Between the parts of a stored key. Default: `/`, as with the http driver. */
   readonly separator?: "/" | ":" | undefined;
 }
 
-/** What `createStorage` and `mount` take. */
+/** The driver type that `createStorage` and `mount` accept. */
 export interface HutchDriver {
   readonly name: string;
   readonly options: DriverOptions;
@@ -65,7 +65,7 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     getItemRaw: async (key) => (await bucket.get(pathOf(key), KEEP_SIBLINGS)) ?? null,
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
-      // Whatever can be the body of a response: bytes, a text, a Blob, a stream.
+      // Accepts any response body: bytes, a string, a Blob, a stream.
       await put(key, new Uint8Array(await new Response(value as Blob).arrayBuffer()), item);
     },
     async removeItem(key) {
@@ -95,5 +95,5 @@ async function deleteAll(bucket: Bucket<Uint8Array>, keys: readonly string[]): P
   for (const result of results) if (result.kind === "failed") throw result.error;
 }
 
-// Nitro imports a driver by its default.
+// Nitro imports a driver as the default export.
 export default hutchDriver;

@@ -1,8 +1,10 @@
 /**
- * The kinds of value that a knob can have: how each is read from a flag, a variable or a file, checked, and printed.
+ * The kinds of value that a setting can have: how each is read from a flag, a variable or a file,
+ * checked, and printed.
  *
- * Every kind reads text (flags and variables are always text) and, where a file can say it more naturally, the JSON or
- * TOML type too. `show` is the inverse: what it prints reads back as the same value.
+ * Every kind reads text (flags and variables are always text) and, where a file can say it more
+ * naturally, the JSON or TOML type too. `show` is the inverse: what it prints reads back as the
+ * same value.
  */
 
 import {
@@ -31,7 +33,7 @@ export interface Address {
   readonly port: number;
 }
 
-/** Reads a raw value, or returns the sentence that says what is wrong with it. */
+/** Reads a raw value, or returns an error message. */
 type Reader<Value> = (raw: unknown) => Value | Complaint;
 
 export class Complaint {
@@ -122,7 +124,10 @@ export function text(placeholder: string, pattern: RegExp, form: string): Kind<s
   return { placeholder, read, show: (value) => value };
 }
 
-/** Texts separated by commas, or an array in a file; kept as one text. `read` gives each as it is compared later. */
+/**
+ * Strings separated by commas, or an array in a file; kept as one string. `read` gives each as it
+ * is compared later.
+ */
 export function list(
   placeholder: string,
   max: number,
@@ -165,7 +170,7 @@ function readAddress(raw: unknown): Address | Complaint {
   return { host: (match[1] ?? match[2]!).toLowerCase(), port };
 }
 
-/** What somebody meant who has left out a half, or put a URL there. */
+/** Guesses the intended address when the host or the port is missing, or a URL was given. */
 function likelyAddress(typed: string): string {
   const port = /^:?(\d{1,5})$/.exec(typed.trim())?.[1];
   if (port !== undefined) return `127.0.0.1:${port}, which this machine alone reaches`;

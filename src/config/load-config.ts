@@ -1,12 +1,13 @@
 /**
  * From flags, variables and a file to one checked `Config` that knows where each value came from.
  *
- *   1. each source becomes a list of settings (knob, raw value, origin); unknown names are errors with a suggestion
- *   2. for each knob the strongest setting wins: flag > variable > file > preset > default
+ *   1. each source becomes a list of settings (key, raw value, origin); unknown names are errors with a suggestion
+ *   2. for each key the strongest setting wins: flag > variable > file > preset > default
  *   3. every setting given is checked, also one that loses: a wrong line of a file is wrong in any case
- *   4. relations between knobs are checked once all values are sound
+ *   4. relations between settings are checked once all values are valid
  *
- * Nothing is read here: texts and objects come in, so tests need no files and the file's format is the caller's matter.
+ * This file does no I/O: it takes strings and objects, so tests need no files and the file's format
+ * is the caller's matter.
  */
 
 import { HutchError } from "../base/errors.ts";
@@ -27,7 +28,7 @@ export interface ConfigFile {
   readonly isReadableByOthers: boolean;
 }
 
-/** Everything that says something about the configuration. */
+/** All sources of the configuration. */
 export interface ConfigSources {
   /** By property name, as the command line gave them. */
   readonly flags: Partial<Readonly<Record<KnobKey, unknown>>>;
@@ -39,13 +40,13 @@ export interface ConfigSources {
 
 export interface LoadedConfig {
   readonly config: Config;
-  /** For each knob: `default`, `preset wan`, `file PATH`, `HUTCH_X` or `--flag`. */
+  /** For each setting: `default`, `preset wan`, `file PATH`, `HUTCH_X` or `--flag`. */
   readonly origins: Readonly<Record<KnobKey, string>>;
   /** Sentences for the operator that do not stop the start. */
   readonly warnings: readonly string[];
 }
 
-/** Variables of the program that are not knobs. */
+/** Variables of the program that are not settings. */
 export const OTHER_VARIABLES: readonly string[] = [
   "HUTCH_URL",
   "HUTCH_CONFIG",
@@ -57,7 +58,10 @@ export const OTHER_VARIABLES: readonly string[] = [
   "HUTCH_WANTED",
 ];
 
-/** What somebody may write to close a node, and what he wants instead. Ignored, it would leave the node open. */
+/**
+ * Names that a user may write to secure a node, with the intended setting. Ignoring one would leave
+ * the node open.
+ */
 const MEANT_NAMES: ReadonlyMap<string, string> = new Map([
   ["auth-file", "auth-tokens"],
   ["auth-token", "auth-tokens"],
@@ -71,7 +75,7 @@ interface Setting {
   readonly origin: string;
 }
 
-/** Collects what is wrong, so that one start shows all of it. */
+/** Collects the errors, so that one start reports all of them. */
 interface Findings {
   readonly errors: string[];
   readonly warnings: string[];
@@ -135,7 +139,7 @@ function fileSettings(file: ConfigFile, findings: Findings): Setting[] {
   const settings: Setting[] = [];
   for (const [name, raw] of Object.entries(file.content)) {
     const key = keyByName.get(name);
-    // `null` in JSON is what was not given.
+    // `null` in JSON means that the setting was not given.
     if (key !== undefined && raw === null) continue;
     if (key !== undefined) settings.push({ key, raw, origin: `file ${file.path}` });
     else if (MEANT_NAMES.has(name)) meantName(file, name, findings);
@@ -203,7 +207,10 @@ function suggestion(name: string, candidates: Iterable<string>): string {
   return found === undefined ? "" : `; did you mean ${found}?`;
 }
 
-/** For each knob the strongest of the settings, which come weakest first; else that of the preset; else the default. */
+/**
+ * For each key, the strongest of the settings, which come weakest first; else that of the preset;
+ * else the default.
+ */
 function resolve(settings: readonly Setting[], home: string | undefined, findings: Findings) {
   const given = new Map<KnobKey, { readonly value: unknown; readonly origin: string }>();
   for (const { key, raw, origin } of settings) {
@@ -216,7 +223,7 @@ function resolve(settings: readonly Setting[], home: string | undefined, finding
   const keyBytesMax = given.get("keyBytesMax");
   if (keyBytesMax !== undefined && !given.has("redisKeyBytesMax"))
     given.set("redisKeyBytesMax", keyBytesMax);
-  // The knob's kind has just read it.
+  // The setting's kind has just read it.
   const preset = (given.get("preset")?.value ?? KNOBS.preset.default) as Config["preset"];
   const values = new Map<KnobKey, unknown>();
   const origins = new Map<KnobKey, string>();
@@ -226,7 +233,7 @@ function resolve(settings: readonly Setting[], home: string | undefined, finding
     values.set(key, given.get(key)?.value ?? usual ?? KNOBS[key].default);
     origins.set(key, given.get(key)?.origin ?? origin);
   }
-  // Every knob has a value of its own kind, or there is an error.
+  // Every setting has a value of its own kind, or there is an error.
   return {
     config: Object.fromEntries(values) as unknown as Config,
     origins: Object.fromEntries(origins) as Record<KnobKey, string>,

@@ -1,9 +1,11 @@
 /**
- * What must hold between knobs, each with the sentence that says why. Checked at start, before anything is opened.
+ * The constraints between settings, each with its explanation. Checked at start, before anything is
+ * opened.
  *
- * A deletion may be forgotten only when no older write can still be under way. The oldest one that can arrive was
- * accepted `request-timeout-max` ago at the latest, waited `hint-ttl` as a hint, and was stamped by a clock that is
- * `drift-max` off; so gc-delay must be more than their sum.
+ * A tombstone may be garbage-collected only when no older write can still be in flight. The oldest
+ * one that can arrive was accepted `request-timeout-max` ago at the latest, waited `hint-ttl` as a
+ * hint, and was stamped by a clock that is `drift-max` off; so gc-delay must be more than their
+ * sum.
  */
 
 import { isEverywhere, isLoopback, numericHost } from "../base/this-machine.ts";
@@ -11,7 +13,7 @@ import type { Config } from "../config.ts";
 import { type Address, formatAddress } from "./knob-kinds.ts";
 import { formatDurationMs } from "../base/spellings.ts";
 
-/** A relation that does not hold: the knob to name first, and the sentence. */
+/** A violated constraint: the setting to name first, and the message. */
 export interface Breach {
   readonly key: keyof Config;
   readonly message: string;
@@ -58,13 +60,13 @@ function* addressBreaches(config: Config): Generator<Breach> {
     };
 }
 
-/** Can only one of the two be listened on? */
+/** Whether the two addresses conflict, so that only one can be bound. */
 function overlap(one: Address, other: Address): boolean {
   const hosts = [numericHost(one.host), numericHost(other.host)];
   return one.port === other.port && (hosts[0] === hosts[1] || hosts.some(isEverywhere));
 }
 
-/** What other machines reach must ask who is there. */
+/** A port that other machines can reach must require authentication. */
 function* openBreaches(config: Config): Generator<Breach> {
   if (config.insecureBindPublic) return;
   for (const key of openPorts(config))
@@ -83,8 +85,8 @@ const WANTED = {
 } as const;
 
 /**
- * The listeners that other machines reach and that let everybody in. Certificates are for links: datagrams need the key
- * of the cluster.
+ * The listeners that other machines reach and that have no authentication. Certificates are for
+ * links: datagrams need the key of the cluster.
  */
 export function openPorts(config: Config): ("listen" | "peer")[] {
   const open = { listen: config.authTokens === "", peer: config.clusterKeyFile === "" };

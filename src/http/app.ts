@@ -1,10 +1,11 @@
 /**
- * The REST face as one Hono application: `createApp()` puts the route table on a router and a guard before every
- * handler.
+ * The REST API as one Hono application: `createApp()` puts the route table on a router and a guard
+ * before every handler.
  *
- * No middleware is registered on paths: a route with one handler is dispatched by Hono without a promise, and the hot
- * path stays one call deep. What middleware would do, `serve()` does around every handler. The router is named because
- * the default one falls back to a slower kind for paths that this one cannot do.
+ * No middleware is registered on paths: a route with one handler is dispatched by Hono without a
+ * promise, and the hot path stays one call deep. `serve()` does the work of middleware around every
+ * handler. The router is named because the default one falls back to a slower kind for paths that
+ * this one cannot do.
  */
 import { Hono, type Context } from "hono";
 import { RegExpRouter } from "hono/router/reg-exp-router";
@@ -75,20 +76,23 @@ export function appOn(services: HttpServices): App {
   return app;
 }
 
-/** A client that is told so does not send its next request into a connection that is about to end. */
+/**
+ * Announces the close, so that the client does not send its next request on a connection that is
+ * about to end.
+ */
 async function lastAnswer(answered: Response | Promise<Response>): Promise<Response> {
   const response = await answered;
   response.headers.set("Connection", "close");
   return response;
 }
 
-/** What stands before a handler, and the handler. */
+/** A handler, with the checks that precede it. */
 interface HandlerRule extends AccessRule {
   /** For the audit. */
   readonly name: string;
   /** As the table of routes has it; "" where nothing is routed. */
   readonly path: string;
-  /** As `admissionOffsetOf` says. */
+  /** The result of `admissionOffsetOf`. */
   readonly bucketOffset: number;
   readonly parameters: ParameterNames;
   readonly handle: Handler;
@@ -96,7 +100,7 @@ interface HandlerRule extends AccessRule {
 
 function ruleOf(route: Route, audit: Audit): HandlerRule {
   const { method, query, headers } = route;
-  // What a GET does not obey changes nothing; routes of keys read these headers themselves.
+  // A GET that ignores these headers changes nothing, and the key routes read them themselves.
   const isOpen = method === "GET" || headers?.shape["if-match"] !== undefined;
   const placed = isOfOneNode(route) ? atNamedNode(route.handle) : route.handle;
   const strict = isOpen ? placed : withoutConditions(placed);
@@ -126,7 +130,10 @@ function withoutConditions(handle: Handler): Handler {
   };
 }
 
-/** `handle`, where the query follows its schema. Behind guard and access rule: strangers are told nothing else. */
+/**
+ * Calls `handle` if the query matches its schema. It runs after the guard and the access rule, so
+ * untrusted clients learn nothing else.
+ */
 function afterQuery(schema: NonNullable<Route["query"]>, handle: Handler): Handler {
   const validate = zValidator("query", schema, (result) => {
     if (!result.success) throw schemaError("the query", result.error.issues, "bad-request");
@@ -143,8 +150,8 @@ const KEY_RULES: Readonly<Record<string, HandlerRule>> = Object.fromEntries(
 );
 
 /**
- * The commonest routes without the router: `/v1/kv/{bucket}/{key}` by hand. They are in the route table all the same,
- * which is where a request comes that this does not take. Saves 0.5 us of 8.
+ * The commonest routes without the router: `/v1/kv/{bucket}/{key}` by hand. They are in the route
+ * table all the same, which serves the requests that this fast path declines. Saves 0.5 us of 8.
  */
 function answerKey(
   services: HttpServices,
@@ -155,7 +162,7 @@ function answerKey(
   const rule = KEY_RULES[request.method];
   if (rule === undefined) return undefined;
   const { url } = request;
-  // A kept answer is no span.
+  // A cached response gets no span.
   const hot = services.tracer === undefined ? services.hotAnswers.find(request, url) : undefined;
   if (hot !== undefined) {
     services.hotKeys.see(request.method, url);
@@ -187,7 +194,8 @@ function exchangeOf(services: HttpServices, context: Context): Exchange {
 }
 
 /**
- * One request past the guard and the access rule to its handler; what is thrown on the way becomes a problem document.
+ * Passes one request through the guard and the access rule to its handler. Any exception becomes a
+ * problem document.
  */
 function answerBy(
   guard: Guard,
@@ -207,7 +215,7 @@ function answerBy(
   }
 }
 
-/** A request that is not answered at once is in flight for admission control. */
+/** A request without a synchronous response is in flight for admission control. */
 function handled(
   rule: HandlerRule,
   exchange: Exchange,
@@ -249,7 +257,7 @@ function problemOf(
 
 const PATHS = ROUTES.map((route) => ({ ...route, pattern: pathPattern(route.path) }));
 
-/** Open to everybody: which routes there are is no secret. */
+/** The list of routes is public, so this needs no token. */
 const NO_ROUTE: HandlerRule = {
   name: "no route",
   path: "",

@@ -1,5 +1,5 @@
 /**
- * The OpenAPI 3.1 document, made from the route table: what is not routed is not documented, and the other way round.
+ * The OpenAPI 3.1 document, made from the route table: it documents exactly the routes that exist.
  */
 import { z } from "zod";
 import { PROBLEM_MEDIA_TYPE } from "./text/problem.ts";
@@ -12,7 +12,7 @@ import { RESPONSE_HEADERS } from "./exchange/response-headers.ts";
 
 type Json = Record<string, unknown>;
 
-/** Bytes instead of JSON: what such a body is cannot be said in a schema. */
+/** A binary body, which no schema can describe. */
 const BINARY = {};
 
 const PROBLEM_SCHEMA = {
@@ -30,14 +30,15 @@ const PROBLEM_SCHEMA = {
   },
 };
 
-/** Problems that the guard and the server themselves can answer with, on any route. */
+/** Problems that the guard and the server themselves can return, on any route. */
 const COMMON_PROBLEMS = ["bad-request", "forbidden", "wrong-cluster", "internal"] as const;
-/** Of every route that asks for a token. */
+/** The problems of every route that requires a token. */
 const TOKEN_PROBLEMS = ["unauthenticated", "rate-limited"] as const;
 
-/** A route that answers with the document of `routes` and itself. */
+/** A route that serves the document of `routes` and itself. */
 export function openApiRoute(routes: readonly Route[]): Route {
-  // Everybody may ask for it, and it takes longer to make than anything else that a stranger gets.
+  // Cached, because the document is public and costs more to build than anything else that an
+  // untrusted client gets.
   let text: Uint8Array | undefined;
   const handle: Handler = (exchange) => {
     text ??= utf8(`${JSON.stringify(openApiDocument([...routes, route]))}\n`);
@@ -60,7 +61,7 @@ export function openApiDocument(routes: readonly Route[]): Json {
   for (const route of routes) {
     const path = (paths[route.path] ??= {});
     path[route.method.toLowerCase()] = operationOf(route);
-    // The framework answers HEAD from GET.
+    // The framework serves HEAD from GET.
     if (route.method === "GET")
       path["head"] = { ...operationOf(route), summary: `${route.summary}, headers only` };
   }

@@ -1,8 +1,9 @@
 /**
  * The table of all routes: method, path, role, what goes in, what comes out.
  *
- * The router, the answer 405, the OpenAPI document and the test that every route has a role are all made from it. The
- * routes of single keys come first, because the router asks in this order.
+ * The router, the HTTP 405 response, the OpenAPI document and the test that every route has a role
+ * are all made from it. The routes of single keys come first, because the router asks in this
+ * order.
  */
 import { z } from "zod";
 import { adminRoutes, healthRoutes } from "./admin/admin-routes.ts";

@@ -1,7 +1,7 @@
 /**
- * Which key comes next. Uniform; zipfian as in YCSB (Gray et al., "Quickly Generating Billion-Record Synthetic
- * Databases"), scrambled so that the popular keys are not neighbours; latest, where the newest key is the most popular
- * one.
+ * Key distributions. Uniform; zipfian as in YCSB (Gray et al., "Quickly Generating Billion-Record
+ * Synthetic Databases"), scrambled so that the popular keys are not neighbours; latest, where the
+ * newest key is the most popular one.
  */
 import type { Prng } from "../base/prng.ts";
 

@@ -15,9 +15,9 @@ export interface Target {
 export interface LaneOwner {
   /** The lane can take an operation. */
   connected(lane: Lane): void;
-  /** `lane.reader` holds the answer. */
+  /** `lane.reader` holds the response. */
   answered(lane: Lane): void;
-  /** The connection ended, or sent what is no response; `wasBusy` in the middle of an operation. */
+  /** The connection ended, or sent an invalid response; `wasBusy` in the middle of an operation. */
   lost(lane: Lane, wasBusy: boolean): void;
 }
 
@@ -65,7 +65,7 @@ export class Lane {
 
   async connect(): Promise<void> {
     const { hostname, port, tls } = this.#targets[this.#current]!;
-    // What cannot prove who it is gets no request.
+    // A server with an unverified certificate gets no request.
     const how = tls && { tls: { ...tls, rejectUnauthorized: true } };
     const where = { hostname, port, ...how };
     const socket = await Bun.connect<Lane>({ ...where, socket: HANDLERS, data: this });
@@ -79,7 +79,7 @@ export class Lane {
   send(request: Buffer): void {
     this.isBusy = true;
     const written = this.#socket?.write(request) ?? 0;
-    // The request is a template that the next caller patches: what is left is kept as a copy.
+    // The request is a template that the next caller patches: the unsent rest is copied.
     if (written < request.length)
       this.#unsent = Buffer.from(request.subarray(Math.max(0, written)));
   }
@@ -91,7 +91,7 @@ export class Lane {
     this.#reconnect(0);
   }
 
-  /** To the next target: this one wants no more on this connection. */
+  /** Reconnects to the next target, because this one accepts no more requests on this connection. */
   goOn(): void {
     this.#leave();
     this.#reconnect(RECONNECT_MS);

@@ -29,7 +29,7 @@ export class LatencyHistogram {
     return this.#maxMicroseconds / 1000;
   }
 
-  /** The duration that the fraction `q` of all stays at or below; 0 without any. */
+  /** The `q` quantile of the durations; 0 if there are none. */
   quantileMs(q: number): number {
     const rank = Math.max(1, Math.ceil(q * this.count));
     let seen = 0;
@@ -40,7 +40,7 @@ export class LatencyHistogram {
     return 0;
   }
 
-  /** Pairs of a duration and how many were that long, shortest first; none that is empty. */
+  /** Yields each duration with its count, shortest first. Empty buckets are skipped. */
   *counts(): Generator<readonly [ms: number, count: number]> {
     for (const [index, count] of this.#buckets.entries())
       if (count > 0) yield [lastOf(index) / 1000, count];

@@ -1,13 +1,14 @@
 /**
- * Load from one process that takes little of the machine: raw connections with one request in flight each, requests
- * from templates, answers checked.
+ * A load generator in one process that uses little CPU: raw connections with one request in flight
+ * each, requests from templates, responses checked.
  *
- * Closed loop: a connection sends its next operation when the last one is answered. Open loop (`ratePerSecond`):
- * operations are due at even intervals, and the latency of each counts from the moment it was due, so that a server
- * that stalls is not spared the operations it kept waiting (coordinated omission). A wake-up comes every millisecond,
- * which open-loop figures include.
+ * Closed loop: a connection sends its next operation after the response to the last one. Open loop
+ * (`ratePerSecond`): operations are due at even intervals, and the latency of each counts from the
+ * moment it was due, so that a server that stalls is not spared the operations it kept waiting
+ * (coordinated omission). A wake-up comes every millisecond, which open-loop figures include.
  *
- * Every answer must be 2xx, every read as long as a value, and every 16th is compared byte for byte.
+ * Every response must be 2xx, every read as long as a value, and every 16th is compared byte for
+ * byte.
  */
 import { Lane, type LaneOwner, type Target } from "./lane.ts";
 import type { Protocol } from "./protocol.ts";
@@ -15,7 +16,7 @@ import { Tally } from "./tally.ts";
 import type { Workload } from "./workload.ts";
 
 export interface LoadOptions {
-  /** Connections are dealt out in turn. */
+  /** Connections are assigned round-robin. */
   readonly targets: readonly Target[];
   readonly protocol: Protocol;
   readonly workload: Workload;
@@ -23,8 +24,8 @@ export interface LoadOptions {
   /** Open loop at this rate; a closed loop without it. */
   readonly ratePerSecond?: number;
   /**
-   * Clients of an open loop that do not wait for each other: an operation that finds no free connection is `not sent`,
-   * and one that is answered later than this is `given up`.
+   * Clients of an open loop that do not wait for each other: an operation that finds no free
+   * connection is `not sent`, and one that gets its response later than this is `given up`.
    */
   readonly patienceMs?: number;
 }
@@ -36,7 +37,7 @@ const CHECK_EVERY = 16;
 const DRAIN_MS = 5000;
 
 export class Load implements LaneOwner {
-  /** Where things are counted now; for figures by the second a new one is put in. */
+  /** The current tally. It is replaced every second for per-second figures. */
   tally = new Tally();
   readonly #options: LoadOptions;
   readonly #lanes: Lane[];
@@ -69,7 +70,7 @@ export class Load implements LaneOwner {
     this.#serveIdle();
   }
 
-  /** Of an open loop, from now on. */
+  /** Sets the rate of an open loop, from now on. */
   setRate(ratePerSecond: number): void {
     [this.#intervalMs, this.#startedMs, this.#issued] = [
       1000 / ratePerSecond,
@@ -78,12 +79,12 @@ export class Load implements LaneOwner {
     ];
   }
 
-  /** All operations of a workload that ends by itself are answered. */
+  /** Settles when all operations of a finite workload have their responses. */
   async finished(): Promise<void> {
     while (!this.#isOver || this.#isBusy) await Bun.sleep(5);
   }
 
-  /** Ends the load, waits for the last answers and closes the connections. */
+  /** Ends the load, waits for the last responses and closes the connections. */
   async stop(): Promise<void> {
     this.#isOver = true;
     clearInterval(this.#wake);

@@ -1,8 +1,9 @@
 /**
- * The bytes of requests, and what their answers must be, for hutch's REST.
+ * The request bytes and the expected responses for hutch's REST API.
  *
- * A request is a template in which key and value are patched, so building one costs no allocation. A value begins with
- * its key and goes on with one of a few windows of noise that the key chooses: every byte of an answer can be checked.
+ * A request is a template in which key and value are patched, so building one costs no allocation.
+ * A value begins with its key and goes on with one of a few windows of noise that the key chooses:
+ * every byte of a response can be checked.
  *
  *   key     user00000042                      12 bytes, a multiple of 3: in base64 it is a piece of its value
  *   value   user00000042 | noise window 42 % 64
@@ -14,9 +15,12 @@ export interface Protocol {
   /** The request; valid until the next call. */
   read(key: number): Buffer;
   write(key: number): Buffer;
-  /** A 2xx answer to a read carries a body as long as a value takes. Cheap: asked of every read. */
+  /**
+   * Whether the body of a 2xx response to a read has a value's length. This cheap check runs for
+   * every read.
+   */
   isPlausible(answer: ResponseReader): boolean;
-  /** The body is the value of the key, byte for byte. Asked of a sample. */
+  /** Whether the body equals the key's value byte for byte. This check runs for a sample. */
   isRight(answer: ResponseReader, key: number): boolean;
 }
 

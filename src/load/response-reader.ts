@@ -44,7 +44,7 @@ export class ResponseReader {
     this.#partial = undefined;
   }
 
-  /** The chunk belongs to the socket: what is kept is a copy. */
+  /** The chunk belongs to the socket, so the retained part is copied. */
   #wait(bytes: Buffer): "more" {
     this.#partial = Buffer.from(bytes);
     return "more";

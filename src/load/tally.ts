@@ -1,8 +1,8 @@
-/** What a stretch of load came to: latencies by kind of operation, what was not right by its name, bytes, time. */
+/** The results of an interval of load: latencies by kind of operation, failures by name, bytes and time. */
 import { LatencyHistogram } from "./latency-histogram.ts";
 import type { Kind } from "./workload.ts";
 
-/** What operations came to. */
+/** The outcomes of operations. */
 export class Outcomes {
   readonly latencies: Readonly<Record<Kind, LatencyHistogram>> = {
     read: new LatencyHistogram(),
@@ -25,7 +25,7 @@ export class Outcomes {
     return [...this.problems.values()].reduce((sum, count) => sum + count, 0);
   }
 
-  /** Of all kinds together. */
+  /** The latency over all kinds of operation. */
   latency(): LatencyHistogram {
     const all = new LatencyHistogram();
     for (const histogram of Object.values(this.latencies)) all.add(histogram);
@@ -50,12 +50,12 @@ export class Tally extends Outcomes {
     return this;
   }
 
-  /** Operations that were answered well, a second. */
+  /** Successful operations per second. */
   get rate(): number {
     return (this.succeeded * 1000) / (this.endedMs - this.startedMs);
   }
 
-  /** How much of a core the load generator itself took. */
+  /** The CPU use of the load generator itself, in cores. */
   get generatorCores(): number {
     return this.#cpuMs / (this.endedMs - this.startedMs);
   }

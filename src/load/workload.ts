@@ -1,4 +1,4 @@
-/** What a load does next: reads, writes, inserts and read-modify-writes in given shares. */
+/** The operation mix: reads, writes, inserts and read-modify-writes in given shares. */
 import type { Prng } from "../base/prng.ts";
 import type { KeyChoice } from "./key-choice.ts";
 
@@ -34,8 +34,8 @@ export function eachKeyOnce(kind: "read" | "write", keyCount: number, firstKey =
 }
 
 /**
- * The keys that exist: 0 up to `count`, which follows the inserts that are acknowledged without a gap, so that nobody
- * reads a key that is still on its way.
+ * The keys that exist: 0 up to `count`, which follows the inserts that are acknowledged without a
+ * gap, so that no read targets a key whose insert is in flight.
  */
 export class KeySpace {
   count: number;

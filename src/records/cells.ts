@@ -4,19 +4,19 @@ import { parse } from "csv-parse/sync";
 /** How the cells of a table are told apart. */
 export interface CellForm {
   readonly separator: string;
-  /** A space behind each separator is no part of the cells. */
+  /** A space after each separator is not part of the cells. */
   readonly isSpaced: boolean;
 }
 
 export interface CellRow {
   readonly cells: readonly string[];
-  /** The place behind it, with its end of line, in bytes. */
+  /** The byte offset after the row, including its line end. */
   readonly end: number;
 }
 
 export interface ParsedBlock {
   readonly rows: readonly CellRow[];
-  /** Where a quote stands that is open at the end; -1 without one. */
+  /** The offset of a quote that is still open at the end; -1 if there is none. */
   readonly openQuote: number;
 }
 

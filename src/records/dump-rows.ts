@@ -9,7 +9,7 @@ import { encodeValue } from "../redis/typed-value.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { Chunks } from "./text.ts";
 
-/** Rows go out when there are so many, or when they have so many characters. */
+/** Rows are emitted when their number or their total length reaches these limits. */
 const ROWS_TOGETHER = 256;
 const LENGTH_TOGETHER = 1024 * 1024;
 /** A packed collection of Redis takes less than so many times the bytes of its JSON. */
@@ -81,7 +81,7 @@ function textOf(text: string): string {
   return utf8Text(bytesOfText(text)) ?? text;
 }
 
-/** As text where it is one, in base64 otherwise. */
+/** Encodes the bytes as a string if they are text, otherwise in base64. */
 function member(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
   const text = utf8Text(bytes);
   return text === undefined ? { [`${name}B64`]: bytes.toBase64() } : { [name]: text };

@@ -1,4 +1,4 @@
-/** The first row of a table: which column holds what, and how its cells are told apart. */
+/** The first row of a table: the meaning of each column, and the separator. */
 import { HutchError } from "../base/errors.ts";
 import { type CellForm, parseCells } from "./cells.ts";
 
@@ -20,15 +20,18 @@ export type Column = (typeof COLUMNS)[number];
 const SEPARATORS: readonly string[] = [",", ";", "\t", "|"];
 const SEPARATOR_LINE = /^"?sep=(.)"?$/i;
 const LINE_SHOWN_MAX = 80;
-/** A longer line names no columns: to look for names in one of many MB would hold up all others for seconds. */
+/**
+ * A longer line is not a heading. Searching one of many MB for names would block the event loop for
+ * seconds.
+ */
 export const HEADING_LENGTH_MAX = 64 * 1024;
-/** What a name may have besides its letters and digits. */
+/** The characters of a name that are neither letters nor digits. */
 const NO_WORD = /[^\p{L}\p{M}\p{N}]+/gu;
 
 export interface Heading extends CellForm {
-  /** As they stand there. */
+  /** The names as written. */
   readonly names: readonly string[];
-  /** What each column holds; `undefined` for one without a name. */
+  /** The meaning of each column; `undefined` for one without a name. */
   readonly columns: readonly (Column | "skipped" | "own" | undefined)[];
 }
 
@@ -72,7 +75,10 @@ export function readHeading(line: string, separator: string, skipped: readonly s
   return heading;
 }
 
-/** Of a table whose columns are the user's own: the separator is the one that makes most of them. */
+/**
+ * Reads the heading of a table with user-defined columns. The separator is the one that yields the
+ * most columns.
+ */
 export function freeHeading(line: string, separator: string, skipped: readonly string[]): Heading {
   const tried = separator === "" ? SEPARATORS : [separator];
   const found = tried.reduce((best, one) =>
@@ -90,7 +96,7 @@ export function freeHeading(line: string, separator: string, skipped: readonly s
   return heading;
 }
 
-/** @param holds what the column of this name does */
+/** @param holds returns the meaning of the column with this name */
 function headingOf(
   line: string,
   separator: string,

@@ -1,18 +1,18 @@
 /**
- * Records out of JSON text that comes in pieces: one object per line, objects over several lines, arrays of them, and
- * pages of a listing, hutch's own `{"keys":[...],"cursor":""}` and etcd's `{"header":{},"kvs":[...]}`. Each record goes
- * out as it stands in the text.
+ * Records out of JSON text that comes in pieces: one object per line, objects over several lines,
+ * arrays of them, and pages of a listing, hutch's own `{"keys":[...],"cursor":""}` and etcd's
+ * `{"header":{},"kvs":[...]}`. Each record is emitted verbatim.
  *
- * Only strings and brackets are looked at, once for each character; whether an object is good JSON is for its
- * reader. One without an end is refused where the next begins: at a `{` that stands in its line where its own did, and
- * cannot belong to it.
+ * Only strings and brackets are looked at, once for each character; the reader of an object
+ * validates its JSON. An unterminated record is refused where the next begins: at a `{` in the same
+ * column as its own that cannot belong to it.
  */
 import { type RestCode, attempt } from "../base/errors.ts";
 import { type Row, type RowReader, refusedRow } from "./row.ts";
 
-/** Brackets that are open at once in one record. */
+/** The maximum nesting depth of one record. */
 const DEPTH_MAX = 1000;
-/** Characters that a message shows of what is no record. */
+/** The number of characters of an invalid record that a message shows. */
 const SHOWN_LENGTH_MAX = 40;
 
 const TAB = 0x09;
@@ -30,7 +30,7 @@ const OBJECT_END = 0x7d;
 const BYTE_ORDER_MARK = 0xfeff;
 /** They mean nothing between two records. */
 const SPACES: readonly number[] = [SPACE, TAB, NEWLINE, RETURN, COMMA, LIST, BYTE_ORDER_MARK];
-/** What may stand behind a record on its line; in a list its end as well. */
+/** The characters that may follow a record on its line. In a list, the closing bracket may too. */
 const SEPARATORS: readonly number[] = [NEWLINE, RETURN, COMMA, LIST, OBJECT, BYTE_ORDER_MARK];
 
 /** How a page of a listing begins, and how long that can be. */
@@ -38,9 +38,9 @@ const PAGE = /^\{\s*(?:"header"\s*:\s*\{[^{}[\]]*\}\s*,\s*"kvs"|"keys")\s*:\s*$/
 const PAGE_LENGTH_MAX = 1024;
 /** Such a page without its keys, up to what follows them. */
 const PAGE_REST = '{"keys":[]';
-/** What a listing says of itself: its last line, and what stands around the keys of a page. */
+/** The metadata of a listing: its last line, and the members around the keys of a page. */
 const ABOUT_LISTING = /^\{\s*"(?:cursor|keys)"\s*:/;
-/** All that it says there, etcd's too. An object with another member is a record. */
+/** All members of that metadata, including etcd's. An object with any other member is a record. */
 const LISTING_MEMBERS: readonly string[] = [
   "keys",
   "prefixes",
@@ -59,18 +59,18 @@ interface OuterList {
   readonly isPage: boolean;
 }
 
-/** What has begun between two records: the next one, or what turns out to be none. */
+/** Text that has begun between two records. It becomes the next record, or turns out to be invalid. */
 class Candidate {
   readonly line: number;
   /** Characters in front of it on its line. */
   readonly column: number;
-  /** What earlier pieces of the text have of it. */
+  /** The part of it from earlier pieces of the text. */
   text = "";
   length = 0;
-  /** No JSON has this in it. */
+  /** It contains something that cannot occur in JSON. */
   isBroken = false;
   isInString = false;
-  /** It is what follows the records of a page. */
+  /** It is the rest of a page, after the records. */
   isPageRest = false;
   /** More than a bracket stands on its first line; `undefined` on that line. */
   isCompact: boolean | undefined = undefined;
@@ -183,7 +183,7 @@ export class JsonRows implements RowReader {
     this.#isBlank = true;
   }
 
-  /** Goes on to where something begins; answers with that place. */
+  /** Advances to the start of the next candidate, and returns that offset. */
   #between(text: string, from: number): number {
     for (let at = from; at < text.length; at++) {
       const character = text.charCodeAt(at);
@@ -205,7 +205,7 @@ export class JsonRows implements RowReader {
     return text.length;
   }
 
-  /** Goes on to behind the candidate, or to the end of this piece. */
+  /** Advances past the candidate, or to the end of this piece. */
   #within(candidate: Candidate, text: string, from: number): number {
     for (let at = from; at < text.length; at++) {
       const character = text.charCodeAt(at);
@@ -265,7 +265,7 @@ export class JsonRows implements RowReader {
     return true;
   }
 
-  /** Of a record that is too long nothing is kept but its length. */
+  /** Only the length of an oversized record is kept. */
   #keep(candidate: Candidate, text: string): void {
     candidate.length += text.length;
     candidate.text = candidate.length > this.#lengthMax ? "" : candidate.text + text;
@@ -306,7 +306,7 @@ export class JsonRows implements RowReader {
   }
 }
 
-/** What a listing says of itself; `undefined` for any other object. */
+/** Returns the metadata of a listing; `undefined` for any other object. */
 function aboutListing(json: string): Readonly<Record<string, unknown>> | undefined {
   if (json.length > ABOUT_LENGTH_MAX || !ABOUT_LISTING.test(json)) return undefined;
   const about = attempt(SyntaxError, () => JSON.parse(json) as Record<string, unknown>);
@@ -314,7 +314,7 @@ function aboutListing(json: string): Readonly<Record<string, unknown>> | undefin
   return isKnown ? about : undefined;
 }
 
-/** The beginning of what is refused, as a string of JSON: nothing in it is obeyed by a terminal. */
+/** The start of refused text as a JSON string, so that a terminal interprets none of it. */
 function shown(text: string): string {
   const isLong = text.length > SHOWN_LENGTH_MAX;
   return JSON.stringify(isLong ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text);

@@ -1,20 +1,21 @@
 /**
  * A walk through the text of a JSON value, which is checked on the way.
  *
- * A value may be as long as a record, and a parser would hold up all others with it. So the work on what is long comes
- * in steps; their caller may let others in between. A caller that wants to know what is in the value listens.
+ * A value may be as long as a record, and parsing it at once would block the event loop. Long
+ * values are therefore processed in steps, and the caller may yield between them. A caller that
+ * needs the contents passes a listener.
  */
 import { HutchError } from "../base/errors.ts";
 
 export type Steps<Result> = Generator<undefined, Result, undefined>;
 
-/** Is told what a value has in it, in the order of the text. */
+/** Receives the contents of a value, in the order of the text. */
 export interface JsonListener {
   /** A list or an object begins. */
   open(isObject: boolean): void;
-  /** Of the next value in an object, as it stands in the text. */
+  /** The name of the next value in an object, verbatim. */
   name(literal: string): void;
-  /** A string, a number or a word, as it stands in the text. */
+  /** A string, a number or a word, verbatim. */
   scalar(literal: string): void;
   /** One more value follows. */
   comma(): void;
@@ -29,12 +30,12 @@ const SPACE = 0x20;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const SPACES = /[\t\n\r ]*/y;
-/** What may stand behind a backslash, besides the number of a character. */
+/** The characters that may follow a backslash, apart from a `\u` escape. */
 const ESCAPED: ReadonlySet<number> = new Set(Buffer.from('"\\/bfnrt'));
 const NUMBER = /u[0-9A-Fa-f]{4}/y;
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[Ee][+-]?\d+)?/y;
 
-/** What `steps` come to, where nobody is held up by them. */
+/** Runs `steps` to their result without yielding, for callers that block no other work. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();
@@ -42,9 +43,9 @@ export function atOnce<Result>(steps: Steps<Result>): Result {
   }
 }
 
-/** The place behind the value that begins at `start`. @throws HutchError `bad-json` */
+/** Returns the offset after the value that begins at `start`. @throws HutchError `bad-json` */
 export function* endOfValue(json: string, start: number, listener?: JsonListener): Steps<number> {
-  /** What closes those that are open. */
+  /** The closing brackets of the open lists and objects. */
   const ends: string[] = [];
   let at = start;
   for (let stepEnd = start + STEP_CHARACTERS; ;) {
@@ -67,7 +68,7 @@ export function* endOfValue(json: string, start: number, listener?: JsonListener
         continue;
       }
     }
-    // With a value ends whatever it was the last of.
+    // A value also ends every list or object of which it is the last member.
     for (; ends.length > 0; at++) {
       at = behindSpaces(json, at);
       if (json[at] !== ends.at(-1)) break;
@@ -84,15 +85,16 @@ export function* endOfValue(json: string, start: number, listener?: JsonListener
 }
 
 /**
- * What a string says, from its text in good JSON; `undefined` where that takes long.
+ * Decodes a valid JSON string literal; `undefined` if that would take long.
  *
- * It is made anew, as some are kept for long: a slice has all of the text in memory for as long as it is there itself.
+ * The result is a fresh string, because some are kept for long and a slice would retain the whole
+ * text.
  */
 export function shortString(literal: string): string | undefined {
   return literal.length > STEP_CHARACTERS ? undefined : (JSON.parse(literal) as string);
 }
 
-/** The same of any length. */
+/** Decodes a string literal of any length, in steps. */
 export function* longString(literal: string): Steps<string> {
   const pieces: string[] = [];
   for (let from = 1; ; yield) {
@@ -103,7 +105,7 @@ export function* longString(literal: string): Steps<string> {
   }
 }
 
-/** The place behind the colon and its spaces. */
+/** Returns the offset after the colon and its spaces. */
 export function behindName(json: string, start: number, listener?: JsonListener): number {
   const end = alongString(json, expect(json, start, '"')) + 1;
   listener?.name(json.slice(start, end));
@@ -111,7 +113,10 @@ export function behindName(json: string, start: number, listener?: JsonListener)
   return behindSpaces(json, expect(json, behindSpaces(json, end), ":"));
 }
 
-/** The place behind a string, a number or a word; that where a long string goes on, below 0. */
+/**
+ * Returns the offset after a string, a number or a word. A negative result encodes where a long
+ * string continues.
+ */
 function endOfScalar(json: string, start: number): number {
   if (json[start] === '"') {
     const end = alongString(json, start + 1);
@@ -154,7 +159,7 @@ export function behindSpaces(json: string, start: number): number {
   return SPACES.lastIndex;
 }
 
-/** The place behind `character`, which has to stand at `at`. */
+/** Returns the offset after `character`, which must be at `at`. */
 export function expect(json: string, at: number, character: string): number {
   if (json[at] === character) return at + 1;
   const found = at < json.length ? JSON.stringify(json[at]).slice(1, -1) : "the end";

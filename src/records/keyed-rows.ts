@@ -19,7 +19,7 @@ const SHOWN_MAX = 64;
 export function keyedRow(row: Row, fields: string, seenKeys: SeenKeys): Row {
   if (row.refusal !== undefined) return row;
   const given: unknown = attempt(Error, () => JSON.parse(row.json));
-  // The reader of its members says what is wrong.
+  // The reader of its members reports the error.
   if (given === undefined) return row;
   const item = dynamoDbItem(given);
   const json = item ?? row.json;

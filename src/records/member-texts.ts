@@ -1,6 +1,6 @@
 /**
- * The members of a JSON object, each as it stands in the text: nothing is parsed and printed again, and nothing of a
- * value that is as long as a record fills the memory twice.
+ * The members of a JSON object, each verbatim: nothing is parsed and printed again, and nothing of
+ * a value that is as long as a record fills the memory twice.
  */
 import { HutchError } from "../base/errors.ts";
 import {
@@ -14,14 +14,14 @@ import {
 } from "./json-walk.ts";
 
 const NAME_SHOWN_MAX = 64;
-/** Of one object: several times as many as anybody knows. */
+/** The limit for one object: several times the number of known members. */
 const MEMBERS_MAX = 64;
 
 /**
  * By name, in their order.
  *
- * @throws HutchError `bad-json` where the text is no object, or has a name twice, `unknown-field` where it has more
- * than `MEMBERS_MAX`; what stands behind those is not read
+ * @throws HutchError `bad-json` where the text is no object, or has a name twice, `unknown-field`
+ * where it has more than `MEMBERS_MAX`; the rest is not read
  */
 export function* memberTexts(json: string): Steps<Map<string, string>> {
   const members = new Map<string, string>();
@@ -46,9 +46,10 @@ export function* memberTexts(json: string): Steps<Map<string, string>> {
 }
 
 /**
- * The entries of a list that is the one member of an object, each as it stands in the text.
+ * The entries of a list that is the one member of an object, each verbatim.
  *
- * @throws HutchError `value-too-large` where the list is longer than `lengthMax`; what stands behind that is not read
+ * @throws HutchError `value-too-large` where the list is longer than `lengthMax`; the rest is not
+ * read
  */
 export function* entryTexts(json: string, list: string, lengthMax: number): Steps<string[]> {
   const entries: string[] = [];

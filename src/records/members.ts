@@ -1,5 +1,5 @@
 /**
- * What a record says of its key, out of its JSON. A record is one of these:
+ * Reads the members of a record from its JSON. A record is one of these:
  *
  *   {"key":"a","value":"1","contentType":"text/plain","meta":{"by":"ann"},"ttl":60}     to be written
  *   {"key":"a","patch":{"increment":1}}                                                 to be changed
@@ -7,8 +7,8 @@
  *   {"key":"a","etag":"\"1\"","size":1,"siblings":1,"context":"...","value":"1", ...}   a line of a listing
  *   {"key":"a","flags":0,"value":"MQ=="}                                                of another store
  *
- * A value that is no string is stored as it stands in the text, digit for digit, as `application/json`. `null` is what
- * was not given.
+ * A value that is not a string is stored verbatim, digit for digit, as `application/json`. `null`
+ * means that a member was not given.
  */
 import { HutchError, type RestCode, attempt } from "../base/errors.ts";
 import { type Steps, atOnce, longString, shortString } from "./json-walk.ts";
@@ -16,7 +16,7 @@ import { memberTexts } from "./member-texts.ts";
 import { inOwnWords } from "./other-stores.ts";
 import type { Row } from "./row.ts";
 
-/** Texts as they were given: they are checked where they are written. */
+/** The strings as given. They are validated when they are written. */
 export type Members = {
   key?: string;
   keyB64?: string;
@@ -25,17 +25,17 @@ export type Members = {
   contentType?: string;
   contentEncoding?: string;
   meta?: Readonly<Record<string, string>>;
-  /** Seconds, or a text such as `5m`. */
+  /** Seconds, or a string such as `5m`. */
   ttl?: number | string;
   /** RFC 3339. */
   expiresAt?: string;
   /** The JSON of an exported state. */
   record?: string;
-  /** The JSON of a change of a merged value. */
+  /** The JSON of a CRDT update. */
   patch?: string;
 };
 
-/** What a listing says besides; nobody needs it to write the key again. */
+/** The other members of a listing, which are not needed to write the key again. */
 const OF_LISTINGS: readonly string[] = ["etag", "size", "siblings", "context"];
 /** An exported record has its own. */
 const OF_VALUES: readonly string[] = ["contentType", "contentEncoding", "meta", "ttl", "expiresAt"];
@@ -68,7 +68,7 @@ export function* memberSteps(json: string): Steps<Members> {
   return members;
 }
 
-/** `memberSteps` at once, where nobody is held up by it. */
+/** Runs `memberSteps` without yielding, for callers that block no other work. */
 export function readMembers(json: string): Members {
   return atOnce(memberSteps(json));
 }
@@ -77,7 +77,7 @@ export function readMembers(json: string): Members {
 export function onOneLine(row: Row): Row {
   if (!/[\r\n]/.test(row.json)) return row;
   try {
-    // A state is parsed where it is merged; nobody stores how it stood in the text.
+    // An exported state is parsed when it is merged, so its formatting is never stored.
     const { record, ...members } = readMembers(row.json);
     const state = record === undefined ? {} : { record: JSON.parse(record) as unknown };
     return { ...row, json: JSON.stringify({ ...members, ...state }) };
@@ -93,7 +93,7 @@ function whyNoValue(siblings: string | undefined): string {
     : "it comes from a listing without values; list with them, or export";
 }
 
-/** @param text good JSON @param string what it says, where it is one */
+/** @param text valid JSON @param string its decoded value, if it is a string */
 function take(members: Members, name: string, text: string, string: string | undefined): void {
   switch (name) {
     case "value":
@@ -128,7 +128,7 @@ function take(members: Members, name: string, text: string, string: string | und
   }
 }
 
-/** Nobody knows what it means, at any door. */
+/** A `null` value is ambiguous, so every entry point refuses it. */
 export function valueIsNull(): HutchError {
   return refusal("bad-request", '"value" is null: want "" for an empty one');
 }
@@ -139,7 +139,7 @@ function secondsOf(text: string): number {
   throw refusal("bad-ttl", `"ttl" is ${text.slice(0, SHOWN_MAX)}: want seconds, or "5m"`);
 }
 
-/** @param text the object; out of a table, whose cells are texts, it may be no JSON */
+/** @param text the object; from a table, whose cells are strings, it may be invalid JSON */
 function metaOf(text: string): Readonly<Record<string, string>> {
   if (text.length > META_LENGTH_MAX)
     throw refusal("metadata-too-large", `"meta" has ${text.length} characters`);

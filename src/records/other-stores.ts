@@ -17,7 +17,7 @@ interface Store {
   readonly name: string;
   /** Members that mark a record as this store's. */
   readonly marks: readonly string[];
-  /** What it may have besides these, `key` and `value`. */
+  /** The members that it may have besides these, `key` and `value`. */
   readonly others: readonly string[];
   readonly translate: (texts: Texts) => Texts;
 }
@@ -43,7 +43,7 @@ const MARKS: ReadonlyMap<string, Store> = new Map(
 const SHOWN_MAX = 64;
 
 /**
- * @param texts members as they stand in the JSON
+ * @param texts the verbatim JSON of the members
  * @returns the same where the record is hutch's own
  * @throws HutchError `unknown-field`, `bad-request`, `bad-ttl`
  */
@@ -111,7 +111,8 @@ function ofWorkersKv(texts: Texts): Texts {
   if (ttl !== undefined) members.set("ttl", ttl);
   else if (expiration !== undefined)
     members.set("expiresAt", JSON.stringify(instantOf(expiration)));
-  // Any JSON there: one text here, under the name by which `hutch/workers` reads it.
+  // Workers KV allows any JSON. It becomes one string here, under the name by which `hutch/workers`
+  // reads it.
   if (metadata !== undefined) members.set("meta", JSON.stringify({ kv: metadata }));
   return members;
 }

@@ -1,4 +1,7 @@
-/** The records of a file or a body, whatever form it has: tables, JSON on lines or in arrays, packed or not. */
+/**
+ * The records of a file or a body, whatever form it has: tables, JSON on lines or in arrays,
+ * compressed or not.
+ */
 import { isDump } from "../redis/rdb.ts";
 import { dumpRows } from "./dump-rows.ts";
 import { beginsTable } from "./heading.ts";
@@ -10,7 +13,10 @@ import { TableRows } from "./table-rows.ts";
 import { type Chunks, type Headed, openBytes, readText } from "./text.ts";
 
 export interface RowOptions {
-  /** "" to tell by the text; `csv` still takes what begins as JSON does, since no heading can. */
+  /**
+   * "" detects the format from the text. `csv` still accepts text that begins like JSON, since no
+   * heading can.
+   */
   readonly format?: "" | "csv" | "ndjson";
   /** Label of the character set of a text without a byte-order mark; "" for UTF-8. */
   readonly encoding?: string;
@@ -22,7 +28,7 @@ export interface RowOptions {
   readonly seenKeys?: SeenKeys;
   /** Characters of one record; above: it is refused. */
   readonly lengthMax?: number;
-  /** Of the bucket, where it is known: a value in a dump that is far larger is not even decoded. */
+  /** The bucket's limit, if it is known. A value in a dump that is far larger is not even decoded. */
   readonly valueBytesMax?: number;
 }
 
@@ -63,7 +69,7 @@ function readerFor(
   { format = "", skipColumns = [], lengthMax = ROW_LENGTH_MAX, keyField = "" }: RowOptions,
 ): RowReader {
   const [line = ""] = text.trimStart().split(/[\r\n]/, 1);
-  // What has no JSON on any line either is a table without its heading, and refused as that.
+  // Text without JSON on any line is a table that lacks its heading, and is refused as such.
   const isTable =
     format === "csv"
       ? !/^[{[]/.test(line)

@@ -10,7 +10,7 @@ import { HutchError, type RestCode } from "../base/errors.ts";
 export interface Row {
   /** Where it begins, from 1, as an editor counts lines. */
   readonly line: number;
-  /** The object as it stands in the text, over several lines too; "" for one that is refused. */
+  /** The object verbatim, over several lines too; "" for one that is refused. */
   readonly json: string;
   /** Why this record alone cannot be taken. */
   readonly refusal: HutchError | undefined;
@@ -20,9 +20,9 @@ export function refusedRow(line: number, code: RestCode, why: string): Row {
   return { line, json: "", refusal: new HutchError(code, `Cannot read the record: ${why}`) };
 }
 
-/** What makes rows of a text that comes in pieces. */
+/** Turns text that arrives in pieces into rows. */
 export interface RowReader {
-  /** Those that this piece completes. */
+  /** Returns the rows that this piece completes. */
   push(text: string): Row[];
   /** The text is over. */
   end(): Row[];

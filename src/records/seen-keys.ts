@@ -1,10 +1,11 @@
 /**
- * The keys that an import has had so far, as 64-bit hashes in a table with linear probing. The table doubles when it
- * is three quarters full, up to `bytesMax`. From then on, new keys are compared with the remembered ones but not with
- * each other, and are counted in `uncheckedCount`.
+ * The keys that an import has had so far, as 64-bit hashes in a table with linear probing. The
+ * table doubles when it is three quarters full, up to `bytesMax`. From then on, new keys are
+ * compared with the remembered ones but not with each other, and are counted in `uncheckedCount`.
  *
- * A repeated key is never taken for a new one while there is room. Two of 12 million different keys have the same hash
- * in about 4 imports of a million; the second row is then refused, not lost.
+ * A repeated key is never taken for a new one while the table has space. Two of 12 million
+ * different keys have the same hash in about 4 imports of a million; the second row is then
+ * refused, not lost.
  */
 import { createXXHash64 } from "hash-wasm";
 

@@ -1,4 +1,4 @@
-/** What the cells of a row say, as the JSON of a record. Cells are texts: `007` stays `007`. */
+/** Converts the cells of a row to the JSON of a record. Cells are strings: `007` stays `007`. */
 import type { Heading } from "./heading.ts";
 import { type Row, refusedRow } from "./row.ts";
 
@@ -7,22 +7,22 @@ const CELL_SHOWN_MAX = 32;
 
 export class TableRecords {
   readonly heading: Heading;
-  /** Where quotes that were not in order have left a text open, of which later rows may be a part; 0 for none. */
+  /** The line at which malformed quotes left a string open that may include later rows; 0 for none. */
   #looseLine = 0;
   /** No row since then was whole. */
-  #isBehindLoose = false;
+  #isAfterLoose = false;
 
   constructor(heading: Heading) {
     this.heading = heading;
   }
 
-  /** `undefined` for a row without any text. @param raw how it stands in the table */
+  /** `undefined` for a row without any text. @param raw the row's original bytes */
   rowOf(line: number, cells: readonly string[], raw: Buffer): Row | undefined {
     if (cells.every((cell) => cell.trim() === "")) return undefined;
     const broken = cells.findIndex((cell) => cell.startsWith('"') && !isQuotedIn(raw, cell));
     if (broken >= 0) {
       this.#looseLine = hasOddQuotes(raw) ? line : 0;
-      this.#isBehindLoose = true;
+      this.#isAfterLoose = true;
       const before = cells.slice(0, broken).join("");
       const quoteLine = line + (before.match(/\r\n|\r|\n/g)?.length ?? 0);
       const cell = JSON.stringify(cells[broken]!.slice(0, CELL_SHOWN_MAX));
@@ -45,9 +45,9 @@ export class TableRecords {
     if (looseLine > 0) {
       const isEnd = hasOddQuotes(raw);
       if (isEnd) this.#looseLine = 0;
-      if (isEnd || (this.#isBehindLoose && cells.length === 1))
+      if (isEnd || (this.#isAfterLoose && cells.length === 1))
         return `it may belong to the text of line ${looseLine}, whose quotes are not in order`;
-      this.#isBehindLoose = false;
+      this.#isAfterLoose = false;
     }
     const nameless = cells.findIndex((cell, at) => columns[at] === undefined && cell.trim() !== "");
     if (nameless >= columns.length)
@@ -85,7 +85,10 @@ export class TableRecords {
   }
 }
 
-/** The parser gives back a cell with text behind its closing quote as it is, which no cell in good quotes is. */
+/**
+ * The parser returns a cell unchanged if text follows its closing quote, which it never does for a
+ * well-quoted cell.
+ */
 function isQuotedIn(raw: Buffer, cell: string): boolean {
   return raw.includes(`"${cell.replaceAll('"', '""')}"`);
 }

@@ -1,10 +1,10 @@
 /**
- * Records out of a table that comes in pieces. Its first row says what the columns are; each further one becomes the
- * JSON of a record.
+ * Records out of a table that comes in pieces. Its first row says what the columns are; each
+ * further one becomes the JSON of a record.
  *
- * The text goes to the parser in blocks that end with a line. One that ends inside quotes goes there again when it is
- * twice as long, so the work grows with the text. A mark in front of a row says that another file begins there, maybe
- * with a heading of its own.
+ * The text goes to the parser in blocks that end with a line. One that ends inside quotes goes
+ * there again when it is twice as long, so the work grows with the text. A byte-order mark in front
+ * of a row says that another file begins there, maybe with a heading of its own.
  */
 import { parseCells } from "./cells.ts";
 import {
@@ -30,14 +30,14 @@ export class TableRows implements RowReader {
   #records: TableRecords | undefined;
   /** From a line in front of the heading; "" without one. */
   #separator = "";
-  /** What was not read yet; it begins with a row. */
+  /** The unread text, which begins with a row. */
   #pieces: Buffer[] = [];
   #length = 0;
-  /** With less of it another look finds nothing new. */
+  /** With less text than this, parsing again would find nothing new. */
   #lengthWanted = 0;
   /** Where the next row begins. */
   #line = 1;
-  /** Where the text in quotes begins that is not over; 0 outside of one. */
+  /** The line at which the open quoted string begins; 0 outside of one. */
   #quoteLine = 0;
   #isOver = false;
 
@@ -84,7 +84,7 @@ export class TableRows implements RowReader {
     return rows;
   }
 
-  /** Keeps what could not be read yet, unless it never will be. */
+  /** Keeps the unparsed rest, unless it can never be parsed. */
   #keep(rest: Buffer, isLast: boolean, rows: Row[]): void {
     const line = this.#quoteLine || this.#line;
     this.#isOver = isLast || rest.length > this.#lengthMax;
@@ -103,7 +103,7 @@ export class TableRows implements RowReader {
     this.#lengthWanted = 2 * rest.length;
   }
 
-  /** The next line, which is the heading, names the separator, or is empty. @returns the place behind it */
+  /** The next line, which is the heading, names the separator, or is empty. @returns the offset after it */
   #readHeading(block: Buffer): number {
     const start = startsWithMark(block, 0) ? BYTE_ORDER_MARK.length : 0;
     const end = endOfLine(block, start);
@@ -117,7 +117,7 @@ export class TableRows implements RowReader {
     return end;
   }
 
-  /** @returns the place behind the last row that is whole, or behind a mark */
+  /** @returns the offset after the last complete row, or after a byte-order mark */
   #readRows(records: TableRecords, block: Buffer, rows: Row[]): number {
     const { rows: found, openQuote } = parseCells(block, records.heading);
     let at = 0;
@@ -153,7 +153,7 @@ function isLineEnd(byte: number | undefined): boolean {
   return byte === NEWLINE || byte === RETURN;
 }
 
-/** The place behind the line that begins at `start`. */
+/** The offset after the line that begins at `start`. */
 function endOfLine(block: Buffer, start: number): number {
   let end = start;
   while (end < block.length && !isLineEnd(block[end])) end++;
@@ -163,12 +163,12 @@ function endOfLine(block: Buffer, start: number): number {
   );
 }
 
-/** The place behind the last whole line. A CR at the very end may be half of a CR LF. */
+/** The offset after the last whole line. A CR at the very end may be half of a CR LF. */
 function endOfLines(text: Buffer): number {
   return Math.max(text.lastIndexOf(NEWLINE), text.subarray(0, -1).lastIndexOf(RETURN)) + 1;
 }
 
-/** Lines that end between the two places, as an editor counts them. */
+/** Lines that end between the two offsets, as an editor counts them. */
 function lineEnds(block: Buffer, start: number, end: number): number {
   let count = 0;
   for (let at = start; at < end; at++)

@@ -1,12 +1,13 @@
 /**
- * The text of a file or a body: the one that was meant, or none.
+ * Decodes a file or a body to text, exactly or not at all.
  *
- *   bytes -> unpacked, where gzip has packed them -> characters
+ *   bytes -> decompressed, if they are gzip -> characters
  *
- * A byte-order mark tells UTF-8 and UTF-16 and wins over what the caller says, as the Encoding Standard has it
- * (https://encoding.spec.whatwg.org/#decode). Without a mark and a word of the caller it is UTF-8. Nothing is ever
- * replaced: bytes that have no meaning end the text with an error that names their line. The first `AHEAD_CHARACTERS`
- * are read before any of them goes out, so a small file is taken as a whole or not at all.
+ * A byte-order mark identifies UTF-8 or UTF-16 and overrides the caller's encoding, as the Encoding
+ * Standard has it (https://encoding.spec.whatwg.org/#decode). Without either, the text is UTF-8.
+ * Nothing is ever replaced: invalid bytes end the text with an error that names their line. The
+ * first `AHEAD_CHARACTERS` are read before any of them is emitted, so a small file is taken as a
+ * whole or not at all.
  */
 import { encodingByMark } from "../base/byte-order-mark.ts";
 import { concatBytes } from "../base/bytes.ts";
@@ -15,7 +16,7 @@ import { byteText } from "../redis/byte-text.ts";
 import { isDump } from "../redis/rdb.ts";
 
 const AHEAD_CHARACTERS = 128 * 1024;
-/** A longer chunk goes on in pieces, so that its reader can let others in between. */
+/** A longer chunk is passed on in pieces, so that its reader can yield between them. */
 const PIECE_BYTES = 64 * 1024;
 /** Enough to tell any of the `FOREIGN`, a mark, and UTF-16 that lacks one. */
 const HEAD_BYTES = 16;
@@ -23,7 +24,7 @@ const GZIP = "\x1f\x8b";
 
 export type Chunks = AsyncIterable<Uint8Array>;
 
-/** What was packed by gzip as it was before. */
+/** Returns the bytes, decompressed if they are gzip. */
 export async function openBytes(chunks: Chunks): Promise<Headed> {
   const bytes = await Headed.of(chunks);
   return bytes.startsWith(GZIP) ? Headed.of(inflated(bytes)) : bytes;
@@ -31,7 +32,7 @@ export async function openBytes(chunks: Chunks): Promise<Headed> {
 
 /**
  * @param encoding label of the character set, for a text without a mark; "" for UTF-8
- * @throws HutchError `bad-request` for what is no text
+ * @throws HutchError `bad-request` for input that is not text
  */
 export async function* readText(bytes: Headed, encoding: string): AsyncGenerator<string> {
   let ahead = "";
@@ -44,7 +45,7 @@ export async function* readText(bytes: Headed, encoding: string): AsyncGenerator
   if (isAhead) yield ahead;
 }
 
-/** Throws what `readText` would throw, with nothing done about the text. A dump is none. */
+/** Throws as `readText` would, but discards the text. A Redis dump does not count as text. */
 export async function checkText(chunks: Chunks, encoding: string): Promise<void> {
   const bytes = await openBytes(chunks);
   if (isDump(bytes.head)) return;
@@ -89,7 +90,7 @@ const streams = ReadableStream as unknown as {
   from(chunks: Chunks): ReadableStream<Uint8Array>;
 };
 
-/** Several packed files that were joined come out as one. */
+/** Concatenated gzip files are decompressed as one. */
 async function* inflated(packed: Headed): AsyncGenerator<Uint8Array> {
   // It takes other kinds of bytes too.
   const inflate = new DecompressionStream("gzip") as TransformStream<Uint8Array, Uint8Array>;
@@ -102,7 +103,7 @@ async function* inflated(packed: Headed): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** What begins so holds no text, and what to do about it. */
+/** The signatures of formats that are not text, each with advice. */
 const FOREIGN: readonly (readonly [signature: string, what: string, way: string])[] = [
   [
     "PK\x03\x04",
@@ -148,7 +149,7 @@ function optionFor(encoding: string): string {
   return `--encoding ${encoding} reads it (in a request ?encoding=${encoding})`;
 }
 
-/** Throws for the first byte that has no meaning, with its line. Marks stay in the text: files may be joined. */
+/** Throws for the first invalid byte, with its line. Marks stay in the text: files may be joined. */
 class StrictDecoder {
   readonly #encoding: string;
   readonly #decoder: TextDecoder;
@@ -171,7 +172,7 @@ class StrictDecoder {
     return text;
   }
 
-  /** What the last bytes have left over. */
+  /** Decodes the bytes that are left over at the end. */
   end(): string {
     try {
       return this.#decoder.decode();
@@ -190,9 +191,9 @@ class StrictDecoder {
     );
   }
 
-  /** The text in front of the first bad byte, found by halves. */
+  /** The text in front of the first bad byte, found by bisection. */
   #readable(bytes: Uint8Array): string {
-    // The first bytes may end a letter that the ones before have begun.
+    // The first bytes may complete a character that began in the previous chunk.
     let start = 0;
     if (this.#encoding === "utf-8") while ((bytes[start]! & 0xc0) === 0x80) start++;
     let good = "";
@@ -206,7 +207,7 @@ class StrictDecoder {
         high = middle - 1;
       }
     }
-    // Where all of them can be read, it is the letter begun before that has no end.
+    // If all of them are valid, the incomplete character is the one that began earlier.
     return low === bytes.length ? "" : good;
   }
 }

@@ -1,26 +1,26 @@
 /**
- * The nodes as the dashboard calls them. The token is kept in memory only: it is gone with the page, and no other page
- * can send it (a cookie would be sent by any). A 401 asks the person for a token (`onTokenWanted`) and tries again with
- * it.
+ * The dashboard's client for the nodes. The token is kept in memory only: it is gone with the page,
+ * and no other page can send it (a cookie would be sent by any). A 401 asks the user for a token
+ * (`onTokenWanted`) and tries again with it.
  */
 import { Client } from "../client/client.ts";
 import { RequestError } from "../client/errors.ts";
 
 let token = "";
-/** Asks the person; `undefined` where they would rather not. */
+/** Prompts the user; `undefined` if they decline. */
 let askForToken: (reason: string) => Promise<string | undefined> = async () => undefined;
 let asking: Promise<boolean> | undefined;
-/** A person who said "not now" is asked again only when they want to be. */
+/** A user who has declined is prompted again only on request. */
 let hasDeclined = false;
 
 export function onTokenWanted(ask: (reason: string) => Promise<string | undefined>): void {
   askForToken = ask;
 }
 
-/** The cluster wants a token: one was given, or asked for in vain. */
+/** Whether the cluster requires a token: one was given, or the prompt was declined. */
 export const wantsToken = (): boolean => token !== "" || hasDeclined;
 
-/** Another token than the one that is used now. */
+/** Prompts for a token to replace the current one. */
 export function signIn(): Promise<boolean> {
   hasDeclined = false;
   return gotToken("Another token takes the place of the one in use.");
@@ -30,7 +30,7 @@ export function mayAskAgain(): void {
   hasDeclined = false;
 }
 
-/** Everything that is under way waits for the one answer. */
+/** All requests in flight wait for the same prompt. */
 function gotToken(reason: string): Promise<boolean> {
   if (hasDeclined) return Promise.resolve(false);
   asking ??= askForToken(reason)
@@ -43,7 +43,7 @@ function gotToken(reason: string): Promise<boolean> {
   return asking;
 }
 
-/** What the browser has kept of an earlier answer, perhaps of an older node, is not looked at. */
+/** Bypasses the browser's cache, which may hold a response of an older node. */
 async function send(path: string, init: RequestInit): Promise<Response> {
   const sent = token;
   const headers = new Headers(init.headers);
@@ -54,7 +54,7 @@ async function send(path: string, init: RequestInit): Promise<Response> {
   return sent !== token || (await gotToken(reason)) ? send(path, init) : response;
 }
 
-/** Of the node that the page comes from. */
+/** The client for the node that served the page. */
 export const client = new Client({ urls: [""], send });
 
 /** The routes' own types; the node that serves the page serves them. */
@@ -63,12 +63,12 @@ export const getJson = <T>(path: string, signal?: AbortSignal): Promise<T> =>
 
 export const NO_ANSWER = "The node does not answer";
 
-/** A node has refused, or could not. */
+/** Whether a node has refused or failed the request. */
 export function isProblem(thrown: unknown): thrown is RequestError {
   return thrown instanceof RequestError && thrown.status >= 400;
 }
 
-/** What to show of anything that was thrown. */
+/** The message to show for anything that was thrown. */
 export function wordsOf(thrown: unknown): string {
   if (thrown instanceof RequestError && thrown.status === 0) return NO_ANSWER;
   if (isProblem(thrown) && thrown.status === 401) return "Nobody is signed in";

@@ -1,11 +1,12 @@
 /**
- * `hutch/next`: one cache for all servers of a Next.js application. It is both things that Next.js asks for, so one
- * file does for either setting (`next.config.js`):
+ * `hutch/next`: one cache for all servers of a Next.js application. It implements both cache
+ * interfaces of Next.js, so one file serves either setting (`next.config.js`):
  *
  *   const cache = require.resolve("hutch/next");
  *   module.exports = { cacheHandler: cache, cacheHandlers: { default: cache, remote: cache }, cacheMaxMemorySize: 0 };
  *
- * The nodes are those of `HUTCH_URL`. For more, a file of your own: `export default nextCache({ bucket: "shop" })`.
+ * The nodes are those of `HUTCH_URL`. For more, a file of your own: `export default nextCache({
+ * bucket: "shop" })`.
  */
 
 import { PageCache, type ServerContext } from "./page-cache.ts";
@@ -44,5 +45,5 @@ export function nextCache(options: NextCacheOptions = {}, world: World = nextPro
 }
 
 const cache: NextCache = nextCache();
-// Next.js imports a handler by its default.
+// Next.js imports a handler as the default export.
 export default cache;

@@ -18,7 +18,7 @@ export function pack<Head>({ head, parts }: Unpacked<Head>): Uint8Array {
   return concatBytes(utf8(`${line}\n`), ...parts);
 }
 
-/** Throws where it is something else. The caller knows what kind of head was stored under the key. */
+/** Throws for data in another format. The caller knows what kind of head was stored under the key. */
 export function unpack<Head>(stored: Uint8Array): Unpacked<Head> {
   const lineBytes = stored.indexOf(LINE_END);
   const { head, lengths } = JSON.parse(utf8Text(stored.subarray(0, lineBytes)) ?? "");

@@ -1,15 +1,15 @@
 /**
- * What Next.js calls `cacheHandler`: pages, answers of routes, `fetch` and `unstable_cache`. It makes one for each
- * request; what they share is the store.
+ * The `cacheHandler` of Next.js: pages, route responses, `fetch` and `unstable_cache`. Next.js
+ * creates one per request, and they share the store.
  *
- * Pages belong to the build that made them, for they name its files. What was fetched outlives a build.
+ * Pages belong to the build that made them, for they name its files. Fetched data outlives a build.
  */
 
 import type { Unpacked } from "./packed.ts";
 import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
 import type { Tags } from "./tags.ts";
 
-/** Fields are texts, JSON, bytes, or a `Map` of bytes; `null` remembers that there is no such page. */
+/** Fields are strings, JSON, bytes, or a `Map` of bytes; `null` remembers that there is no such page. */
 export type PageValue = Readonly<Record<string, unknown>> | null;
 
 export interface Lifetime {
@@ -17,7 +17,7 @@ export interface Lifetime {
   readonly expire?: number | undefined;
 }
 
-/** What a server says of itself; see `CacheHandlerContext` of Next.js. */
+/** The context that a server provides; see `CacheHandlerContext` of Next.js. */
 export interface ServerContext {
   readonly serverDistDir?: string | undefined;
   readonly fs?: { readFile(path: string, encoding: "utf8"): Promise<unknown> } | undefined;
@@ -95,7 +95,10 @@ export class PageCache {
   /** Nothing is kept for a request. */
   resetRequestCache(): void {}
 
-  /** Next.js sees by its age that an entry is stale, shows it once more, and makes it anew in the background. */
+  /**
+   * Next.js sees by its age that an entry is stale, serves it once more, and regenerates it in the
+   * background.
+   */
   #stale(entry: PageEntry, isFetch: boolean): PageEntry {
     if (isFetch) return { ...entry, lastModified: 0 };
     const beforeMs = this.#store.world.nowMs() - 1000 * REVALIDATE_SECONDS_MIN - 1;

@@ -1,10 +1,12 @@
 /**
- * The bucket that all servers of an application share, for a cache: what cannot be had is missing, and nothing is
- * thrown.
+ * The bucket that all servers of an application share as a cache. A failed read counts as a miss,
+ * and nothing is thrown.
  *
- * - During `next build` nobody is asked.
- * - Nodes that do not answer are left alone for `PAUSE_MS`, so that pages wait for them once and not for each value.
- * - An entry lives `LIFE_SECONDS` at most, and what is known of a tag as long as the entries from before it.
+ * - No requests are sent during `next build`.
+ * - Unresponsive nodes are skipped for `PAUSE_MS`, so that pages wait for them once and not for
+ *   each value.
+ * - An entry lives `LIFE_SECONDS` at most, and a tag's state lives as long as the entries that
+ *   precede it.
  */
 
 import { utf8 } from "../../base/bytes.ts";
@@ -21,19 +23,22 @@ import type { World } from "./world.ts";
 
 export const LIFE_SECONDS: number = 30 * 86_400;
 const PAUSE_MS = 2000;
-/** The same complaint is not repeated for so long. */
+/** The same warning is not repeated within this time. */
 const SILENCE_MS = 60_000;
-/** As nodes take them unless they are told otherwise. */
+/** The default limit of nodes. */
 const KEY_BYTES_MAX = 256;
 const HERE = "http://127.0.0.1:7001";
 
-/** What `HutchClient` takes; nodes and token are those of `HUTCH_URL` and `HUTCH_TOKEN` unless they are named. */
+/**
+ * The options of `HutchClient`. Nodes and token are those of `HUTCH_URL` and `HUTCH_TOKEN` unless
+ * they are named.
+ */
 export interface NextCacheOptions extends Partial<HutchClientOptions> {
   /** Default: `next`. */
   readonly bucket?: string | undefined;
   /**
-   * Bucket for what is known of tags. Default: `bucket`. Beside one that is a cache it has to be another one: a
-   * cache that forgets that a tag was invalidated shows what is older.
+   * The bucket for the state of tags. Default: `bucket`. If that is a cache, this must be another
+   * bucket, because an evicted invalidation would let stale entries be served.
    */
   readonly tagBucket?: string | undefined;
 }
@@ -55,7 +60,7 @@ export class SharedStore {
     return this.world.variable("NEXT_PHASE") === "phase-production-build";
   }
 
-  /** Made when it is needed first: by then Next.js has read the files of the environment. */
+  /** Created lazily, because by then Next.js has read its environment files. */
   get tags(): Bucket<unknown> {
     return this.#made.tags;
   }
@@ -75,20 +80,20 @@ export class SharedStore {
     return (this.#buckets = { entries, tags: client.bucket(tagBucket) });
   }
 
-  /** What must not wait until the nodes are asked again by themselves. */
+  /** Ends the pause, for operations that must not wait for it. */
   endPause(): void {
     this.#awayUntilMs = 0;
   }
 
-  /** The answer of `work`, or `otherwise` where the store has none. */
+  /** Returns the result of `work`, or `otherwise` if the store fails. */
   async ask<Answer>(work: () => Promise<Answer>, otherwise: Answer): Promise<Answer> {
     if (this.isBuilding || this.world.nowMs() < this.#awayUntilMs) return otherwise;
     try {
       return await this.world.outside(work);
     } catch (thrown) {
       // An entry that cannot be read says nothing about the nodes.
-      const isAway = thrown instanceof HutchError && thrown.retry !== "no";
-      if (isAway) this.#awayUntilMs = this.world.nowMs() + PAUSE_MS;
+      const isUnavailable = thrown instanceof HutchError && thrown.retry !== "no";
+      if (isUnavailable) this.#awayUntilMs = this.world.nowMs() + PAUSE_MS;
       this.#complain(messageOf(thrown));
       return otherwise;
     }
@@ -108,9 +113,10 @@ export class SharedStore {
   }
 
   /**
-   * Where the entry is refused, the old one is deleted: it would be served for as long as the new ones are refused.
+   * Where the entry is refused, the old one is deleted: it would be served for as long as the new
+   * ones are refused.
    *
-   * @param seconds that it may be used; the store forgets it then
+   * @param seconds the TTL of the entry
    */
   async write<Head>(
     kind: string,

@@ -1,12 +1,12 @@
 /**
  * When each tag was invalidated last. A tag is a key, which all servers change field by field:
  *
- *   expired   what is from before it is gone
- *   stale     what is from before it may be shown once more while it is made anew ...
+ *   expired   older entries are gone
+ *   stale     older entries may be served once more while they are regenerated ...
  *   end       ... until then
  *
- * An invalidation that no node has taken is kept, and told before anything is read: until then this server takes
- * nothing from the cache.
+ * An invalidation that no node has accepted is kept, and retried before the next read. Until then
+ * this server reads nothing from the cache.
  */
 
 import type { BatchResult } from "../../client/index.ts";
@@ -14,15 +14,21 @@ import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
 
 type Tag = Readonly<Partial<Record<"expired" | "stale" | "end", number>>>;
 
-/** Of several tags the latest. Entries from before `expiredMs` are gone, from before `staleMs` stale; 0: never. */
+/**
+ * The latest invalidation among several tags. Entries from before `expiredMs` are gone, from before
+ * `staleMs` stale; 0: never.
+ */
 export interface Invalidated {
   readonly expiredMs: number;
   readonly staleMs: number;
 }
 
-/** As a batch takes them. */
+/** The most operations in one batch. */
 const TAGS_AT_ONCE = 1000;
-/** Beyond it the oldest is given up, and entries with that tag live until their time is over. */
+/**
+ * Beyond this limit the oldest pending invalidation is dropped, and entries with that tag live
+ * until they expire.
+ */
 const UNTOLD_MAX = 100_000;
 
 export class Tags {
@@ -52,7 +58,7 @@ export class Tags {
     await this.#store.ask(() => this.#tell(), undefined);
   }
 
-  /** Throws where a node does not answer. */
+  /** Throws if a node does not respond. */
   async read(tags: readonly string[]): Promise<Invalidated> {
     await this.#tell();
     const nowMs = this.#store.world.nowMs();
@@ -77,7 +83,7 @@ export class Tags {
         return { op: "patch", key: keys[index]!, patch: { set }, ttl: LIFE_SECONDS } as const;
       });
       (await this.#store.tags.batch(changes)).forEach(tagIn);
-      // One that was invalidated again meanwhile is told again.
+      // A tag that was invalidated again meanwhile is sent again.
       for (const [tag, change] of told)
         if (this.#untold.get(tag) === change) this.#untold.delete(tag);
     }
@@ -90,6 +96,6 @@ export class Tags {
 
 function tagIn(result: BatchResult<unknown>): Tag {
   if (result.kind === "failed") throw result.error;
-  // Nobody else writes such keys.
+  // Only this class writes such keys.
   return result.kind === "value" ? (result.value as Tag) : {};
 }

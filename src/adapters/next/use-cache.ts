@@ -1,4 +1,4 @@
-/** What Next.js calls `cacheHandlers`: the values of functions with `use cache`. */
+/** The `cacheHandlers` of Next.js: the values of functions with `use cache`. */
 
 import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
 import type { Tags } from "./tags.ts";
@@ -17,7 +17,7 @@ export interface UseCacheEntry {
 type Head = Pick<UseCacheEntry, "tags" | "timestamp"> &
   Partial<Record<"stale" | "expire" | "revalidate", number | null>>;
 
-/** Next.js shows an entry with it once more, and makes it anew in the background. */
+/** With this value Next.js serves an entry once more, and regenerates it in the background. */
 const IS_STALE = -1;
 
 export class UseCache {
@@ -60,18 +60,18 @@ export class UseCache {
   async #write(key: string, pending: Promise<UseCacheEntry>): Promise<void> {
     try {
       const { value, ...head } = await pending;
-      // What is made anew for each request is not read again.
+      // An entry that is regenerated for each request is never read again.
       if (head.expire <= 0) return void (await value.cancel());
       const part = new Uint8Array(await new Response(value).arrayBuffer());
       const entry = { head, parts: [part] };
       const seconds = Math.min(head.expire, LIFE_SECONDS);
       await this.#store.ask(() => this.#store.write("use", key, entry, seconds), undefined);
     } catch {
-      // The rendering broke off, which Next.js tells by itself: there is nothing to keep.
+      // The rendering failed, which Next.js reports itself, so there is nothing to store.
     }
   }
 
-  /** Entries from before it are not used. Where no node can say, that is all that there is. */
+  /** Entries older than the result are not used. If no node responds, that covers all entries. */
   async getExpiration(tags: readonly string[]): Promise<number> {
     if (this.#store.isBuilding) return 0;
     const nowMs = this.#store.world.nowMs();

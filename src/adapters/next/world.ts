@@ -5,14 +5,14 @@ import type { Send } from "../../client/index.ts";
 export interface World {
   /** Since 1970, by the clock that Next.js stamps its entries with. */
   nowMs(): number;
-  /** Of the environment; "" where it is not set. */
+  /** Returns an environment variable; "" if it is not set. */
   variable(name: string): string;
   warn(line: string): void;
   /** In hexadecimal. */
   sha256(bytes: Uint8Array): Promise<string>;
   /**
-   * Runs `work` outside of the rendering that asks. Inside of one Next.js has its own `fetch`, which would look into
-   * this cache, and time and chance make a page dynamic.
+   * Runs `work` outside of the calling render. Inside of one Next.js has its own `fetch`, which
+   * would look into this cache, and time and randomness make a page dynamic.
    */
   outside<Result>(work: () => Result): Result;
   /** Default: that of the client. */

@@ -1,9 +1,9 @@
 /**
  * A bucket as the KV namespace of a Worker, for code that was written for one.
  *
- * Other than there a read sees every write before it, nothing is cached (`cacheTtl` changes nothing), and a key takes
- * more than one write a second. Keys and values may be as large as there once nodes and bucket allow it; what is
- * refused says how to.
+ * Unlike in Workers KV, a read sees every write before it, nothing is cached (`cacheTtl` changes
+ * nothing), and a key takes more than one write a second. Keys and values may be as large as in
+ * Workers KV once nodes and bucket allow it; a refusal says how to raise the limit.
  */
 
 import { type Bucket, type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
@@ -15,13 +15,16 @@ export const KEY_BYTES_MAX: number = 512;
 export const VALUE_BYTES_MAX: number = 25 * 1024 * 1024;
 /** The end of the year 9999, as far as instants can be written. */
 const SECONDS_MAX = 253_402_300_799;
-/** Of one `get`. */
+/** The most keys in one `get`. */
 const KEYS_MAX = 100;
-/** Of one `list`, where it says nothing. */
+/** The default page size of `list`. */
 const LIMIT_DEFAULT = 1000;
-/** Metadata is JSON there and texts here: it is one text with this name, also after `hutch import`. */
+/**
+ * Metadata is JSON in Workers KV and strings here, so it is stored as one string under this name,
+ * also by `hutch import`.
+ */
 const METADATA = "kv";
-/** What a Worker is told of a store that nobody can reach. */
+/** The status that a Worker gets if the store is unreachable. */
 const UNAVAILABLE = 503;
 
 /** How a value is given back, by the name of its type. */
@@ -78,7 +81,7 @@ export class KvNamespace {
     this.#bucket = plainBucket(client, bucket);
   }
 
-  /** The value, or `null`; of a list of keys a `Map` of these. */
+  /** Returns the value, or `null`. For a list of keys it returns a `Map` of these. */
   get(key: string, wanted?: Wanted<"text">): Promise<string | null>;
   get<Json = unknown>(key: string, wanted?: Wanted<"json">): Promise<Json | null>;
   get(key: string, wanted?: Wanted<"arrayBuffer">): Promise<ArrayBuffer | null>;
@@ -148,7 +151,10 @@ export class KvNamespace {
     await asKv("DELETE", () => this.#bucket.delete(key, { context: "" }));
   }
 
-  /** Reads the values too, for metadata come with them. A page goes on at the key that its cursor is. */
+  /**
+   * Reads the values too, because metadata comes with them. The cursor is the key at which the next
+   * page continues.
+   */
   async list<Meta = unknown>(options: ListOptions = {}): Promise<ListedKeys<Meta>> {
     const limit = options.limit ?? LIMIT_DEFAULT;
     if (!(limit >= 1))
@@ -161,7 +167,7 @@ export class KvNamespace {
     const keys: ListedKey[] = [];
     const range = { prefix: prefix ?? "", start: cursor ?? "", limit: limit + 1 };
     for await (const { key: name, entry } of this.#bucket.entries(range)) {
-      // What comes without its value, for that is large, has its metadata all the same.
+      // An entry whose value is omitted for its size still has its metadata.
       const shown = entry.kind === "siblings" ? newest(entry.siblings) : entry;
       if ("isDeleted" in shown) {
         if (shown.isDeleted) continue;
@@ -255,7 +261,7 @@ function instantOf(seconds: number): string {
   throw refusal("PUT", "bad-ttl", 400, `Invalid expiration of ${seconds}: want seconds since 1970`);
 }
 
-/** What was written by other means is an object of texts, or a text that is no JSON. */
+/** Metadata that was written by other means is an object of strings, or a string that is not JSON. */
 function metadataOf({ metadata }: { readonly metadata: Metadata }): unknown {
   const text = metadata[METADATA];
   if (text === undefined) return Object.keys(metadata).length === 0 ? null : { ...metadata };
@@ -268,7 +274,7 @@ function metadataOf({ metadata }: { readonly metadata: Metadata }): unknown {
 
 async function bytesOf(value: PutValue): Promise<Uint8Array> {
   const isStream = value instanceof ReadableStream;
-  // A response would make a text of anything.
+  // `Response` would convert any other value to a string.
   if (
     !isStream &&
     typeof value !== "string" &&

@@ -1,6 +1,6 @@
 /**
- * What `workerd` asks of the service that a KV binding names, answered from a bucket: so `env.KV` of an unchanged
- * Worker is hutch.
+ * Implements the protocol of a KV binding of `workerd` on a bucket, so that `env.KV` of an
+ * unchanged Worker is hutch.
  *
  *   GET    /{key}                                the value, with its metadata as a header; 404
  *   PUT    /{key}?expiration=&expiration_ttl=    the same header
@@ -8,7 +8,7 @@
  *   GET    /?prefix=&cursor=&key_count_limit=    {"keys":[{"name":"a"}],"list_complete":true}
  *   POST   /bulk/get                             {"keys":["a","b"],"type":"json","withMetadata":true}
  *
- * The Worker is told status and reason phrase of what fails, so the phrase is the reason.
+ * The Worker gets the status and reason phrase of a failure, so the phrase is the reason.
  */
 
 import { HutchClient, RequestError } from "../../client/index.ts";
@@ -16,7 +16,7 @@ import { KvNamespace, type ValueType } from "./kv-namespace.ts";
 
 const METADATA = "CF-KV-Metadata";
 const BAD_REQUEST = 400;
-/** No node has said anything: the environment is wrong. */
+/** The status for a wrong environment, in which no node was contacted. */
 const MISCONFIGURED = 500;
 
 /** A variable that is not set is `null` there. */
@@ -36,7 +36,7 @@ interface ManyKeys {
   readonly withMetadata?: boolean;
 }
 
-/** An isolate has one environment for all its requests, and its client learns which nodes answer. */
+/** An isolate has one environment for all its requests, and its client learns which nodes respond. */
 const namespaces = new WeakMap<KvServiceEnvironment, KvNamespace>();
 
 export const kvService = {
@@ -105,7 +105,7 @@ async function listed(kv: KvNamespace, query: URLSearchParams): Promise<Response
     cursor: query.get("cursor"),
     limit: numberIn(query, "key_count_limit"),
   });
-  // The runtime wants metadata as a text here. `JSON.stringify` leaves out what is undefined.
+  // The runtime wants metadata as a string here. `JSON.stringify` leaves out what is undefined.
   const keys = page.keys.map((key) => ({ ...key, metadata: JSON.stringify(key.metadata) }));
   return Response.json({ ...page, keys });
 }
@@ -114,7 +114,7 @@ async function valuesOf(
   kv: KvNamespace,
   { keys, type, withMetadata }: ManyKeys,
 ): Promise<Response> {
-  // Of several keys there are texts and JSON, and the node's answer is one or the other.
+  // A bulk read supports text and JSON, and the node's response is one or the other.
   const wanted = { type: type as "text" };
   const found = withMetadata ? await kv.getWithMetadata(keys, wanted) : await kv.get(keys, wanted);
   return Response.json(Object.fromEntries<unknown>(found));
@@ -125,7 +125,7 @@ function numberIn(query: URLSearchParams, name: string): number | undefined {
   return text === null ? undefined : Number(text);
 }
 
-/** A header has no place for other characters. */
+/** A header can hold only ASCII. */
 function asciiJson(value: unknown): string {
   return JSON.stringify(value).replaceAll(
     /[^ -~]/g,
@@ -133,7 +133,7 @@ function asciiJson(value: unknown): string {
   );
 }
 
-/** What is no answer of a node was wrong with the request. */
+/** An error that does not come from a node is the request's fault. */
 function refusal(thrown: unknown): Response {
   const status = thrown instanceof RequestError ? thrown.status || MISCONFIGURED : BAD_REQUEST;
   // The runtime itself puts method and status before it.

@@ -29,7 +29,7 @@ const SUSPECTS = "/v1/admin/suspects/";
 const SNAPSHOTS = "/v1/admin/snapshots/";
 const BACKUPS = "/v1/admin/backups/";
 const OPENMETRICS = "application/openmetrics-text";
-/** Not every collector reads OpenMetrics: only those that ask for it get it. */
+/** Not every collector reads OpenMetrics, so only those that request it get it. */
 const METRICS_FORMS = {
   openmetrics: `${OPENMETRICS}; version=1.0.0; charset=utf-8`,
   plain: "text/plain; version=0.0.4; charset=utf-8",
@@ -128,7 +128,7 @@ const OF_A_NODE: readonly Route[] = [
     method: "GET",
     path: "/v1/admin/live",
     role: "read",
-    // Hot keys are of all buckets, so nobody listens whose token is good for some only.
+    // Hot keys come from all buckets, so a token with scopes may not listen.
     checksScopes: false,
     summary: "Stream rates, latencies, repair and hot keys once a second, as server-sent events",
     answers: { 200: "events of the kind `sample`" },
@@ -171,7 +171,7 @@ function adminView(...row: Parameters<typeof view>): Route {
   return { ...view(...row), role: "admin" };
 }
 
-/** What one kind of upkeep says of itself, and its jobs. */
+/** The status of one kind of maintenance, and its jobs. */
 function upkeepView(kind: "repair" | "scrub", summary: string): Route {
   return adminView(`/v1/admin/${kind}`, summary, ({ services: { admin } }) => {
     const jobs = admin.jobs.list().filter((job) => job.kind === kind);
@@ -179,7 +179,7 @@ function upkeepView(kind: "repair" | "scrub", summary: string): Route {
   });
 }
 
-/** Of the node that the id names, unless it is here. */
+/** Fetches the job from the node that its id names, unless it is local. */
 async function getJob(exchange: Exchange): Promise<Response> {
   requireType(exchange.header("accept"), ["application/json"]);
   const { path, services } = exchange;
@@ -192,7 +192,7 @@ async function getJob(exchange: Exchange): Promise<Response> {
   throw new HutchError("no-such-job", `Cannot find job "${id.slice(0, 64)}": none has that id`);
 }
 
-/** Long work; a body is not read and not wanted. */
+/** Starts a long job. The route takes no body. */
 function work(kind: UpkeepKind, summary: string): Route {
   return {
     method: "POST",
@@ -205,7 +205,7 @@ function work(kind: UpkeepKind, summary: string): Route {
   };
 }
 
-/** Where a job can be followed. */
+/** Responds with the location at which a job can be followed. */
 export function jobAnswer(exchange: Exchange, { id, kind }: Job): Response {
   exchange.services.logger.info("admin_action", { kind, job: id, requestId: exchange.id });
   return jsonAnswer(exchange, { id }, 202, { Location: JOBS + id });
@@ -258,7 +258,7 @@ async function recordBackup(exchange: Exchange): Promise<Response> {
   return emptyAnswer(exchange, 204);
 }
 
-/** What the node tells once a second, for as long as somebody listens. */
+/** Streams the node's live samples once a second, while the client listens. */
 function getLive(exchange: Exchange): Response | Promise<Response> {
   const type = requireType(exchange.header("accept"), ["text/event-stream"]);
   const headers = eventHeaders(exchange, type);
@@ -270,7 +270,7 @@ function getLive(exchange: Exchange): Response | Promise<Response> {
 
 function getReadiness(exchange: Exchange): Response {
   const { isReady, checks } = exchange.services.admin.readiness();
-  // Here a name alone is a yes: `/readyz?verbose`, as in Kubernetes.
+  // Here a parameter without a value means true: `/readyz?verbose`, as in Kubernetes.
   const isVerbose = exchange.query.text("verbose") === "" || exchange.query.flag("verbose");
   const shown = isVerbose ? { checks } : {};
   if (!isReady) {

@@ -33,10 +33,13 @@ const RESTORE_PREFIX = "/v1/restore/";
 /** Replicas beyond this cost more than they protect. */
 export const N_MAX = 15;
 const SIBLINGS_MAX = 1000;
-/** Of a cache that does not say. */
+/** The default size of a cache. */
 export const CACHE_BYTES = 64 * 1024 * 1024;
 
-/** What a client may set; what it leaves out is the default (`PUT`) or stays (`PATCH`). */
+/**
+ * The properties that a client may set. An omitted one gets its default (`PUT`) or is unchanged
+ * (`PATCH`).
+ */
 export const BUCKET_BODY = z.strictObject({
   n: spelledNumber(z.number().int().min(1).max(N_MAX)).optional(),
   conflicts: z.string().optional().describe("siblings or lww"),
@@ -201,7 +204,7 @@ async function setBucket(exchange: Exchange, mode: "put" | "patch"): Promise<Res
   const { kv, limits } = exchange.services;
   const body = await readJson(exchange, BUCKET_BODY, "bad-property");
   const before = kv.bucket(bucket);
-  // What the bucket has already may stay where the node's setting was lowered since.
+  // The bucket may keep its current limit even if the node's setting has been lowered since.
   const valueBytesMax = Math.max(limits.valueBytesMax, before.valueBytesMax);
   const properties = propertiesOf(body, valueBytesMax, mode === "put" ? null : before.cache);
   checkRelations(before, properties, mode);
@@ -249,7 +252,7 @@ function propertiesOf(
   return properties;
 }
 
-/** What is left out stays, or is as in most caches. */
+/** An omitted member keeps its value, or gets the default for caches. */
 function cacheOf(
   { bytesMax, policy }: NonNullable<z.output<typeof BUCKET_BODY>["cache"]>,
   before: BucketProperties["cache"],
@@ -260,7 +263,7 @@ function cacheOf(
   };
 }
 
-/** Addresses of one cluster, as they are written down. */
+/** Normalises the addresses of one cluster to their stored form. */
 function linkOf(text: string): string {
   return text.split(",").map(originOf).join(",");
 }
@@ -284,7 +287,7 @@ function conflictModeOf(text: string): "siblings" | "lww" {
   throw badProperty(`"conflicts" is "${text.slice(0, 32)}", want siblings or lww`);
 }
 
-/** The default level must fit the `n` that will stand beside it. */
+/** The default consistency level must fit the resulting `n`. */
 function checkRelations(
   current: BucketProperties,
   properties: Partial<BucketProperties>,

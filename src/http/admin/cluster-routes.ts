@@ -1,6 +1,6 @@
 /**
- * `/v1/cluster`: the node's view of the cluster, and changes of the ring (`layout`, `nodes/{id}/...`), each staged,
- * shown, applied.
+ * `/v1/cluster`: the node's view of the cluster, and layout changes (`layout`, `nodes/{id}/...`),
+ * each staged, shown, applied.
  */
 import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
@@ -22,7 +22,7 @@ import { jobAnswer } from "./admin-routes.ts";
 const LAYOUT = "/v1/cluster/layout";
 const NODES = "/v1/cluster/nodes/";
 
-/** Of one layout. */
+/** The most nodes in one layout. */
 const NODES_MAX = 1024;
 const NAME_LENGTH_MAX = 255;
 const WEIGHT_MAX = 1000;
@@ -32,7 +32,7 @@ const WINDOW_SECONDS_MAX = 3600;
 const WINDOW_SECONDS = 1800;
 
 const name = z.string().min(1).max(NAME_LENGTH_MAX);
-/** The texts that `--dc`, `--rack` and `--host` take. */
+/** The strings that `--dc`, `--rack` and `--host` take. */
 const label = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/);
 
 const CHANGE = z
@@ -84,7 +84,7 @@ const SCALE_QUERY = z.object({
 const RING_QUERY = z.object({ key: z.string().optional().describe("bucket/key") });
 
 const CHANGE_PROBLEMS = [...JSON_PROBLEMS, "layout-conflict", "unavailable"] as const;
-/** Of what makes a new version of the layout. */
+/** The problems of the routes that create a layout version. */
 const VERSION_PROBLEMS = [...CHANGE_PROBLEMS, "would-underreplicate", "node-alive"] as const;
 const LAYOUT_CHANGE = {
   method: "POST",
@@ -157,7 +157,7 @@ export const clusterRoutes: readonly Route[] = [
     summary: "Discard the staged changes; if there are none, revert the change in progress",
     answers: LAYOUT_CHANGE.answers,
     problems: ["layout-conflict", "unavailable"],
-    // A body is not read and not wanted.
+    // The route takes no body.
     handle: async (exchange) =>
       told(exchange, "layout_revert", await exchange.services.admin.layout.revert()),
   },
@@ -172,7 +172,7 @@ export const clusterRoutes: readonly Route[] = [
   },
 ];
 
-/** For every token: it shows nothing of anybody's data, or looks at what the token may touch. */
+/** A view for every token: it either shows no user data, or checks the token's scopes itself. */
 function openView(...row: Parameters<typeof view>): Route {
   return { ...view(...row), checksScopes: true };
 }
@@ -200,14 +200,14 @@ function nodeChange(
   };
 }
 
-/** All of it, or the place of one key. */
+/** The whole ring, or the position of one key. */
 function ringOf(exchange: Exchange): object {
   const { admin } = exchange.services;
   const named = exchange.query.bytes("key", "bad-key");
   if (named === undefined) return admin.report.ring();
   const slash = named.indexOf(0x2f);
   if (slash < 0) throw new HutchError("bad-key", "Cannot find the key's place: want bucket/key");
-  // A byte that no bucket may have stays one that no bucket may have.
+  // A byte that is invalid in a bucket name stays invalid after this conversion.
   const bucket = checkBucket(String.fromCharCode(...named.subarray(0, Math.min(slash, 64))));
   const key = checkKey(named.slice(slash + 1));
   exchange.grant?.requirePrefix(bucket, key);

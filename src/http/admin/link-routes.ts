@@ -1,4 +1,4 @@
-/** `/v1/links`: which clusters share which buckets, and the door for those clusters. */
+/** `/v1/links`: which clusters share which buckets, and the entry point for those clusters. */
 import { HutchError } from "../../base/errors.ts";
 import { baseHeaders, bytesAnswer } from "../exchange/answers.ts";
 import { bucketOf } from "../exchange/key-path.ts";

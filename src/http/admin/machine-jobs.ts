@@ -24,7 +24,7 @@ export async function machineJobs(exchange: Exchange): Promise<JobList> {
   return unanswered.length === 0 ? { jobs } : { jobs, unanswered };
 }
 
-/** `undefined` where the node does not answer, or may not be asked with this token. */
+/** `undefined` where the node does not respond, or may not be asked with this token. */
 async function jobsOf(exchange: Exchange, name: string): Promise<readonly Job[] | undefined> {
   if (exchange.grant?.isScoped === true) return undefined;
   const target = `/v1/admin/jobs?node=${encodeURIComponent(name)}`;

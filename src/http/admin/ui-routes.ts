@@ -1,11 +1,11 @@
 /**
- * `/`: what somebody meets who has only the address. `/ui`: the dashboard (`src/ui`), one page with one script and one
- * style sheet, from bytes that the build made and compressed.
+ * `/`: the landing page. `/ui`: the dashboard (`src/ui`), one page with one script and one style
+ * sheet, from bytes that the build made and compressed.
  *
- * The page asks again each time and is told 304 by its ETag; script and style sheet have the hash of their content in
- * their names and are kept for ever. Nothing may be loaded from, sent to, or framed by any other site, and no script or
- * style may stand in the page itself, so a value or key that looks like markup stays text. The bytes are decoded when
- * somebody asks for them first.
+ * The page is revalidated each time by its ETag (HTTP 304); script and style sheet have the hash of
+ * their content in their names and are cached for ever. Nothing may be loaded from, sent to, or
+ * framed by any other site, and no script or style may be inline, so a value or key that looks like
+ * markup stays text. The bytes are decoded on the first request.
  */
 import { utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -23,7 +23,10 @@ interface UiAsset {
   readonly etag: string;
   readonly br: Bytes;
   readonly gzip: Bytes;
-  /** Made once somebody takes no compression: everybody may ask, and unpacking takes longer than all else here. */
+  /**
+   * Cached at the first request without compression, because the route is public and decompression
+   * is its main cost.
+   */
   plain?: Promise<Uint8Array>;
 }
 
@@ -122,7 +125,7 @@ async function piped(
 function getRoot(exchange: Exchange): Response {
   const vary = { Vary: "Accept" };
   const accept = exchange.request.headers.get("accept") ?? "";
-  // curl takes everything and names nothing.
+  // curl accepts everything and names no type.
   if (accept.includes("text/html")) return emptyAnswer(exchange, 302, { Location: "/ui", ...vary });
   const { origin } = new URL(exchange.url);
   const lines = [

@@ -1,4 +1,7 @@
-/** What the REST face needs of a node besides keys: its views of the cluster, its storage, its long work. */
+/**
+ * The interface that the REST API needs from a node apart from keys: its views of the cluster, its
+ * storage, its jobs.
+ */
 import type { MetricsForm } from "../../base/exposition.ts";
 import type {
   BackupKind,
@@ -23,54 +26,57 @@ import type {
 import type { ScaleQuestion, ScaleSummary } from "../../quorum/scaling.ts";
 
 export interface AdminApi {
-  /** Clients should go elsewhere: each answer is the last one on its connection. */
+  /** Clients should go elsewhere: each response is the last one on its connection. */
   readonly isEnding: boolean;
-  /** What was checked is `ok`, or says why not. */
+  /** Each check is `ok`, or gives the reason why not. */
   readiness(): { readonly isReady: boolean; readonly checks: Readonly<Record<string, string>> };
   readonly report: ReportApi;
   readonly layout: LayoutApi;
   readonly snapshots: SnapshotApi;
   /** Records durably that a backup has just succeeded. Rejects with `disk-full`. */
   readonly backups: { recordSuccess(kind: BackupKind): Promise<void> };
-  /** Asks all nodes how busy they are, and says how many there should be. */
+  /** Collects the load of all nodes, and returns the recommended node count. */
   readonly scale: { summary(question: ScaleQuestion): Promise<ScaleSummary> };
-  /** What the storage engine counts, and these in any case. */
+  /** The storage engine's counters, which always include these. */
   storage(): Readonly<Record<"tableBytes" | "walBytes" | "freeBytes", number>>;
-  /** How this node compares and repairs its copies, and how far it is. */
+  /** The state and progress of this node's anti-entropy. */
   repair(): Omit<RepairSummary, "jobs">;
-  /** What was verified of the bytes on disk, and what was found. */
+  /** The progress and the findings of the scrub. */
   scrub(): Readonly<Record<string, unknown>>;
-  /** Records held back because they may be what was deleted and collected. */
+  /** Records that are held back because they could resurrect a key whose tombstone was garbage-collected. */
   suspects(): readonly object[];
-  /** Lets one of them in. Rejects with `key-not-found` where none has that id. */
+  /** Accepts a suspect record. Rejects with `key-not-found` where none has that id. */
   acceptSuspect(id: string): Promise<void>;
   readonly jobs: { list(): readonly Job[]; get(id: string): Job | undefined };
-  /** Starts long work and returns its job at once. */
+  /** Starts a maintenance job and returns it at once. */
   start(kind: UpkeepKind): Job;
   /** For collectors. */
   metrics(form: MetricsForm): string;
 }
 
-/** The other nodes of the cluster, for what is about one of them. */
+/** Forwards requests that concern another node of the cluster. */
 export interface OtherNodesApi {
-  /** `undefined` where no node has that name. Rejects with `unavailable` where it does not answer. */
+  /** `undefined` where no node has that name. Rejects with `unavailable` where it does not respond. */
   pass(name: string, request: PassedRequest): Promise<PassedAnswer | undefined>;
-  /** Says what this node answers to them. */
+  /** Registers the handler for requests that other nodes forward to this one. */
   onPassed(answer: (request: PassedRequest) => Promise<PassedAnswer>): void;
 }
 
 /** The cluster, as this node sees it. */
 export interface ReportApi {
   cluster(): ClusterSummary;
-  /** Asks the other nodes for what only they know; answers without those that do not answer in time. */
+  /**
+   * Queries the other nodes for their local state, and omits the data of those that do not respond
+   * in time.
+   */
   nodes(): Promise<readonly NodeSummary[]>;
   ring(): RingSummary;
   route(bucket: string, key: Uint8Array): KeyRoute;
-  /** What all nodes that answer hold for others. */
+  /** The hints held by all responding nodes. */
   hints(): Promise<readonly HeldForNode[]>;
 }
 
-/** Copies of all that this node has, in its data directory. */
+/** Snapshots of all of this node's data, in its data directory. */
 export interface SnapshotApi {
   readonly source: SnapshotFiles;
   list(): readonly SnapshotSummary[];
@@ -81,8 +87,8 @@ export interface SnapshotApi {
 }
 
 /**
- * Changes of the ring: the layout with what is staged and what it would move, and the changes themselves. Nodes go by
- * the names that people gave them.
+ * Layout changes: the layout with its staged changes and their data movement, and the operations
+ * that change it. Nodes are identified by their configured names.
  */
 export interface LayoutApi {
   show(): Promise<LayoutSummary>;
@@ -96,15 +102,16 @@ export interface LayoutApi {
   changeNode(change: NodeChange, options: ChangeOptions): Promise<Job>;
 }
 
-/** Buckets that other clusters have too. */
+/** Buckets that are replicated with other clusters. */
 export interface LinkApi {
   /** As this node sees them. */
   summaries(): readonly LinkSummary[];
-  /** Another cluster asks. Throws `bad-request` and `link-conflict`. */
+  /** Handles a request from a linked cluster. Throws `bad-request` and `link-conflict`. */
   answer(bucket: string, question: Uint8Array): Promise<Uint8Array>;
   /**
-   * Throws `link-conflict` where the bucket holds something here and at one that it is not linked to yet, unless the
-   * two are to be merged, and `not-implemented` where this node has no way to others.
+   * Throws `link-conflict` where the bucket holds data both here and in a cluster that is not
+   * linked yet, unless the two are to be merged, and `not-implemented` where this node cannot
+   * connect to other clusters.
    */
   expectFree(bucket: string, links: readonly string[], isMerging: boolean): Promise<void>;
 }

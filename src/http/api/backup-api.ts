@@ -1,4 +1,4 @@
-/** What the routes of backups need of a node (`cluster/coordinator/key-restore.ts`). */
+/** The interface that the backup routes need from a node (`cluster/coordinator/key-restore.ts`). */
 import type { LargeValue } from "../../causality/large-value.ts";
 import type { BucketProperties, ExportedKey } from "../../quorum/operation.ts";
 import type {

@@ -1,8 +1,9 @@
 /**
- * What the REST face needs of a node. `node.ts` hands it a coordinator; tests hand it a map.
+ * The interface that the REST API needs from a node. `node.ts` hands it a coordinator; tests hand
+ * it a map.
  *
- * All methods throw `HutchError` with the codes of docs/rest.md. `read` answers synchronously when the data is at hand
- * (no promise on the hot path).
+ * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
+ * the data is at hand (no promise on the hot path).
  */
 import type { CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
@@ -23,10 +24,13 @@ export interface KvApi extends CommandStore {
   readonly nodeId: string;
   /** Since its start. */
   readonly counters: {
-    /** PUTs that took the place of a value here, and whose writers did not say to have read it. */
+    /** PUTs that replaced a value here without a causal context to show that the client had read it. */
     readonly replacedUnread: number;
   };
-  /** May the answer of an earlier read with that `freshness` be given again? Never for -1, nor once the node stops. */
+  /**
+   * Whether the response to an earlier read with that `freshness` may be reused. Never for -1, nor
+   * once the node stops.
+   */
   isFresh(freshness: number): boolean;
   /** A streamed PUT, visible when all of it is stored. A piece is valid only until the next one is requested. */
   writeLarge(
@@ -47,20 +51,26 @@ export interface KvApi extends CommandStore {
    * Throws at the end where some cannot be read; with `isWhole` before the first key that may follow a missing one.
    */
   export(bucket: string, after: Uint8Array, isWhole?: boolean): AsyncIterable<ExportedKey>;
-  /** Throws `too-old`, and `not-implemented` while a node runs an older program. Ends with the node. */
+  /** Throws `too-old`, and `not-implemented` while a node runs an older version. Ends with the node. */
   watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;
   /** Throws `bad-context` or `context-mismatch` unless `context` is a token of this key. */
   checkContext(bucket: string, key: Uint8Array, context: string): void;
   /** Throws `bad-session` unless `session` is `new` or a token. */
   checkSession(session: string): void;
-  /** Merges an exported state (mints nothing); twice is once. Answers how many values a lww bucket gave up. */
+  /**
+   * Merges an exported state idempotently, and assigns no version. Returns how many values an lww
+   * bucket dropped.
+   */
   importMerge(bucket: string, exported: ExportedKey): Promise<number>;
-  /** Writes the live values of an exported state over what is there. Answers as `importMerge`. */
+  /**
+   * Writes the live values of an exported state over the existing ones. Returns the same as
+   * `importMerge`.
+   */
   importWrite?(bucket: string, exported: ExportedKey): Promise<number>;
   readonly backups?: BackupApi;
   explain(bucket: string, key: Uint8Array): Promise<ExplainAnswer>;
 
-  /** What the caches of all nodes hold, and how well they do. */
+  /** The usage and hit rates of the caches of all nodes. */
   cacheReport(): Promise<CacheReport>;
 
   bucketNames(): readonly string[];

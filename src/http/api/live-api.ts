@@ -1,4 +1,4 @@
-/** What `GET /v1/admin/live` tells once a second, as the dashboard reads it. */
+/** The sample that `GET /v1/admin/live` sends once a second, as the dashboard reads it. */
 import type {
   ClusterSummary,
   HeldForNode,
@@ -7,30 +7,30 @@ import type {
 } from "../../quorum/administration.ts";
 
 export interface LiveSample {
-  /** Name of the node that tells it. */
+  /** The name of the reporting node. */
   readonly node: string;
   /** Unix ms. */
   readonly atMs: number;
   readonly cluster: ClusterSummary;
   readonly nodes: readonly NodeSummary[];
-  /** Of the node that tells it: single-key operations that it answered, per second since the sample before. */
+  /** Single-key operations that the reporting node served, per second since the previous sample. */
   readonly rates: LiveRates;
-  /** Of the same operations and the same second. */
+  /** The latencies of the same operations in the same interval. */
   readonly latency: { readonly read: LiveLatency; readonly write: LiveLatency };
-  /** What all nodes hold for others. */
+  /** The hints held by all nodes. */
   readonly hints: readonly HeldForNode[];
-  /** Of the node that tells it. */
+  /** The disk of the reporting node. */
   readonly disk: { readonly usedBytes: number; readonly freeBytes: number };
   readonly repair: LiveRepair;
-  /** How far the nodes are on their way to a new layout. Like `repair` it is looked at every few seconds. */
+  /** The progress of a layout change. Like `repair`, it is refreshed every few seconds. */
   readonly change: ChangeSummary | null;
   readonly hotKeys: HotKeyReport;
-  /** Of the node that tells it, since its start: PUTs without a context that took the place of a value. */
+  /** PUTs without a context that replaced a value, on the reporting node since its start. */
   readonly replacedUnread: number;
 }
 
 export interface LiveRates {
-  /** Answered; an absence is an answer. */
+  /** Reads that were served, including those of absent keys. */
   readonly reads: number;
   readonly writes: number;
   readonly deletes: number;
@@ -40,7 +40,7 @@ export interface LiveRates {
   readonly failed: number;
 }
 
-/** Milliseconds; zeros where nothing was asked. */
+/** Milliseconds; zeros if there were no requests. */
 export interface LiveLatency {
   readonly count: number;
   readonly p50: number;
@@ -49,20 +49,20 @@ export interface LiveLatency {
 }
 
 export interface LiveRepair {
-  /** Partitions of this node that were compared with another owner. */
+  /** Partitions of this node that were compared with another replica. */
   readonly verified: number;
-  /** Unix ms of the one that waits longest; 0 where none was compared yet. */
+  /** The Unix time in ms of the least recently compared partition; 0 if none was compared yet. */
   readonly oldestMs: number;
   /** 0..1 of the round under way; `null` between rounds. */
   readonly progress: number | null;
   readonly keysMoved: number;
 }
 
-/** Keys that many requests ask for, most first, from a sample of them (`hot-keys.ts`). */
+/** The most requested keys, hottest first, from a sample of the requests (`hot-keys.ts`). */
 export interface HotKeyReport {
-  /** One in so many requests is looked at, on average. */
+  /** On average, one in this many requests is sampled. */
   readonly sampleEvery: number;
-  /** Requests looked at, older ones counted less. */
+  /** The number of sampled requests, with older ones weighted less. */
   readonly samples: number;
   readonly keys: readonly HotKey[];
 }
@@ -71,7 +71,7 @@ export interface HotKey {
   readonly bucket: string;
   /** As in the path: percent-encoded. */
   readonly path: string;
-  /** Of `samples`; at most `error` too many. */
+  /** The key's count among `samples`, overestimated by at most `error`. */
   readonly count: number;
   readonly error: number;
   readonly writes: number;

@@ -1,15 +1,16 @@
 /**
- * Which keys most requests ask for: SpaceSaving (Metwally, Agrawal, El Abbadi 2005, "Efficient Computation of Frequent
- * and Top-k Elements in Data Streams") over about one in thirty-two single-key requests.
+ * Finds the hot keys: SpaceSaving (Metwally, Agrawal, El Abbadi 2005, "Efficient Computation of
+ * Frequent and Top-k Elements in Data Streams") over about one in thirty-two single-key requests.
  *
- *   a key that has a place: its count goes up by one
- *   else, with a place free: count 1
- *   else: it takes the place of the key with the least count c, as count c + 1 of which c may be wrong
+ *   a key that has a slot: its count goes up by one
+ *   else, with a slot free: count 1
+ *   else: it takes the slot of the key with the least count c, as count c + 1 of which c may be wrong
  *
- * So a key with more than 1/PLACES of all samples is always among them, and no count is more than its `error` too high.
- * Every `SAMPLES_KEPT` samples all counts are halved, so what was hot an hour ago is not for ever. The gaps between
- * samples vary, or a client that asks for 32 keys in turn would show one. A request that is not looked at costs a
- * subtraction and a comparison; one that is, a look into a map of 64 and, for a key that is not there, over 64 numbers.
+ * So a key with more than 1/PLACES of all samples is always among them, and no count is more than
+ * its `error` too high. Every `SAMPLES_KEPT` samples all counts are halved, so a key that was hot
+ * an hour ago fades. The gaps between samples vary, or a client that asks for 32 keys in turn would
+ * show one. A request that is not sampled costs a subtraction and a comparison; one that is, a
+ * lookup in a map of 64 and, for a key that is not there, over 64 numbers.
  */
 import { pathEndOf, pathStartOf } from "../text/query.ts";
 import type { HotKey, HotKeyReport } from "../api/live-api.ts";
@@ -18,12 +19,12 @@ const PLACES = 64;
 const SAMPLE_EVERY = 32;
 const SAMPLES_KEPT = 8192;
 const SHOWN = 32;
-/** The path of a longer key is cut: it is kept for people. */
+/** A longer path is truncated, since it is kept only for display. */
 const PATH_LENGTH_MAX = 1024;
 const PREFIX = "/v1/kv/";
 
 export class HotKeys {
-  /** The place of each path. */
+  /** The slot of each path. */
   readonly #places = new Map<string, number>();
   readonly #paths: string[] = [];
   readonly #counts = new Int32Array(PLACES);
@@ -36,14 +37,14 @@ export class HotKeys {
   /** Called with every request for a single key, and with some that are not. */
   see(method: string, url: string): void {
     if (--this.#untilNext > 0) return;
-    // A Weyl sequence: gaps of 17 to 47, 32 on average, and no need of chance.
+    // A Weyl sequence: gaps of 17 to 47, 32 on average, and no randomness needed.
     this.#seed = (this.#seed + 0x61c88647) | 0;
     this.#untilNext = SAMPLE_EVERY - 15 + ((this.#seed >>> 16) % 31);
     const start = pathStartOf(url);
     if (start < 0 || !url.startsWith(PREFIX, start)) return;
     const end = Math.min(pathEndOf(url, start), start + PATH_LENGTH_MAX);
     const path = url.slice(start + PREFIX.length, end);
-    // A listing or a key of our own choice names a bucket only.
+    // A listing or a key chosen by the server names a bucket only.
     const slash = path.indexOf("/");
     if (slash < 0 || slash === path.length - 1) return;
     this.#count(path, method !== "GET");
@@ -75,7 +76,7 @@ export class HotKeys {
     if (++this.#samples >= SAMPLES_KEPT) this.#halve();
   }
 
-  /** A free place, or that of the least count, which stays as what may be wrong. */
+  /** Returns a free slot, or the one with the least count, which becomes the error bound. */
   #placeFor(path: string): number {
     let place = this.#paths.length;
     if (place === PLACES) {

@@ -1,10 +1,10 @@
 /**
- * What a node tells those who look at it, once a second (`live-api.ts`), as server-sent events.
+ * A node's live samples, sent once a second (`live-api.ts`), as server-sent events.
  *
  *   first listener -> sample, wait a second, sample, ...   -> last listener gone: nothing
  *
- * A sample is made when somebody waits for the next one, once for all who do. A listener that does not take what it is
- * told misses samples. A node that drains ends all streams: they would keep it from ending.
+ * A sample is made only while a listener waits for it, and is shared by all listeners. A slow
+ * listener misses samples. A node that drains ends all streams: they would keep it from ending.
  */
 import { Histogram } from "../../base/metrics.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
@@ -25,11 +25,14 @@ import type { LiveLatency, LiveRepair, LiveSample } from "../api/live-api.ts";
 /** Each costs a frame a second; people with a page open are few. */
 export const LISTENERS_MAX = 32;
 const SAMPLE_MS = 1000;
-/** A listener that takes nothing for so long is let go. */
+/** A listener that reads nothing for this long is disconnected. */
 const IDLE_MS_MAX = 30_000;
-/** Repair and layout are looked at in every so many samples: their reports walk all partitions. */
+/** Repair and layout are refreshed only every so many samples, because their reports walk all partitions. */
 const PARTITIONS_EVERY = 5;
-/** Of a ring with more than `LARGE_Q` partitions, where such a walk takes tens of milliseconds. */
+/**
+ * The interval for a ring with more than `LARGE_Q` partitions, where such a walk takes tens of
+ * milliseconds.
+ */
 const MANY_PARTITIONS_EVERY = 60;
 const LARGE_Q = 4096;
 const CHANGE_EVERY = 30;
@@ -46,10 +49,10 @@ export class LiveFeed {
   #change: LiveSample["change"] = null;
   #repair: LiveRepair = repairOf({});
   #layoutVersion = -1;
-  /** What was told last, and when; empty where that failed. */
+  /** The last sample, and its time; empty if it failed. */
   #last: Uint8Array = EMPTY_BYTES;
   #lastMs = -Infinity;
-  /** The next one, while somebody waits for it. */
+  /** The next sample, while a listener waits for it. */
   #next: Promise<void> | undefined;
 
   constructor(
@@ -72,7 +75,8 @@ export class LiveFeed {
   /**
    * For one listener.
    *
-   * @param mayListen asked before each sample: a token may be withdrawn, or be over, and the events end
+   * @param mayListen checked before each sample, so that the stream ends when a token is revoked or
+   * expires
    * @throws HutchError `shutting-down`
    */
   events(mayListen: () => boolean): AsyncGenerator<Uint8Array, void, undefined> {
@@ -97,7 +101,7 @@ export class LiveFeed {
     return this.#admin.readiness().checks["lifecycle"] === "draining";
   }
 
-  /** Somebody has listened a moment ago. */
+  /** Whether a client has listened recently. */
   get #isTelling(): boolean {
     return this.#clock.monoMs() < this.#lastMs + 2 * SAMPLE_MS;
   }
@@ -120,7 +124,10 @@ export class LiveFeed {
     this.#next = undefined;
   }
 
-  /** The layout is described only while it changes, or may have begun to: that takes a walk over all owners. */
+  /**
+   * The layout is described only while it changes, or may have begun to: that takes a walk over all
+   * replicas.
+   */
   async #lookAtPartitions(layoutVersion: number): Promise<void> {
     this.#repair = repairOf(this.#admin.repair());
     const isSettled = this.#change === null && layoutVersion === this.#layoutVersion;
@@ -131,7 +138,7 @@ export class LiveFeed {
 
   async #sample(): Promise<LiveSample> {
     const admin = this.#admin;
-    // Asked for together they share one survey of the other nodes.
+    // When requested together, they share one survey of the other nodes.
     const [nodes, hints] = await Promise.all([admin.report.nodes(), admin.report.hints()]);
     const cluster = admin.report.cluster();
     const every = cluster.q > LARGE_Q ? MANY_PARTITIONS_EVERY : PARTITIONS_EVERY;
@@ -156,7 +163,7 @@ export class LiveFeed {
   }
 }
 
-/** Counts of operations made into rates: what came since it was asked last. */
+/** Converts operation counters into rates since the previous call. */
 class RateMeter {
   readonly #counters: HttpCounters;
   #before: HttpCounters["kv"];

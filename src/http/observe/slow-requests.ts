@@ -1,18 +1,19 @@
 /**
- * One log line for each single-key operation that took longer than it should, with the reason: which of its waits was
- * how long, and for whom.
+ * One log line for each single-key operation that took longer than it should, with the reason: the
+ * duration of each wait, and the node waited for.
  *
  *   slow_request operation=write ms=1240 reason=replicas node=n3 replicasMs=1180 syncMs=30 key=5f1c... requestId=...
  *
- *   admission   back-pressure of the own storage
+ *   admission   back-pressure of the local storage
  *   forward     another node coordinates
- *   repair      lagging copies are mended before a read
- *   replicas    answers of other nodes; `node` is whose was waited for
- *   sync        the own disk
+ *   repair      lagging replicas are repaired before a read
+ *   replicas    responses of other nodes; `node` is the one waited for
+ *   sync        the local disk
  *   local       nothing of these: this node was busy, or reading its disk
  *
- * Keys are hashed. At most `LINES_PER_SECOND` lines; the next one says how many there were besides. Waits shorter than
- * an eighth of the threshold are not kept, so that a request which is quick costs nothing here.
+ * Keys are hashed. At most `LINES_PER_SECOND` lines; the next one says how many there were besides.
+ * Waits shorter than an eighth of the threshold are not kept, so that a request which is quick
+ * costs nothing here.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
@@ -22,11 +23,11 @@ import { Meter } from "../tokens/grant.ts";
 const LINES_PER_SECOND = 5;
 const TELLING_SHARE = 1 / 8;
 
-/** What stands for a key where keys must not be told. */
+/** Replaces a key where keys must not be disclosed. */
 type KeyHash = (bucket: string, key: Uint8Array) => string;
 
 export class SlowRequests {
-  /** `Infinity` where nobody wants to know. */
+  /** `Infinity` disables the log. */
   readonly thresholdMs: number;
   readonly hashOf: KeyHash;
   /** Shorter waits are not kept. */
@@ -35,7 +36,7 @@ export class SlowRequests {
   readonly #logger: Logger;
   readonly #lines = new Meter(LINES_PER_SECOND);
   #suppressed = 0;
-  /** Of requests, for the metrics. */
+  /** The number of slow requests, for the metrics. */
   count = 0;
 
   /** @param slowRequestMs 0 for none */

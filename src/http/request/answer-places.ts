@@ -1,31 +1,35 @@
-/** Places for long answers, of which there are only so many: what they hold has to fit into memory. */
+/** A limited number of slots for long responses, whose data has to fit into memory. */
 import { HutchError } from "../../base/errors.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
 
 export const STREAMS_MAX = 16;
-/** Of one token: a client that opens them and does not read must not keep all others out. */
+/**
+ * The limit per token, so that a client that opens streams without reading them cannot lock out all
+ * others.
+ */
 export const STREAMS_OF_TOKEN_MAX = STREAMS_MAX / 2;
-/** Smaller ones are answered when memory runs out, too. */
+/** Smaller values are served even under memory pressure. */
 const LARGE_VALUE_BYTES_MIN = 64 * 1024;
 
-/** Counts those that are taken, and how many each token holds. */
+/** Counts the slots in use, in total and per token. */
 export class AnswerPlaces {
   readonly #memory: MemoryPressure | undefined;
   readonly #count: number;
   #taken = 0;
-  /** By the id of the token; those who hold none are not in it. */
+  /** By token id. Tokens without slots have no entry. */
   readonly #held = new Map<string, number>();
 
-  /** @param count of them a token may have half */
+  /** @param count the number of slots, of which one token may hold half */
   constructor(memory?: MemoryPressure, count = STREAMS_MAX) {
     this.#memory = memory;
     this.#count = count;
   }
 
   /**
-   * Throws `overloaded` where too many are taken, or the token (its id, if there are any) holds its share.
+   * Throws `overloaded` where too many slots are taken, or the token (its id, if there are any)
+   * holds its share.
    *
-   * @returns what gives them back, to be called once
+   * @returns a function that releases them, to be called once
    */
   take(token: string | undefined, count = 1): () => void {
     this.requireMemory();
@@ -49,12 +53,12 @@ export class AnswerPlaces {
     else this.#held.set(token, held);
   }
 
-  /** Fewer are left than one token may have. */
+  /** Whether fewer slots are free than one token may hold. */
   get isCrowded(): boolean {
     return this.#taken + this.#count / 2 > this.#count;
   }
 
-  /** Throws `overloaded` where the node has no memory left for an answer with so many bytes of values. */
+  /** Throws `overloaded` where the node has no memory left for a response with so many bytes of values. */
   requireMemory(bytes = Infinity): void {
     if (bytes > LARGE_VALUE_BYTES_MIN && this.#memory?.isOver === true)
       throw overloaded("Cannot begin a long answer: the node is near the end of its memory");

@@ -1,14 +1,18 @@
 /**
  * Request bodies: bounded in size and in slowness.
  *
- * 1. A `Content-Length` above the limit is refused before a byte is read; a chunked body when it crosses.
- * 2. A small body of known length is read in one call. It has `bodyGraceMs`, or the time that the minimum rate gives it
+ * 1. A `Content-Length` above the limit is refused before a byte is read; a chunked body when it
+ *    crosses.
+ * 2. A small body of known length is read in one call. It has `bodyGraceMs`, or the time that the
+ *    minimum rate gives it
  *    where that is longer.
- * 3. Any other body is read chunk by chunk. Only time spent *waiting for the client* counts, so a server that is slow
+ * 3. Any other body is read chunk by chunk. Only time spent *waiting for the client* counts, so a
+ *    server that is slow
  *    to take the body never blames the client for it.
  *
- * 4. Each slow body holds a connection and memory, so there may be so many of one address and so many in all; the
- *    younger ones give way.
+ * 4. Each slow body holds a connection and memory, so their number is limited per address and in
+ *    total; the
+ *    younger ones are refused.
  *
  * One timer watches all waiting bodies once a second and is off while none waits.
  */
@@ -24,11 +28,11 @@ import type { HttpLimits } from "./limits.ts";
 /** Larger ones are read in chunks; at the minimum rate this much takes 8 s. */
 const WHOLE_BYTES_MAX = 32 * 1024;
 const SWEEP_MS = 1000;
-/** Of a body that is refused so much is taken and dropped, so that the client comes to read why. */
+/** This much of a refused body is read and discarded, so that the client gets to read the error. */
 const DROPPED_BYTES_MAX = 64 * 1024 * 1024;
 const DROPPING_MS_MAX = 5000;
 
-/** The client went away: there is nobody to answer. */
+/** The client has disconnected, so no response can be sent. */
 export class ClientAborted extends Error {
   override readonly name = "ClientAborted";
 }
@@ -58,7 +62,7 @@ export class BodyReader {
   /**
    * The whole body.
    *
-   * @param way to have a larger one, for the message; "" for none
+   * @param way advice on sending a larger body, for the message; "" for none
    * @throws HutchError `value-too-large` above `bytesMax`, `body-timeout`; ClientAborted
    */
   read(exchange: RequestContext, bytesMax: number, way = ""): Promise<Uint8Array> {
@@ -89,16 +93,16 @@ export class BodyReader {
     return chunks.length === 1 ? chunks[0]! : joinBytes(chunks);
   }
 
-  /** Takes what comes of a body that nobody wants, for a while. */
+  /** Reads and discards an unwanted body, for a limited time. */
   drop(exchange: RequestContext): Promise<void> {
     return this.dropRest(this.chunks(exchange));
   }
 
-  /** The same of one that was begun. */
+  /** Does the same for a body that was partly read. */
   dropRest(arriving: AsyncIterable<Uint8Array>): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#clock.after(DROPPING_MS_MAX, resolve);
-      // Whatever ends it, slowness or a client that is gone: the body was refused before that.
+      // A timeout or a disconnect is irrelevant here, because the body was already refused.
       void dropAll(arriving)
         .catch(() => undefined)
         .then(() => {
@@ -127,7 +131,7 @@ export class BodyReader {
         yield next.value;
       }
     } finally {
-      // Harmless at the end of the body; before it, it says that nobody wants the rest.
+      // Harmless at the end of the body. Before the end, it signals that the rest is not needed.
       reader.cancel().catch(() => undefined);
     }
   }
@@ -168,7 +172,7 @@ export class BodyReader {
     waiting.reject(error);
   }
 
-  /** Those that were waited for longest stay. */
+  /** The oldest bodies are kept. */
   #thinOut(nowMs: number): void {
     const { slowBodiesMax, slowBodiesPerAddressMax } = this.#limits;
     if (this.#waiting.size <= Math.min(slowBodiesMax, slowBodiesPerAddressMax)) return;
@@ -187,7 +191,10 @@ export class BodyReader {
     }
   }
 
-  /** A body may take hours: to the runtime its connection is silent, and its token may be withdrawn meanwhile. */
+  /**
+   * A body may take hours: the runtime sees its connection as idle, and its token may be revoked
+   * meanwhile.
+   */
   #goOn(waiting: WaitingBody): void {
     waiting.exchange.allowSilence(PATIENCE_SECONDS);
     try {

@@ -1,6 +1,7 @@
 /**
- * Room in memory for large bodies, from their first byte until their write has ended. What the process holds is looked
- * at once a second otherwise, and within a second some dozen writers of values near the limit can fill hundreds of MB.
+ * Reserves memory for large bodies, from their first byte until their write has ended. Otherwise
+ * the memory of the process is checked only once a second, and within a second some dozen writers
+ * of values near the limit can fill hundreds of MB.
  *
  * Small bodies pass: so many fit into the slack above the guard's limit.
  */
@@ -10,15 +11,18 @@ import type { MemoryPressure } from "../../ports/memory.ts";
 import type { RequestContext } from "./request-context.ts";
 
 export const SMALL_BYTES_MAX = 64 * 1024;
-/** The body in pieces and as a whole, the record with it, its entry in the log, and its place in the memtable. */
+/**
+ * The body in pieces and as a whole, the record with it, its entry in the write-ahead log, and its
+ * place in the memtable.
+ */
 const COPIES = 5;
-/** Of JSON: the same, and its text, whole and in members. */
+/** For JSON, its text is added, whole and in members. */
 export const JSON_COPIES = 8;
 /** As bytes, as text, and in the pieces of both. */
 const STREAM_COPIES = 4;
 const STREAM_BYTES_MAX = 4 * 1024 * 1024;
 const GARBAGE_BYTES_MAX = 4 * 1024 * 1024;
-/** A stream waits for room, looking so often, and no longer than this. */
+/** A stream polls for free memory at this interval, up to the time limit below. */
 const LOOK_MS = 50;
 const WAIT_MS_MAX = 10_000;
 
@@ -26,7 +30,10 @@ export class BodyRoom {
   readonly #memory: MemoryPressure | undefined;
   readonly #clock: Clock;
   #takenBytes = 0;
-  /** Counts against new streams only: their records wait for what they themselves hold. */
+  /**
+   * Counts only against new streams. Otherwise their records would wait for memory that they hold
+   * themselves.
+   */
   #streamBytes = 0;
   #garbageBytes = 0;
 
@@ -38,7 +45,7 @@ export class BodyRoom {
   /**
    * Runs `task`, which reads the body of the request and is done with it when it settles.
    *
-   * @param bytesMax of a body that does not say its length
+   * @param bytesMax the size assumed for a body of unknown length
    * @throws HutchError `overloaded` before anything is read
    */
   async within<Result>(
@@ -56,20 +63,20 @@ export class BodyRoom {
   }
 
   /**
-   * For the body of the request; what comes back goes to `release` when that is written.
+   * Reserves memory for the request's body. Pass the result to `release` once the body is written.
    *
-   * @param bytesMax of a body that does not say its length
+   * @param bytesMax the size assumed for a body of unknown length
    * @throws HutchError `overloaded`
    */
   takeFor({ head }: RequestContext, bytesMax: number, copies = COPIES): number {
     const { contentLength } = head;
-    // What is longer than allowed is refused before it is read.
+    // An oversized body is refused before it is read.
     const bytes = contentLength < 0 ? bytesMax : contentLength > bytesMax ? 0 : contentLength;
     return this.takeBytes(bytes, "the body", copies);
   }
 
   /**
-   * What comes back goes to `release`.
+   * Reserves memory. Pass the result to `release`.
    *
    * @param what for the message
    * @throws HutchError `overloaded`
@@ -87,7 +94,7 @@ export class BodyRoom {
   }
 
   /**
-   * Runs `task`, which takes the body record by record: what has arrived of it waits in memory.
+   * Runs `task`, which takes the body record by record: the part that has arrived waits in memory.
    * @throws HutchError `overloaded`
    */
   async withinStream<Result>(
@@ -115,14 +122,17 @@ export class BodyRoom {
     }
   }
 
-  /** Right behind `untilThereIs`; what comes back goes to `release` when the record is written. */
+  /** Call this right after `untilThereIs`, and pass the result to `release` once the record is written. */
   take(recordBytes: number): number {
     const bytes = recordBytes <= SMALL_BYTES_MAX ? 0 : recordBytes * JSON_COPIES;
     this.#takenBytes += bytes;
     return bytes;
   }
 
-  /** For bytes that passed through memory without asking. The guard collects garbage only when it is asked. */
+  /**
+   * For bytes that passed through memory without a reservation. The guard collects garbage only
+   * when it is consulted.
+   */
   noteGarbage(bytes: number): void {
     this.#garbageBytes += bytes;
     if (this.#garbageBytes < GARBAGE_BYTES_MAX) return;

@@ -1,6 +1,6 @@
 /**
- * The request headers as schemas, for OpenAPI. Nothing on the way of a request uses them; a property test holds them
- * equal to the parser of `headers.ts`.
+ * The request headers as schemas, for OpenAPI. The request path does not use them; a property test
+ * holds them equal to the parser of `headers.ts`.
  *
  * A schema sees one header block: names in lower case, each at most once.
  */
@@ -104,10 +104,10 @@ export const WRITE_HEADERS = z.object({
 /** The request headers of a PATCH. */
 export const PATCH_HEADERS = WRITE_HEADERS.omit({ "content-type": true, "content-encoding": true });
 
-/** Of an import, for all of its writes. */
+/** The headers of an import, which apply to all its writes. */
 export const IMPORT_HEADERS = WRITE_HEADERS.pick({ "x-consistency": true, "x-timeout": true });
 
-/** Of a batch, for all of its operations. */
+/** The headers of a batch, which apply to all its operations. */
 export const BATCH_HEADERS = WRITE_HEADERS.pick({
   "x-consistency": true,
   "x-session": true,
@@ -115,14 +115,14 @@ export const BATCH_HEADERS = WRITE_HEADERS.pick({
   "idempotency-key": true,
 });
 
-/** Of what is about one node. */
+/** The headers of requests that concern one node. */
 export const NODE_HEADERS = z.object({
   "x-node": optionalText(
     "On routes about one node, the node that should respond. Any other node forwards the request to it.",
   ),
 });
 
-/** These say nothing in a query. */
+/** These headers have no equivalent query parameter. */
 const WITHOUT_TWIN: ReadonlySet<string> = new Set([
   "prefer",
   "x-attempt",

@@ -12,7 +12,7 @@ export const TTL_MS_MIN = 1000;
 export const CONTENT_TYPE_LENGTH_MAX = 256;
 export const CONTENT_ENCODING_LENGTH_MAX = 64;
 export const IDEMPOTENCY_KEY_LENGTH_MAX = 200;
-/** What `curl -d` says without being asked; it counts as not given. */
+/** The type that `curl -d` sends by default. It counts as not given. */
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
 
 /** Seconds without a unit, or any other time as people write it, or `keep`. */
@@ -59,7 +59,7 @@ export type Etags = "*" | readonly string[];
 /** One tag and what follows it; a tag may hold commas. */
 const ETAG = /\s*(W\/)?"([\x21\x23-\x7e]*)"\s*(,|$)/y;
 export const ETAGS_MAX = 64;
-/** What a header block may have; a body could bring more. */
+/** The size limit of a header block. A body could hold more. */
 const ETAGS_CHARACTERS_MAX = 16 * 1024;
 
 /** A weak tag never matches strongly (RFC 9110), which is what `If-Match` wants. */
@@ -101,7 +101,7 @@ export function isMetadataName(name: string): boolean {
   return META_NAME.test(name);
 }
 
-/** A causal context that is longer is none of ours. */
+/** A longer causal context cannot come from hutch. */
 export function checkContextLength(context: string, lengthMax: number): string {
   if (context.length <= lengthMax) return context;
   throw new HutchError(

@@ -1,9 +1,10 @@
 /**
- * What the REST face counts. Series are asked for once and kept: recording is an addition.
+ * The metrics of the REST API. Each series is looked up once and kept, so recording is one
+ * addition.
  *
  * Single-key operations are in `hutch_http_kv_seconds` by operation and outcome, everything else in
- * `hutch_http_request_seconds` by method and outcome. `ok` is what was answered with what was asked for, an absence
- * included; `refused` is a 4xx, `failed` a 5xx.
+ * `hutch_http_request_seconds` by method and outcome. `ok` is a request that was served, including
+ * a read of an absent key; `refused` is a 4xx, `failed` a 5xx.
  */
 import { type Counter, type Distribution, type Histogram, Metrics } from "../../base/metrics.ts";
 import type { RestCode } from "../../base/errors.ts";
@@ -27,7 +28,7 @@ const LEVEL_OF = {
   "": "custom",
 } as const satisfies Record<Consistency["level"], string>;
 
-/** Operations of one level, and the nodes that answered them. */
+/** Operations of one level, and the nodes that responded to them. */
 export interface LevelCounters {
   readonly operations: Counter;
   readonly primary: Counter;
@@ -39,19 +40,20 @@ interface WriteLevelCounters extends LevelCounters {
 type Levels<Of> = Readonly<Record<Consistency["level"], Of>>;
 
 /**
- * Problems that alerts ask for (`ops/prometheus/rules.yml`): told as 0 until the first. Prometheus sees no increase in
- * a series that begins with it, so the alert would miss the first burst.
+ * Problems that alerts ask for (`ops/prometheus/rules.yml`): reported as 0 until the first.
+ * Prometheus sees no increase in a series that begins with it, so the alert would miss the first
+ * burst.
  */
 const ALERTED_PROBLEMS: readonly RestCode[] = ["disk-full", "overloaded", "clock-skew"];
 
 const SIBLING_EDGES = [0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 50];
 
 export class HttpCounters {
-  /** Of single-key operations. */
+  /** The durations of single-key operations. */
   readonly kv: Readonly<Record<Operation, OutcomeTimes>>;
   readonly clientAborted: Counter;
   readonly slowBodies: Counter;
-  /** Values and deletions that a read has found. */
+  /** Values and tombstones that a read has found. */
   readonly siblings: Distribution;
   readonly #requests: ReturnType<Metrics["histogram"]>;
   readonly #readLevels: Levels<LevelCounters>;
@@ -150,7 +152,7 @@ function counterOf(metrics: Metrics, name: string, help: string): Counter {
   return metrics.counter(name, help).of();
 }
 
-/** Of reads and of writes. */
+/** Defines the counters for reads and for writes. */
 function defineLevels(metrics: Metrics): [Levels<LevelCounters>, Levels<WriteLevelCounters>] {
   const operations = metrics.counter(
     "hutch_operations",

@@ -1,9 +1,9 @@
 /**
- * Answers that are taken slowly. To the runtime a connection is silent while the buffers beneath it are full, which for
- * a slow client is minutes; and what it has of an answer is in memory until then. So a large answer may be taken at the
- * rate that a body has to come with, and no slower.
+ * Responses that clients read slowly. The runtime sees a connection as idle while its buffers are
+ * full, which lasts minutes for a slow client, and holds the response in memory meanwhile. A large
+ * response must therefore be read at the minimum rate for request bodies, or faster.
  *
- * One timer looks after all of them once a second and is off while there are none.
+ * One timer checks all of them once a second, and is off while there are none.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
@@ -13,7 +13,10 @@ import type { HttpLimits } from "./limits.ts";
 /** Smaller ones fit into those buffers. */
 const LARGE_BYTES_MIN = 64 * 1024;
 const SWEEP_MS = 1000;
-/** Much longer than between two looks: the connection keeps it, and proxies expect it to live for a minute. */
+/**
+ * Much longer than the interval between checks: the connection keeps it, and proxies expect it to
+ * live for a minute.
+ */
 export const PATIENCE_SECONDS = 120;
 
 interface LargeAnswer {
@@ -26,7 +29,7 @@ export class LargeAnswers {
   readonly #clock: Clock;
   readonly #limits: HttpLimits;
   readonly #memory: MemoryPressure | undefined;
-  /** Bounded by the server's connections, and what has been sent is gone within a second. */
+  /** Bounded by the server's connections, and a completed response is removed within a second. */
   readonly #underWay = new Set<LargeAnswer>();
   #timer: Timer | undefined = undefined;
 
@@ -36,7 +39,7 @@ export class LargeAnswers {
     this.#memory = memory;
   }
 
-  /** Called when an answer with so many bytes begins. */
+  /** Called when a response with so many bytes begins. */
   watch(exchange: RequestContext, bytes: number): void {
     if (bytes < LARGE_BYTES_MIN || !exchange.isUnderWay) return;
     const { bodyGraceMs, bodyBytesPerSecondMin } = this.#limits;
@@ -55,7 +58,7 @@ export class LargeAnswers {
         this.#memory?.isOver === true ? sinceMs + this.#limits.bodyGraceMs : answer.dueMs;
       const isOver = nowMs >= dueMs;
       if (isOver || !exchange.isUnderWay) this.#underWay.delete(answer);
-      // The least there is: the runtime then ends the connection.
+      // One second is the shortest timeout, after which the runtime closes the connection.
       exchange.allowSilence(isOver ? 1 : PATIENCE_SECONDS);
     }
     if (this.#underWay.size > 0) this.#timer = this.#clock.after(SWEEP_MS, () => this.#sweep());

@@ -1,8 +1,8 @@
 /**
- * The bounds of the REST face in one table: what a request may weigh, how slow it may be.
+ * The limits of the REST API in one table: how large a request may be, and how slow.
  *
- * Per-bucket values (`valueBytesMax`) are lower than or equal to `valueBytesMax` here. What stands above each line
- * happens at the bound.
+ * Per-bucket values (`valueBytesMax`) are lower than or equal to `valueBytesMax` here. Each comment
+ * says what happens at the limit.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
@@ -25,17 +25,17 @@ export const DEFAULT_HTTP_LIMITS = {
   batchOperationsMax: 1000,
   /** Body of one batch; above: 413. */
   batchBytesMax: 16 * 1024 * 1024,
-  /** Values that the reads of one batch answer with; beyond, each read fails alone with 413. */
+  /** Values that the reads of one batch return; beyond, each read fails alone with 413. */
   batchAnswerBytesMax: 64 * 1024 * 1024,
   /** Body of every other JSON route; above: 413. */
   jsonBytesMax: 1024 * 1024,
   /** One line of an import; above: the line fails, the rest goes on. An exported key carries all its siblings. */
   importLineBytesMax: 32 * 1024 * 1024,
-  /** Operations of one batch or import that are under way at once; above: reading waits. */
+  /** Operations of one batch or import that are in flight at once; above: reading waits. */
   concurrentWritesMax: 64,
   /** Errors that an import reports by line; above: they are only counted. */
   importErrorsMax: 1000,
-  /** Time of an operation whose client names none. */
+  /** The timeout of an operation whose client sets none. */
   requestTimeoutMs: 2000,
   /** The longest `X-Timeout`; above: 400 `bad-timeout`. */
   requestTimeoutMsMax: 60_000,

@@ -1,10 +1,10 @@
 /**
- * What a request wants of the stored version, in the order of RFC 9110, section 13.2.2:
+ * The preconditions of a request, in the order of RFC 9110, section 13.2.2:
  *
  *   1. If-Match, or without it If-Unmodified-Since        where it fails: 412
  *   2. If-None-Match, or without it If-Modified-Since     where it fails: 304 for a read, 412 for a write
  *
- * A date has whole seconds. It means nothing where it is no date, and for a key that is not there.
+ * A date has whole seconds. It is ignored if it is invalid, or if the key is absent.
  */
 import { type Condition, NO_CONDITION } from "../../quorum/operation.ts";
 import { type Etags, conditionHolds } from "./header-values.ts";
@@ -18,7 +18,7 @@ export interface Preconditions {
   readonly ifModifiedSince: number | undefined;
 }
 
-/** What is stored now. */
+/** The version that is stored now. */
 export interface StoredVersion {
   /** "" for an absent key. */
   readonly etag: string;
@@ -59,7 +59,8 @@ function isModifiedSince(
 }
 
 /**
- * The same as one condition that the minter of a write judges; `undefined` where that takes a look at what is stored.
+ * The preconditions as one condition that the coordinator of a write evaluates; `undefined` if that
+ * needs a read first.
  */
 export function singleCondition(wanted: Preconditions): Condition | undefined {
   const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = wanted;
@@ -69,7 +70,7 @@ export function singleCondition(wanted: Preconditions): Condition | undefined {
   return ifNoneMatch === undefined ? NO_CONDITION : { kind: "if-none-match", etags: ifNoneMatch };
 }
 
-/** After that look: what is judged then is that nothing has changed since. */
+/** After that read, the condition is that the stored version has not changed since. */
 export function pinnedCondition(wanted: Preconditions, stored: StoredVersion): Condition {
   if (failedStep(wanted, stored) !== "none") return NEVER;
   if (stored.etag !== "") return { kind: "if-match", etags: [stored.etag] };

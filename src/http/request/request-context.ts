@@ -1,4 +1,4 @@
-/** One request as it is seen by what needs none of its services: what it asks for, who asks, and what it waits for. */
+/** One request, as seen by code that needs none of its services: its target, its caller, and its waits. */
 import type { Random } from "../../ports/random.ts";
 import type { WaitPhase } from "../../quorum/operation.ts";
 import { pathEndOf, pathStartOf } from "../text/query.ts";
@@ -6,9 +6,9 @@ import type { AccessRule, Grant } from "../tokens/grant.ts";
 import type { Operation } from "./http-counters.ts";
 import { RequestHead } from "./request-head.ts";
 
-/** What the server beneath offers per request; a test or a simulator has none. */
+/** The per-request features of the underlying server. Tests and the simulator have none. */
 export interface HttpServer {
-  /** Seconds that the connection of `request` may stay silent; 0 for ever. */
+  /** Seconds that the connection of `request` may stay idle; 0 for ever. */
   timeout(request: Request, seconds: number): void;
   /** Where the request comes from. */
   requestIP?(request: Request): { readonly address: string } | null;
@@ -26,16 +26,19 @@ export abstract class RequestContext {
   readonly pathEnd: number;
   /** Set once they are decoded, for problem documents. */
   bucket = "";
-  /** Where in the URL the rest of the path begins, behind the bucket. */
+  /** Where in the URL the rest of the path begins, after the bucket. */
   keyStart = 0;
   key: Uint8Array | undefined = undefined;
-  /** What the token of the request allows; `undefined` where there is no authentication, or none is asked for. */
+  /**
+   * The permissions of the request's token; `undefined` where there is no authentication, or none
+   * is asked for.
+   */
   grant: Grant | undefined = undefined;
-  /** What its route asked of that token. */
+  /** The access rule that its route applied to that token. */
   rule: AccessRule | undefined = undefined;
-  /** Of a single-key operation. */
+  /** Set for a single-key operation. */
   operation: Operation = "read";
-  /** What it waited for, as far as that was long. */
+  /** The request's long waits. */
   waits: Waits | undefined = undefined;
 
   constructor(id: string, request: Request, server: Partial<HttpServer> | undefined) {
@@ -61,24 +64,27 @@ export abstract class RequestContext {
     return this.server?.requestIP?.(this.request)?.address ?? "";
   }
 
-  /** Until the last byte of the answer is out of our hands, or the client is gone; false where no server is beneath. */
+  /**
+   * True until the last byte of the response is sent or the client disconnects; false without an
+   * underlying server.
+   */
   get isUnderWay(): boolean {
     return this.clientAddress !== "";
   }
 
-  /** The answer may take longer, or pause for longer, than the server lets a connection be silent. */
+  /** Lets the response take longer, or pause for longer, than the server's idle timeout. */
   allowSilence(seconds: number): void {
     this.server?.timeout?.(this.request, seconds);
   }
 
   /**
-   * To be asked again and again while a long request goes on. Throws as soon as its token is withdrawn, is over, or
-   * allows less.
+   * Call this repeatedly during a long request. It throws as soon as the token is revoked, expires
+   * or loses permissions.
    */
   abstract requireAllowed(): void;
 }
 
-/** Milliseconds by phase, and whose answer the longest wait was for. */
+/** Milliseconds by phase, and the node that caused the longest wait. */
 export class Waits {
   readonly byPhase = new Map<WaitPhase, number>();
   longestMs = 0;

@@ -1,6 +1,6 @@
 /**
- * What the header block of a request says, noted in one pass over it: two questions to the runtime for a header cost as
- * much. Options that few requests have are not in it, only whether there may be any.
+ * The headers of a request, collected in one pass, which costs as much as two header lookups in the
+ * runtime. Rare options are not included, only whether there may be any.
  */
 export class RequestHead {
   /** "" where there is none; several come joined by a comma. */
@@ -9,13 +9,13 @@ export class RequestHead {
   accept: string | null = null;
   authorization: string | null = null;
   contentType = "";
-  /** -1 where the request does not say. The HTTP parser has refused what is no number. */
+  /** -1 if the header is absent. The HTTP parser has already refused non-numeric values. */
   contentLength = -1;
   /** The body comes in chunks, of unknown length. */
   isChunked = false;
-  /** Nothing in it says how to read, or under which conditions. */
+  /** The request has no read options and no preconditions. */
   isPlainRead = true;
-  /** Nothing in it says anything of a write, but for the type of its content. */
+  /** The request has no write options other than its content type. */
   isPlainWrite = true;
 
   static of(headers: Headers): RequestHead {

@@ -1,9 +1,10 @@
 /**
- * Long work on the event loop, cut into slices, so that a request of many MB does not hold up all others.
+ * Long work on the event loop, cut into slices, so that a request of many MB does not hold up all
+ * others.
  *
  *   slice of A | others | slice of B | others | slice of A | ...
  *
- * A turn of the loop has one slice that was waited for, however much such work there is.
+ * Each turn of the loop runs one waiting slice, however much such work there is.
  */
 import type { Clock } from "../../ports/clock.ts";
 
@@ -22,13 +23,13 @@ export class Turns {
     return new Slice(this.#clock, this);
   }
 
-  /** Settles in a turn of the loop that nobody else was given. */
+  /** Settles in a turn of the event loop that no other caller was given. */
   next(): Promise<void> {
     this.#last = this.#last.then(() => this.#clock.sleep(0));
     return this.#last;
   }
 
-  /** What `steps` come to; none of them may take long. */
+  /** Runs `steps` to their result. No step may take long. */
   async run<Result>(steps: Generator<undefined, Result, undefined>): Promise<Result> {
     const slice = this.begin();
     for (;;) {
@@ -39,7 +40,7 @@ export class Turns {
   }
 }
 
-/** Of one piece of work: to be asked after every little bit of it. */
+/** The time slice of one task, which checks it after every small step. */
 export class Slice {
   readonly #clock: Clock;
   readonly #turns: Turns;
@@ -55,7 +56,7 @@ export class Slice {
     return this.#clock.monoMs() >= this.#endMs;
   }
 
-  /** Lets others in. */
+  /** Yields to other work. */
   async next(): Promise<void> {
     await this.#turns.next();
     this.#endMs = this.#clock.monoMs() + SLICE_MS;

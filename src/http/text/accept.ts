@@ -1,4 +1,4 @@
-/** `Accept` (RFC 9110 section 12.5.1): which of the forms that we have the client wants. */
+/** `Accept` (RFC 9110 section 12.5.1): content negotiation. */
 import { HutchError } from "../../base/errors.ts";
 
 /** Ranges in one header that are looked at; the rest is ignored. */
@@ -58,7 +58,7 @@ export function preferredType<const Type extends string>(
   return best;
 }
 
-/** `preferredType`, or the refusal that names what there is. */
+/** `preferredType`, or the refusal that lists the available types. */
 export function requireType(accept: string | null, offered: readonly string[]): string {
   const type = preferredType(accept, offered);
   if (type !== undefined) return type;

@@ -1,16 +1,17 @@
 /**
- * Long JSON written in steps, none of which takes long: other requests come in between.
+ * Long JSON written in steps, none of which takes long: other requests run in between.
  *
- * Of a long text the long strings are most. They are left out, and written piece by piece where their marks stand.
+ * Long strings make up most of a long text. They are left out, and written piece by piece at their
+ * placeholders.
  */
 
 /** Strings above this are written in pieces. */
 const SHORT_STRING_CHARACTERS_MAX = 64 * 1024;
-/** What stands in the place of a string. */
+/** The placeholder for a string. */
 const MARK = "\0";
 const MARK_ESCAPED = "\\u0000";
 
-/** What `JSON.stringify` makes of `value`, in pieces. No name in it holds a NUL. */
+/** Yields the output of `JSON.stringify` for `value` in pieces. No name in `value` contains a NUL. */
 function* jsonPieces(value: unknown): Generator<string, void, undefined> {
   const strings: string[] = [];
   const text = JSON.stringify(value, (_, member: unknown) => {
@@ -33,7 +34,10 @@ export function* jsonLinePieces(value: unknown): Generator<string, void, undefin
   yield "\n";
 }
 
-/** An object with a long list, which is made entry by entry, and its `others` behind that; and an end of line. */
+/**
+ * An object with a long list, which is made entry by entry, and its `others` after that; and an end
+ * of line.
+ */
 export function* listPieces(
   name: string,
   entries: Iterable<unknown>,
@@ -53,7 +57,7 @@ function* stringPieces(string: string): Generator<string, void, undefined> {
   yield '"';
   for (let from = 0; from < string.length;) {
     let to = from + SHORT_STRING_CHARACTERS_MAX;
-    // The halves of a character outside the first plane are written together, or each would be written as a number.
+    // The halves of a surrogate pair are written together, or each would be written as an escape.
     const last = string.charCodeAt(to - 1);
     if (last >= 0xd800 && last < 0xdc00) to--;
     yield JSON.stringify(string.slice(from, to)).slice(1, -1);

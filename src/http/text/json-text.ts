@@ -1,9 +1,10 @@
 /**
- * JSON from a client, read with suspicion.
+ * Parses untrusted JSON from a client.
  *
- * `JSON.parse` takes any depth, keeps the last of two equal names in silence, makes an own `__proto__`, and lets nobody
- * in while it reads a long text. So the value is made here on a walk through the text, in steps, and nothing of it
- * before it is known that there may be that much.
+ * `JSON.parse` takes any depth, keeps the last of two equal names silently, makes an own
+ * `__proto__`, and blocks the event loop while it reads a long text. So the value is built here on
+ * a walk through the text, in steps, and each part is checked against the limits before it is
+ * allocated.
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -23,14 +24,14 @@ export const JSON_DEPTH_MAX = 32;
 /** As long as a name of metadata may be, with every character escaped. */
 const NAME_CHARACTERS_MAX = 32 * 1024;
 const FORBIDDEN_NAMES: readonly string[] = ["__proto__", "constructor", "prototype"];
-/** Of a text without its long strings: what is made of it takes many times as much. */
+/** The limit for a text without its long strings. The parsed value takes many times as much memory. */
 const REST_BYTES_MAX = 4 * 1024 * 1024;
 const SHORT_STRING_BYTES_MAX = 256;
 
 /** The types of this runtime do not know it. */
 const { rawJSON } = JSON as unknown as { rawJSON(literal: string): object };
 
-/** What is left out is not bounded; beyond: `value-too-large`. */
+/** An omitted limit does not apply. Exceeding one throws `value-too-large`. */
 export interface JsonBounds {
   /** Lists, objects, and what is in them. */
   readonly valuesMax?: number;
@@ -38,7 +39,7 @@ export interface JsonBounds {
   readonly listLengthMax?: number;
   /** `JSON_DEPTH_MAX` unless given. */
   readonly depthMax?: number;
-  /** Of the text without its long strings; 4 MiB unless given. */
+  /** The limit for the text without its long strings; 4 MiB unless given. */
   readonly restBytesMax?: number;
   /** Numbers come as `JSON.rawJSON` of their `numberText`, for a caller that only writes them out again. */
   readonly keepsDigits?: boolean;
@@ -51,7 +52,7 @@ export function parseJsonText(text: string, bounds?: JsonBounds): unknown {
   return atOnce(parseJsonSteps(text, bounds));
 }
 
-/** The same of a text that may be long. */
+/** Does the same in steps, for a text that may be long. */
 export function* parseJsonSteps(text: string, bounds?: JsonBounds): Steps<unknown> {
   const builder = new Builder(bounds);
   const end = yield* endOfValue(text, behindSpaces(text, 0), builder);
@@ -59,7 +60,7 @@ export function* parseJsonSteps(text: string, bounds?: JsonBounds): Steps<unknow
   return yield* builder.value();
 }
 
-/** Without the mark that some programs begin a text with. @throws HutchError `bad-json` for what is not UTF-8 */
+/** Decodes the text without a leading byte-order mark. @throws HutchError `bad-json` for invalid UTF-8 */
 export function textOfJson(bytes: Uint8Array): string {
   const text = utf8Text(bytes);
   if (text === undefined) throw badJson("the text is not UTF-8");
@@ -72,7 +73,7 @@ interface Place {
   name: string | number;
 }
 
-/** Makes a value of what it hears. */
+/** Builds a value from the events of the walk. */
 class Builder implements JsonListener {
   readonly #valuesMax: number;
   readonly #listLengthMax: number;
@@ -81,12 +82,12 @@ class Builder implements JsonListener {
   readonly #keepsDigits: boolean;
   readonly #refusesRounding: boolean;
   readonly #root: Place = { holder: {}, name: 0 };
-  /** In what is open, the innermost last. */
+  /** The positions in the open lists and objects, innermost last. */
   readonly #places: Place[] = [this.#root];
   /** They are read at the end: that takes steps. */
   readonly #longStrings: (Place & { readonly literal: string })[] = [];
   #valueCount = 0;
-  /** Of the text so far, without its long strings and its spaces. */
+  /** The size of the text so far, without its long strings and its spaces. */
   #restBytes = 0;
 
   constructor({

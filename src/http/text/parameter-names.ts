@@ -1,12 +1,13 @@
 /**
- * The names that a route knows in a query. One that is nearly known is refused with the one that is meant: `?tll=60` is
- * no wish for a value that stays for ever. Others pass, because programs add some of their own.
+ * The names that a route knows in a query. A likely typo is refused with a suggestion, so that
+ * `?tll=60` does not store a value that never expires. Others pass, because programs add some of
+ * their own.
  */
 import { HutchError } from "../../base/errors.ts";
 import { editDistance } from "../../base/nearest.ts";
 import type { Query } from "./query.ts";
 
-/** Behind it any name is free. */
+/** Any name is allowed after this prefix. */
 const FREE_PREFIX = "meta-";
 /** A shorter word with two other letters is another word; so is one that begins with another. */
 const TWO_WRONG_LENGTH_MIN = 5;
@@ -38,7 +39,7 @@ export class ParameterNames {
     }
   }
 
-  /** The name itself where it is known, or nobody's. */
+  /** Returns the intended name, or the name itself if it is known or resembles no known name. */
   #meantBy(name: string): string {
     if (this.#meanings.get(name) === name) return name;
     const typed = name.toLowerCase();

@@ -1,7 +1,8 @@
 /**
- * Errors as answers: problem documents (RFC 9457) with a stable `code`.
+ * Errors as responses: problem documents (RFC 9457) with a stable `code`.
  *
- * What was not thrown on purpose is `internal`: logged with the request id, and the client learns nothing but that id.
+ * An unexpected exception is `internal`: logged with the request id, and the client learns nothing
+ * but that id.
  */
 import { base64url, utf8Text } from "../../base/bytes.ts";
 import {
@@ -14,7 +15,7 @@ import {
 } from "../../base/errors.ts";
 
 export const PROBLEM_MEDIA_TYPE = "application/problem+json";
-/** Seconds; what `Retry-After` says where the error does not. */
+/** The default of `Retry-After` in seconds, for errors that set none. */
 const RETRY_AFTER_SECONDS = 1;
 
 /** A problem document; extra members are the data of the error. */
@@ -39,8 +40,8 @@ export interface ProblemSubject {
 }
 
 /**
- * A key that is not there. Caches miss all the time, so it is an answer like any other: no `Error`, whose stack would
- * cost more than the look for the key.
+ * A key that is not there. Caches miss all the time, so this is an ordinary result and not an
+ * `Error`, whose stack would cost more than the lookup.
  */
 export class Absence {
   readonly code = "key-not-found";

@@ -1,4 +1,4 @@
-/** The query of a request, decoded strictly and only when somebody asks. */
+/** The query of a request, decoded strictly and only on demand. */
 import { utf8Text } from "../../base/bytes.ts";
 import { HutchError, type RestCode } from "../../base/errors.ts";
 import { parseSwitch, parseWord } from "../../base/spellings.ts";
@@ -13,8 +13,9 @@ export class Query {
   }
 
   /**
-   * @param raw what stands behind the `?`
-   * @throws HutchError `bad-request` for a malformed escape or more than `parametersMax` parameters.
+   * @param raw the text after the `?`
+   * @throws HutchError `bad-request` for a malformed escape or more than `parametersMax`
+   * parameters.
    */
   static parse(raw: string, parametersMax: number): Query {
     const pairs = raw.split("&", parametersMax + 2).filter((pair) => pair !== "");
@@ -65,7 +66,7 @@ export class Query {
     return parseWord(this.text(name) ?? "", words);
   }
 
-  /** `1`, `true`, `yes` and `on` are yes, their opposites and the empty text are no. */
+  /** `1`, `true`, `yes` and `on` are true; their opposites and the empty string are false. */
   flag(name: string): boolean {
     const text = this.text(name) ?? "";
     const isOn = text === "" ? false : parseSwitch(text);
@@ -92,8 +93,8 @@ function parsePair(pair: string): readonly [string, Uint8Array] {
 }
 
 /**
- * Where the path of a URL begins: behind `http://host` or `https://host`; -1 where it is not absolute (HTTP/1.0 without
- * Host, or a Host that is no host).
+ * Where the path of a URL begins: after `http://host` or `https://host`; -1 where it is not
+ * absolute (HTTP/1.0 without Host, or a Host that is no host).
  */
 export function pathStartOf(url: string): number {
   return url.startsWith("http") ? url.indexOf("/", 8) : -1;

@@ -1,4 +1,4 @@
-/** What a schema finds wrong with an input, as one sentence with the name that was typed and what is wanted. */
+/** Turns a schema violation into one sentence, with the name as typed and the expected value. */
 import type { z } from "zod";
 import { HutchError, type RestCode } from "../../base/errors.ts";
 
@@ -7,7 +7,7 @@ type Issue = z.core.$ZodIssue;
 /** Members of a body that have a code of their own, wherever a header with their name has it. */
 const MEMBER_CODES: Readonly<Record<string, RestCode>> = { ttl: "bad-ttl" };
 
-/** The first issue decides; `unknown-field` where the input has a field that nobody knows. */
+/** The first issue decides; `unknown-field` where the input has an unknown field. */
 export function schemaError(what: string, issues: readonly Issue[], code: RestCode): HutchError {
   const unknown = issues.find((issue) => issue.code === "unrecognized_keys");
   const issue = unknown ?? issues[0]!;

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { parseDurationMs, parseSizeBytes, parseSwitch, parseWord } from "../../base/spellings.ts";
 
-/** @param read answers with `undefined` for what is none of its kind; the schema then says what it wants */
+/** @param read returns `undefined` for a value of another kind; the schema then reports what it expects */
 function spelled<Schema extends z.ZodType>(schema: Schema, read: (text: string) => unknown) {
   return z.preprocess((raw) => (typeof raw === "string" ? (read(raw) ?? raw) : raw), schema);
 }
@@ -31,7 +31,7 @@ export function spelledWord<const Word extends string>(...words: readonly Word[]
   return spelled(z.enum(words), (text) => parseWord(text, words));
 }
 
-/** Of a query, where an empty text is no: `Query.flag` reads it. */
+/** A switch in a query, where an empty string means false. `Query.flag` reads it. */
 export function querySwitch() {
   return spelled(z.enum(["0", "1", "true", "false", ""]), (text) => parseSwitch(text)?.toString());
 }

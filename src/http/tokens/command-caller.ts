@@ -1,4 +1,4 @@
-/** What a token allows to commands of Redis, which ask for each key that they touch. */
+/** A token's permissions for Redis commands, which check each key that they touch. */
 import type { CommandCaller } from "../../redis/bucket-commands.ts";
 import type { Grant } from "./grant.ts";
 
@@ -6,7 +6,7 @@ export class TokenCaller implements CommandCaller {
   readonly #grantOf: () => Grant | undefined;
   readonly #bucket: string;
 
-  /** @param grantOf gives `undefined` where everybody may do everything */
+  /** @param grantOf returns `undefined` if access is unrestricted */
   constructor(grantOf: () => Grant | undefined, bucket: string) {
     this.#grantOf = grantOf;
     this.#bucket = bucket;

@@ -1,4 +1,4 @@
-/** What one token allows: roles, places, until when, how often. Immutable but for its meter. */
+/** The permissions of one token: roles, scopes, expiry and rate limit. Immutable except for its meter. */
 import { startsWith, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { parseInstant } from "../../base/dates.ts";
@@ -12,13 +12,13 @@ const BITS: Readonly<Record<TokenRole, number>> = {
   link: 16,
 };
 
-/** The right that a token must have; `none` is open to everybody. */
+/** The role that a token must have; `none` is public. */
 export type Role = "none" | TokenRole;
 
-/** What a route asks of a token. */
+/** The requirements of a route on a token. */
 export interface AccessRule {
   readonly role: Role;
-  /** False: a token with scopes is not let in, because nothing behind would look at them. */
+  /** If false, a token with scopes is refused, because the handler would not check them. */
   readonly checksScopes: boolean;
 }
 
@@ -87,7 +87,7 @@ export class Meter {
     this.#left = perSecond;
   }
 
-  /** Takes one; 0, or how many milliseconds it is to the next one where none is left. */
+  /** Takes one request and returns 0. If none is left, returns the milliseconds until the next. */
   take(nowMs: number): number {
     const earned = ((nowMs - this.#atMs) * this.#perSecond) / 1000;
     this.#left = Math.min(this.#perSecond, this.#left + Math.max(0, earned));
@@ -98,7 +98,7 @@ export class Meter {
   }
 }
 
-/** The same whatever is there: an answer must not tell whether a key exists. */
+/** The same error in every case, because a response must not reveal whether a key exists. */
 function outside(): HutchError {
   return forbidden("the token is not good for this place");
 }

@@ -1,12 +1,13 @@
 /**
- * The file of tokens, each with what it is good for. Only digests stand in it, so a reader of the file cannot come in
- * with it.
+ * The file of tokens, each with its permissions. It holds only digests, so reading the file grants
+ * no access.
  *
  *   {"tokens":[{"id":"app","sha256":"<64 hex digits>","roles":["read","write"],
  *               "scopes":[{"bucket":"users","prefix":"eu/"}],
  *               "expiresAt":"2027-01-01T00:00:00Z","requestsPerSecond":500}]}
  *
- * Without `scopes` a token is good for every bucket. `admin` implies every other role and has no scopes.
+ * Without `scopes` a token is valid for every bucket. `admin` implies every other role and has no
+ * scopes.
  */
 import { z } from "zod";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
@@ -18,7 +19,7 @@ import { parseJsonText } from "../text/json-text.ts";
 /** Tokens in one file. Every request with an unknown token is compared with all of them. */
 export const TOKENS_MAX = 1000;
 export const SCOPES_MAX = 64;
-/** Of an empty text: what `printf "$TOKEN" | sha256sum` says where the variable is not set. */
+/** The digest of an empty string, which `printf "$TOKEN" | sha256sum` prints if the variable is not set. */
 const DIGEST_OF_NOTHING = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 export const TOKEN_ROLES = ["read", "write", "admin", "metrics", "link"] as const;

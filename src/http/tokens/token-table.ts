@@ -1,6 +1,6 @@
 /**
- * Tokens found by their digest, in a time that says nothing about them: every digest of the table is looked at, found
- * or not, and no comparison ends early.
+ * Looks up tokens by digest in constant time: every digest of the table is compared, found or not,
+ * and no comparison ends early.
  */
 import { assert } from "../../base/assert.ts";
 import { joinBytes } from "../../base/bytes.ts";
@@ -11,7 +11,7 @@ const DIGEST_BYTES = 32;
 const WORDS = DIGEST_BYTES / 4;
 
 export class TokenTable {
-  /** Of all tokens, one behind the other. */
+  /** The digests of all tokens, concatenated. */
   readonly #digests: Uint32Array;
   readonly #grants: readonly Grant[];
 

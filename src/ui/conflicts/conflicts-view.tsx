@@ -1,4 +1,4 @@
-/** Keys that several writers have changed without knowledge of each other, each a link to where it is merged. */
+/** Keys with siblings from concurrent writes, each linked to the view in which they can be merged. */
 import { useState } from "preact/hooks";
 import { Failure } from "../parts/work.tsx";
 import { hashOf } from "../keys/keys-place.ts";
@@ -53,7 +53,7 @@ export function ConflictsView(): preact.JSX.Element {
   );
 }
 
-/** What became no conflict, because one writer told nobody what it had read. */
+/** Writes that replaced a value without creating siblings, because they carried no causal context. */
 function Unread(): preact.JSX.Element | null {
   const { sample } = useLive();
   // A node of an earlier version does not count them.

@@ -1,7 +1,7 @@
 /**
- * Looks for keys that have several values, by listing buckets in the order of their names. No node counts such keys,
- * and a store may be large: so one look ends at the bounds below, says how far it came, and the next one goes on from
- * there.
+ * Looks for keys with siblings, by listing buckets in the order of their names. No node counts such
+ * keys, and a store may be large: so one scan ends at the bounds below and reports its position,
+ * and the next one continues there.
  */
 import type { ListAnswer } from "../../client/client.ts";
 import { client, isProblem } from "../api.ts";
@@ -16,13 +16,13 @@ export interface Conflict {
 }
 
 export interface Looked {
-  /** At most `CONFLICTS_MAX`; a look ends there. */
+  /** At most `CONFLICTS_MAX`; a scan ends there. */
   readonly conflicts: readonly Conflict[];
   readonly keyCount: number;
   readonly buckets: readonly string[];
-  /** Buckets of which keys are missing here. */
+  /** Buckets whose keys are not all included here. */
   readonly unread: readonly string[];
-  /** Where the next look begins; `undefined` at the end of the last bucket. */
+  /** Where the next scan begins; `undefined` at the end of the last bucket. */
   readonly next: Start | undefined;
 }
 
@@ -31,7 +31,7 @@ interface Start {
   readonly cursor: string;
 }
 
-/** More than anybody merges by hand. */
+/** More conflicts than a user would merge by hand. */
 export const CONFLICTS_MAX = 1000;
 const LOOK_KEYS_MAX = 5000;
 const LOOK_REQUESTS_MAX = 40;
@@ -43,7 +43,7 @@ const FIRST_PAGE_KEYS = 32;
 
 const NOTHING: Looked = { conflicts: [], keyCount: 0, buckets: [], unread: [], next: undefined };
 
-/** One look, and all that the looks `before` it have found. */
+/** Runs one scan, and adds its results to those of the scans `before` it. */
 export async function look(before: Looked | undefined, signal: AbortSignal): Promise<Looked> {
   const listed = (await bucketsThere(signal)).filter(({ cache = null }) => cache === null);
   const buckets = listed.map(({ name }) => name).toSorted();
@@ -103,7 +103,7 @@ function withPage(looked: Looked, bucket: string, { keys, partial }: ListAnswer)
   };
 }
 
-/** How far the looks came, in words. */
+/** Describes how far the scans have got. */
 export function coverageOf({ keyCount, buckets, unread, next }: Looked): string {
   const seen = `${counted(keyCount, "key")} in ${counted(buckets.length, "bucket")}`;
   if (next === undefined && unread.length > 0) return `Looked at: ${seen}.`;

@@ -8,7 +8,7 @@ import { Failure, useWork } from "../parts/work.tsx";
 import { SAMPLE, clash, merge, readSample, remove } from "./sample.ts";
 
 export interface SampleCartsProps {
-  /** Somebody has made the sample before. */
+  /** The sample exists already. */
   readonly isThere: boolean;
   /** Something was written. */
   readonly onChanged: () => void;

@@ -1,4 +1,4 @@
-/** Two carts that clash, to try: a bucket of their own, written as any application would. */
+/** A sample conflict to try out: two carts in a bucket of their own, written as any application would. */
 import { utf8 } from "../../base/bytes.ts";
 import { client } from "../api.ts";
 import { mergedDraft, valueOfDraft } from "../keys/draft.ts";
@@ -24,7 +24,7 @@ export async function clash(): Promise<void> {
   await writeCart(["tea", "sugar"], "laptop", context);
 }
 
-/** What both have, in place of both. */
+/** Replaces both carts with their merged contents. */
 export async function merge(): Promise<void> {
   const reading = await readSample();
   if (reading.kind !== "found") return;

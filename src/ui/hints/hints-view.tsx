@@ -1,4 +1,4 @@
-/** Writes that nodes hold for others that could not take them (hinted handoff). */
+/** The hints that nodes hold for replicas that could not take a write (hinted handoff). */
 import type { HeldForNode } from "../../quorum/administration.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";

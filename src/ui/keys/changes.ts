@@ -1,6 +1,6 @@
 /**
- * The list lives: while the page is seen, the node tells what changes in it. A page takes one of the six connections
- * that a browser has to one host, and gives it back when it is hidden.
+ * Keeps the list current: while the page is visible, the node streams its changes. A page takes one
+ * of the six connections that a browser has to one host, and gives it back when it is hidden.
  */
 import { useEffect } from "preact/hooks";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
@@ -9,12 +9,12 @@ import { whileSeen } from "../parts/seen.ts";
 import type { KeysPlace } from "./keys-place.ts";
 import { identityOf } from "./stored-key.ts";
 
-/** What changes within it is shown together. */
+/** Changes within this time are shown together. */
 const GATHER_MS = 300;
 /** A node that has ended the stream is left alone for a while. */
 const PAUSE_MS = 5000;
 
-/** Calls `changed` some time after a key of the list has changed, and when the page is seen again. */
+/** Calls `changed` some time after a key of the list has changed, and when the page is visible again. */
 export function useChanges(at: KeysPlace, changed: () => void): void {
   useEffect(() => {
     if (!BUCKET_NAME.test(at.bucket)) return undefined;
@@ -46,7 +46,8 @@ async function watch(
       for await (const line of client.watch(bucket, { prefix: prefix.bytes, signal }))
         if (line.id === undefined && line.ready === undefined) later();
     } catch (thrown) {
-      // Not everybody may watch, nor can every node tell yet: the list is as it was without.
+      // The token may not allow watching, or a node may not support it yet. The list then works
+      // without updates.
       if (isProblem(thrown) && thrown.status !== 503 && thrown.code !== "too-old") return;
     }
     await new Promise((resolve) => window.setTimeout(resolve, PAUSE_MS));

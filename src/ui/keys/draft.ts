@@ -1,9 +1,9 @@
 /**
- * What somebody is about to write: a text with its type, metadata and lifetime, and the context of the read that it
+ * A pending write: its text, type, metadata and TTL, and the causal context of the read that it
  * follows.
  *
- * The context is what makes it an answer to what was on the page: the write replaces exactly that, and whatever
- * somebody else has written meanwhile stays as a sibling beside it.
+ * With that context the write replaces exactly the versions shown on the page. A concurrent write
+ * stays as a sibling.
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { encodeContent } from "../../client/content-encoding.ts";
@@ -15,11 +15,11 @@ import { EDITED_BYTES_MAX, jsonOf } from "./value-text.ts";
 export interface Draft {
   readonly text: string;
   readonly contentType: string;
-  /** How the text is stored; empty for as it is. */
+  /** The content encoding; empty for none. */
   readonly contentEncoding: string;
   /** One `name: value` per line. */
   readonly meta: string;
-  /** `60`, `5m`, `7d`, `keep`, or empty for what the bucket says. */
+  /** `60`, `5m`, `7d`, `keep`, or empty for the bucket's default. */
   readonly ttl: string;
 }
 
@@ -50,7 +50,7 @@ export function draftOf(sibling: Sibling): Draft {
   return { text, contentType, contentEncoding, meta: metaLines(meta), ttl: "keep" };
 }
 
-/** Whether one text can hold all of them. Deletions have nothing to hold. */
+/** Whether one text can hold all of them. Tombstones have no content. */
 export function isMergeable(siblings: readonly Sibling[]): boolean {
   const values = siblings.filter(({ isDeleted }) => !isDeleted);
   return values.length > 0 && values.every(isEditable);
@@ -65,7 +65,10 @@ export function mergedDraft(siblings: readonly Sibling[]): Draft {
   return { ...draftOf(newest), text: mergedText(values), meta: metaLines([...meta]) };
 }
 
-/** JSON as one value, everything else line by line. What `curl` stores has no type, and is JSON all the same. */
+/**
+ * JSON as one value, everything else line by line. A value stored by `curl` has no type, but may
+ * still be JSON.
+ */
 function mergedText(values: readonly Sibling[]): string {
   const texts = values.map(textOf);
   const isJson =
@@ -121,10 +124,10 @@ export async function valueOfDraft(draft: Draft, context: string): Promise<NewVa
 }
 
 /**
- * The sibling as it is, in place of all that the context covers.
+ * Returns the sibling unchanged, to replace all versions that the context covers.
  *
- * @param siblings all of them, the newest first. Only `keep` can say that a value never expires, and it means the
- * newest one
+ * @param siblings all of them, the newest first. Only `keep` can say that a value never expires,
+ * and it means the newest one
  */
 export function valueOfSibling(
   sibling: Sibling,

@@ -1,4 +1,4 @@
-/** Editors of one value: of its text, and of a change to a value that several people change. */
+/** Editors for one value: for its text, and for an update to a CRDT. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Button } from "../parts/button.tsx";
@@ -17,7 +17,7 @@ export interface EditorProps extends EditingProps {
   readonly onSave: (draft: Draft) => void;
 }
 
-/** It gives a draft; its caller writes that. */
+/** Produces a draft, which the caller writes. */
 export function Editor({ initial, onSave, ...editing }: EditorProps): preact.JSX.Element {
   const [draft, setDraft] = useState(initial);
   const change = (part: Partial<Draft>): void => setDraft({ ...draft, ...part });
@@ -75,7 +75,7 @@ const EXAMPLES = [
   '{"set":{"name":"Ann"}}',
 ];
 
-/** What is typed is a part of the value, and merges with what others do. */
+/** The input is a partial update, which merges with concurrent ones. */
 export function ChangeEditor({ onChange, ...editing }: ChangeEditorProps): preact.JSX.Element {
   const [change, setChange] = useState("");
   return (
@@ -102,7 +102,7 @@ export function ChangeEditor({ onChange, ...editing }: ChangeEditorProps): preac
 }
 
 interface EditorFormProps extends EditingProps {
-  /** Of the button: before it is pressed, and while it works. */
+  /** The button's labels: before it is pressed, and while it works. */
   readonly words: readonly [string, string];
   readonly isReady?: boolean;
   readonly onSubmit: () => void;

@@ -1,6 +1,6 @@
 /**
- * A key on the ring, drawn: first owners by their colours, the key's partition, a line from there to each owner and
- * fallback, and what each of them has.
+ * A key on the ring, drawn: first replicas by their colours, the key's partition, a line from there
+ * to each replica and fallback node, and the state of each.
  */
 import { useMemo } from "preact/hooks";
 import type { RingPartition } from "../../quorum/administration.ts";
@@ -18,7 +18,7 @@ export interface ExplainRingProps {
 }
 
 const DISC_RADIUS = 18;
-/** Of a node that has nothing to do with the key. */
+/** The radius for a node that is unrelated to the key. */
 const SMALL_RADIUS = 8;
 /** A partition of a large ring is too thin to see; its mark is at least this part of a turn. */
 const MARK_TURN_MIN = 0.015;

@@ -1,4 +1,4 @@
-/** The keys that this node is asked for most, out of a sample of the requests. */
+/** The hot keys of this node, from a sample of its requests. */
 import type { HotKey } from "../../http/api/live-api.ts";
 import { useLive } from "../live/live.ts";
 import { Card } from "../parts/card.tsx";

@@ -1,10 +1,10 @@
 /**
- * JSON as text that people read and merge. Numbers keep their digits: 12345678901234567890 and 1.10 are not what
- * JavaScript makes of them.
+ * JSON as text that people read and merge. Numbers keep their digits: 12345678901234567890 and 1.10
+ * are not what JavaScript makes of them.
  *
- * Between reading and writing every text has a letter before it, and a number is such a text: `"sname"`, `"n1.10"`. So
- * values can be compared, taken apart and put together as plain data, and names such as `10` or `__proto__` stay where
- * they stand.
+ * Between reading and writing every string has a letter before it, and a number is such a string:
+ * `"sname"`, `"n1.10"`. So values can be compared, taken apart and put together as plain data, and
+ * names such as `10` or `__proto__` stay where they stand.
  */
 import { attempt } from "../../base/errors.ts";
 
@@ -12,7 +12,7 @@ type Marked = string | boolean | null | readonly Marked[] | { readonly [name: st
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
-/** @throws SyntaxError for what is no JSON */
+/** @throws SyntaxError for invalid JSON */
 function marked(text: string): Marked {
   // The marks would hide some mistakes, such as 01.
   JSON.parse(text);
@@ -27,14 +27,14 @@ function unmarked(value: Marked, indent: number): string {
   );
 }
 
-/** Indented; `undefined` for what is no JSON. */
+/** Indented; `undefined` for invalid JSON. */
 export function indentedJson(text: string): string | undefined {
   return mergedJson([text]);
 }
 
 /**
- * One value with the fields and the items of all; where two say something else of the same field, the first one counts.
- * `undefined` where one of them is no JSON.
+ * One value with the fields and the items of all; if two disagree on a field, the first one wins.
+ * `undefined` where one of them is not JSON.
  */
 export function mergedJson(texts: readonly string[]): string | undefined {
   return attempt(Error, () => unmarked(texts.map(marked).reduce(merged), 2));

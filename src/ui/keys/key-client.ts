@@ -1,9 +1,9 @@
 /**
- * What the key views ask of a node: listings, one key with all its siblings, writes with the
- * context that was read, `explain`.
+ * The requests of the key views: listings, one key with all its siblings, writes with the context
+ * that was read, `explain`.
  *
- * A key is read as an envelope, also where it has one value: so its bytes are data from the first to the last, and
- * nothing of them is ever a document of its own.
+ * A key is read as an envelope, also where it has one value: so its bytes are data from the first
+ * to the last, and nothing of them is ever a document of its own.
  */
 import type { WriteOptions } from "../../client/client.ts";
 import { decodeContent } from "../../client/content-encoding.ts";
@@ -17,7 +17,7 @@ import type { StoredKey } from "./stored-key.ts";
 export const LEVELS = ["ONE", "QUORUM", "ALL"] as const;
 export type Level = (typeof LEVELS)[number];
 
-/** An answer above this is not read; the value can still be downloaded. */
+/** A response above this is not read; the value can still be downloaded. */
 export const ENVELOPE_BYTES_MAX = 8 * 1024 * 1024;
 const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
 
@@ -25,7 +25,7 @@ export interface Sibling {
   readonly dot: string;
   readonly wallMs: number;
   readonly isDeleted: boolean;
-  /** It is changed by a part at a time. */
+  /** Whether the value is a CRDT, which is changed by partial updates. */
   readonly isMerged: boolean;
   /** As they are stored. */
   readonly bytes: Uint8Array;
@@ -59,7 +59,7 @@ export interface NewValue extends Omit<WriteOptions, "consistency"> {
 
 export interface BucketFacts {
   readonly name: string;
-  /** Of a cache, which has no list of its keys; `null` for all others. */
+  /** Set for a cache, whose keys cannot be listed; `null` for other buckets. */
   readonly cache?: object | null;
 }
 
@@ -72,7 +72,7 @@ async function readingOf(answer: Response): Promise<KeyReading> {
   if (!answer.ok) {
     const problem = await problemOf(answer);
     if (problem.code !== "key-not-found") throw problem;
-    // That of a deleted key has its context, so that a write can follow.
+    // The response for a deleted key has its context, so that a write can follow.
     const isDeleted = header("X-Tombstone") === "true";
     return { kind: "absent", context: problem.context, isDeleted };
   }
@@ -111,11 +111,11 @@ async function siblingOf(json: SiblingJson): Promise<Sibling> {
   };
 }
 
-/** One key of a bucket, as the views ask a node for it. What writes gives `X-Acks`. */
+/** One key of a bucket, with the requests that the views make for it. The write methods return `X-Acks`. */
 export class KeyOfBucket {
   readonly bucket: string;
   readonly key: StoredKey;
-  /** What is no text that a URL can say goes by its bytes. */
+  /** A key that cannot be written as text in a URL is addressed by its bytes. */
   readonly #name: string | Uint8Array;
 
   constructor(bucket: string, key: StoredKey) {
@@ -138,7 +138,7 @@ export class KeyOfBucket {
     return (await client.put(this.bucket, this.#name, bytes, levelled)).acks;
   }
 
-  /** Changes a part of a merged value, as JSON says it. */
+  /** Applies a CRDT update, given as JSON. */
   async patch(change: string, level: Level): Promise<string> {
     const idempotencyKey = webPlatform.newIdempotencyKey();
     const options = { contentType: "application/json", consistency: level, idempotencyKey };
@@ -147,7 +147,7 @@ export class KeyOfBucket {
     return (await client.exchange(request, (answer) => readWritten(answer, ""))).acks;
   }
 
-  /** Deletes what the context covers. */
+  /** Deletes the versions that the context covers. */
   async delete(context: string, level: Level): Promise<string> {
     return (await client.delete(this.bucket, this.#name, { context, consistency: level })).acks;
   }

@@ -1,4 +1,4 @@
-/** What a reading of a key shows, and what can be done with it: edit, delete, resolve. */
+/** Shows the result of reading a key, with its actions: edit, delete, resolve. */
 import { useState } from "preact/hooks";
 import { Confirm } from "../parts/dialog.tsx";
 import { Fact } from "../parts/fact.tsx";
@@ -42,7 +42,7 @@ interface Editing {
   readonly title: string;
   readonly hint: string;
   readonly initial: Draft;
-  /** Of the reading that was on the page when it was opened; a later reading must not lend it its context. */
+  /** The context of the read that was shown when the editor opened. A later read must not replace it. */
   readonly context: string;
 }
 
@@ -57,7 +57,7 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
   const context = contextOf(reading);
   const { isBusy, failed, done } = work;
   const close = (): void => setOpen(undefined);
-  /** True where it was done. */
+  /** Returns true on success. */
   const write = (word: string, act: () => Promise<string>): Promise<boolean> =>
     work.run(async () => `${word}: ${acksText(await act())}.`);
   const put = (word: string, value: () => NewValue | Promise<NewValue>): Promise<boolean> =>

@@ -1,7 +1,7 @@
 /**
- * `explain` of a key: where it is on the ring, which nodes own that place, what each of them has and how fast it said
- * so. The picture says it at a glance; the table under it says the same in words, also to those who do not see the
- * picture.
+ * `explain` for a key: its position on the ring, its replicas, and the state and response time of
+ * each. The picture shows this at a glance, and the table below repeats it in words, also for
+ * screen readers.
  */
 import type { ExplainAnswer, RingSummary } from "../../quorum/administration.ts";
 import { useLive } from "../live/live.ts";
@@ -49,7 +49,7 @@ const COLUMNS: readonly Column<JudgedNode>[] = [
 
 export interface KeyExplainProps {
   readonly stored: KeyOfBucket;
-  /** Another number, another look. */
+  /** A new number triggers a reload. */
   readonly turn: number;
 }
 

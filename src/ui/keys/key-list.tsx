@@ -8,7 +8,7 @@ import { untilText } from "./words.ts";
 
 export interface KeyListProps {
   readonly page: ListAnswer;
-  /** What all of the page starts with; shown once, above the list. */
+  /** The common prefix of the page, shown once above the list. */
   readonly prefix: StoredKey;
   /** Identity of the key that is open, or empty. */
   readonly openId: string;
@@ -101,7 +101,7 @@ interface KeyNameProps {
   readonly prefix: StoredKey;
 }
 
-/** The whole name, what all have in common dimmed. */
+/** The whole name, with the common prefix dimmed. */
 export function KeyName({ stored, prefix }: KeyNameProps): preact.JSX.Element {
   const shared = prefix.text ?? "";
   const isBelow = shared !== "" && stored.text?.startsWith(shared) === true;

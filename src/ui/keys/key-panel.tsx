@@ -1,8 +1,8 @@
 /**
- * One key: its value or its siblings, what is known of them, who holds it, and what can be done with it.
+ * One key: its value or its siblings, their metadata, its replicas, and its actions.
  *
- * Every write carries the context of the reading that is on the page. After it the key is read again, so the page shows
- * what the cluster says and not what was sent.
+ * Every write carries the context of the reading that is on the page. After it the key is read
+ * again, so the page shows the cluster's state and not what was sent.
  */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { KeyOfBucket, Level } from "./key-client.ts";

@@ -1,4 +1,7 @@
-/** What to list and how: bucket, prefix, folders, consistency of reads and writes; and a key by its whole name. */
+/**
+ * The listing options: bucket, prefix, folders, consistency of reads and writes; and a key by its
+ * whole name.
+ */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
 import { Choice } from "../parts/choice.tsx";
@@ -43,8 +46,9 @@ interface Typed {
 }
 
 /**
- * The text of a field that follows the address. What somebody types stays until the address has it, whatever is drawn
- * or arrives meanwhile; an address that changes while nobody is in the field takes its place.
+ * The text of a field that follows the URL. Typed text stays until the URL has it, whatever is
+ * rendered or received meanwhile. A change of the URL replaces it only while the field is not
+ * focused.
  */
 function useTyped(shown: string, bucket: string): Typed {
   const field = useRef<HTMLInputElement>(null);
@@ -97,7 +101,7 @@ function PrefixField({ at, readLevel }: KeySearchProps): preact.JSX.Element {
   const search = (prefix: string): void => {
     type(prefix);
     window.clearTimeout(timer.current);
-    // Letters are not steps of the way back.
+    // Typing adds no entries to the browser's history.
     timer.current = window.setTimeout(
       () => move({ prefix: keyOfText(prefix) }, "no step back"),
       TYPING_MS,
@@ -141,7 +145,7 @@ function PrefixField({ at, readLevel }: KeySearchProps): preact.JSX.Element {
   );
 }
 
-/** Nobody waits longer for a key to open. */
+/** The longest acceptable delay before a key opens. */
 const LOOK_MS_MAX = 3000;
 
 /**
@@ -163,7 +167,7 @@ async function keyElsewhere(
       (await new KeyOfBucket(bucket, keyOfText(text)).read(level, signal)).kind !== "absent";
     return isHere ? undefined : { bucket: named, key: keyOfText(rest) };
   } catch {
-    // Where the key opens, the page says what is wrong.
+    // The view that opens the key reports the error.
     return undefined;
   }
 }

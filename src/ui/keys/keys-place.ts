@@ -1,6 +1,7 @@
 /**
- * What the address says of the key views: `#/keys/BUCKET?prefix=a%2F&by=%2F&key=a%2Fb`. Whatever is on the page can be
- * linked to, and the browser's own way back works. Keys and prefixes that are not UTF-8 are `key64` and `prefix64`.
+ * The state of the key views in the URL: `#/keys/BUCKET?prefix=a%2F&by=%2F&key=a%2Fb`. Whatever is
+ * on the page can be linked to, and the browser's back button works. Keys and prefixes that are not
+ * UTF-8 are `key64` and `prefix64`.
  */
 import { percentText } from "../../base/percent-text.ts";
 import { toBase64url } from "../../client/base64.ts";
@@ -10,7 +11,7 @@ import { type StoredKey, keyOfJson, keyOfText } from "./stored-key.ts";
 export interface KeysPlace {
   readonly bucket: string;
   readonly prefix: StoredKey;
-  /** What ends a folder; empty for a flat list. */
+  /** The folder delimiter; empty for a flat list. */
   readonly delimiter: string;
   /** The key that is open. */
   readonly key: StoredKey | undefined;
@@ -20,7 +21,7 @@ export const DELIMITERS = ["/", ":", "-", "."] as const;
 
 export function keysPlaceOf({ rest, query }: Place): KeysPlace {
   return {
-    // Somebody may have typed the address.
+    // The user may have typed the URL.
     bucket: percentText(rest) ?? rest,
     prefix: namedIn(query, "prefix") ?? keyOfText(""),
     delimiter: query.get("by") ?? "/",
@@ -28,7 +29,7 @@ export function keysPlaceOf({ rest, query }: Place): KeysPlace {
   };
 }
 
-/** What the address says now; the page may not have been drawn since it changed. */
+/** The current state in the URL. The page may not have been rendered since it changed. */
 export const keysPlaceHere = (): KeysPlace => keysPlaceOf(placeOf(window.location.hash));
 
 /** Changes a part of the address; the rest stays. */

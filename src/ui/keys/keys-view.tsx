@@ -65,7 +65,10 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
   );
 }
 
-/** Where the address names no bucket, the first there is. The way back must not end here, so no step is added to it. */
+/**
+ * Selects the first bucket if the URL names none. It adds no history entry, so the back button does
+ * not stop here.
+ */
 function useFirstBucket(at: KeysPlace, buckets: readonly BucketFacts[] | undefined): void {
   const first = buckets?.[0]?.name;
   useEffect(() => {
@@ -74,7 +77,7 @@ function useFirstBucket(at: KeysPlace, buckets: readonly BucketFacts[] | undefin
   }, [at.bucket, first]);
 }
 
-/** `/` for the search, from wherever one does not type; Esc for what is open. */
+/** `/` focuses the search unless the user is typing. Esc closes the open item. */
 function useShortcuts(close: (() => void) | undefined): void {
   useEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
@@ -104,7 +107,7 @@ interface Pages extends Loaded<ListAnswer> {
   readonly back: (() => void) | undefined;
 }
 
-/** Rows of a page; what is in the document never exceeds it. */
+/** The rows of a page. The document never holds more. */
 const PAGE_KEYS = 100;
 
 /** A cursor leads only forward; the ones that led here lead back. */
@@ -143,7 +146,7 @@ interface ListingProps {
   readonly at: KeysPlace;
   readonly pages: Pages;
   readonly openId: string;
-  /** Nobody has a list of its keys. */
+  /** The keys of a cache cannot be listed. */
   readonly isCache: boolean;
   /** Why there are no buckets to choose from. */
   readonly error: string;
@@ -198,7 +201,7 @@ function Pager({ pages }: { readonly pages: Pages }): preact.JSX.Element {
   );
 }
 
-/** The folders on the way here, each a way back. */
+/** The breadcrumbs: each parent folder as a link. */
 function Crumbs({ at }: { readonly at: KeysPlace }): preact.JSX.Element | null {
   const { bucket, prefix, delimiter } = at;
   if (bucket === "" || prefix.text === undefined || delimiter === "") return null;

@@ -8,7 +8,7 @@ export interface DiffLine {
   readonly text: string;
 }
 
-/** The work grows with the square of what differs. Above a moment of it the texts count as different as a whole. */
+/** The work is quadratic in the differing lines. Above this limit the texts count as entirely different. */
 const CHANGED_LINES_MAX = 1000;
 
 export function lineDiff(left: string, right: string): readonly DiffLine[] {
@@ -24,7 +24,7 @@ export function lineDiff(left: string, right: string): readonly DiffLine[] {
 const linesOf = (side: Side, texts: readonly string[]): DiffLine[] =>
   texts.map((text) => ({ side, text }));
 
-/** Every line of every text, what they share once: a beginning for a text that keeps all. */
+/** Returns every line of every text, with shared lines once, as a starting point for a merge. */
 export function unionOf(texts: readonly string[]): string {
   return texts.reduce((all, text) =>
     lineDiff(all, text)

@@ -1,8 +1,9 @@
 /**
- * Siblings side by side: what each says, where two of them differ, and one click to decide.
+ * Siblings side by side: the content of each, where two of them differ, and one click to decide.
  *
- * Nothing is chosen for anybody. Keeping one, or writing what was merged, carries the context of the read that is
- * shown, so a value that came meanwhile is not lost: it is a sibling of what is written now.
+ * No sibling is chosen automatically. Keeping one, or writing a merged value, carries the context
+ * of the read that is shown, so a value that came meanwhile is not lost: it is a sibling of the new
+ * value.
  */
 import { useState } from "preact/hooks";
 import { isEditable, isMergeable, textOf } from "./draft.ts";

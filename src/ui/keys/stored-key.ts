@@ -3,8 +3,8 @@
  *
  * A listing gives `key` or `keyB64`.
  *
- * What a label shows is exactly one line: control characters and those that turn the direction of writing are spelled
- * out, so that no key looks like another one.
+ * A label is exactly one line: control characters and those that turn the direction of writing are
+ * spelled out, so that no key looks like another one.
  */
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
@@ -30,18 +30,18 @@ export function keyOfBytes(bytes: Uint8Array): StoredKey {
   return { bytes, text: utf8Text(bytes) };
 }
 
-/** The empty one where it is no base64: somebody may have typed it into the address. */
+/** Returns the empty key for invalid base64, which the user may have typed into the URL. */
 export function keyOfJson({ key, keyB64 = "" }: NamedInJson): StoredKey {
   if (key !== undefined) return keyOfText(key);
   return keyOfBytes(attempt(Error, () => fromBase64url(keyB64)) ?? EMPTY_BYTES);
 }
 
-/** A group of a listing is a text, or an object where it is not UTF-8. */
+/** A group of a listing is a string, or an object where it is not UTF-8. */
 export function keyOfPrefix(prefix: string | { readonly prefixB64: string }): StoredKey {
   return typeof prefix === "string" ? keyOfText(prefix) : keyOfJson({ keyB64: prefix.prefixB64 });
 }
 
-/** A path is percent-encoded bytes; what is not an escape stands for itself. */
+/** A path is percent-encoded bytes; any other character stands for itself. */
 export function keyOfPath(path: string): StoredKey {
   const bytes = Array.from(path.matchAll(/%([0-9a-f]{2})|[^]/gi), ([character, escaped]) =>
     escaped === undefined ? character.charCodeAt(0) : Number.parseInt(escaped, 16),
@@ -49,7 +49,7 @@ export function keyOfPath(path: string): StoredKey {
   return keyOfBytes(Uint8Array.from(bytes));
 }
 
-/** Bytes that are not UTF-8 in the way of programs: what is ASCII as it is, the rest as `\xff`. */
+/** Shows bytes that are not UTF-8 as in source code: ASCII as it is, the rest as `\xff`. */
 export function labelOf({ bytes, text }: StoredKey): string {
   if (text !== undefined) return visible(text);
   const escaped = (character: string): string =>
@@ -57,7 +57,7 @@ export function labelOf({ bytes, text }: StoredKey): string {
   return String.fromCharCode(...bytes).replaceAll(/[^ -~]/g, escaped);
 }
 
-/** Equal for equal keys only; what a list is keyed by. */
+/** Equal only for equal keys. It serves as the key of list items. */
 export function identityOf({ bytes }: StoredKey): string {
   return toBase64url(bytes);
 }

@@ -1,4 +1,4 @@
-/** A value, as text, indented JSON or hexadecimal. What is stored is only ever text of the page. */
+/** A value, as text, indented JSON or hexadecimal. Stored content is only ever rendered as text. */
 import { useState } from "preact/hooks";
 import { Button } from "../parts/button.tsx";
 import { formatBytes } from "../parts/format.ts";
@@ -45,9 +45,9 @@ export function ValueBox({ bytes, label }: ValueBoxProps): preact.JSX.Element {
   );
 }
 
-/** As bytes without a type, so that no browser shows it in our name. */
+/** As bytes without a type, so that no browser renders it under our origin. */
 function saveAs(bytes: Uint8Array): void {
-  const part = bytes as Uint8Array<ArrayBuffer>; // nobody here shares memory
+  const part = bytes as Uint8Array<ArrayBuffer>; // never a SharedArrayBuffer
   const url = URL.createObjectURL(new Blob([part], { type: "application/octet-stream" }));
   const link = document.createElement("a");
   link.href = url;

@@ -1,4 +1,4 @@
-/** What is known of a value besides its bytes. */
+/** The metadata of a value. */
 import type { Sibling } from "./key-client.ts";
 import { visible } from "../../base/visible.ts";
 import { Fact } from "../parts/fact.tsx";

@@ -9,7 +9,7 @@ export type ValueForm = "text" | "json" | "hex";
 /** More makes a page slow; a download has all of it. */
 export const SHOWN_CHARACTERS_MAX = 64 * 1024;
 export const SHOWN_HEX_BYTES_MAX = 4 * 1024;
-/** What fits into an editor. */
+/** The largest value that the editor accepts. */
 export const EDITED_BYTES_MAX = 256 * 1024;
 const HEX_LINE_BYTES = 16;
 

@@ -1,8 +1,8 @@
-/** What `explain` says of each node, judged: who has the same, who has something else, who does not answer. */
+/** Classifies the nodes in an `explain` response: which agree, which differ, and which do not respond. */
 import type { ExplainAnswer, ExplainedReplica } from "../../quorum/administration.ts";
 import { commonest } from "../ring/arcs.ts";
 
-/** What a node has, against what most owners have. */
+/** A node's state, compared with that of most replicas. */
 export type Verdict = "same" | "other" | "nothing" | "silent";
 
 export const VERDICT_WORDS: Readonly<Record<Verdict, string>> = {
@@ -18,7 +18,7 @@ export const VERDICT_SIGNS: Readonly<Record<Verdict, string>> = {
   silent: "✕",
 };
 
-/** The state that most of those who answered have; of two that are even the one of the earlier owner. */
+/** The most common state among the responding replicas. On a tie, the earlier replica wins. */
 function commonHash({ owners }: ExplainAnswer): string {
   const known = owners.filter(({ reachable, stateHash }) => reachable && stateHash !== "");
   return commonest(known.map(({ stateHash }) => stateHash));
@@ -32,7 +32,7 @@ export function verdictOf(node: ExplainedReplica, common: string): Verdict {
 
 export interface JudgedNode extends ExplainedReplica {
   readonly verdict: Verdict;
-  /** 1 for the first owner; 0 for a fallback. */
+  /** 1 for the first replica; 0 for a fallback node. */
   readonly place: number;
 }
 
@@ -49,7 +49,7 @@ export function judgedNodes(explanation: ExplainAnswer): readonly JudgedNode[] {
   ];
 }
 
-/** One sentence that answers: is all well with this key? */
+/** Summarises the health of the key in one sentence. */
 export function summaryOf(explanation: ExplainAnswer): string {
   const hasAny = explanation.owners.some(({ dots }) => dots.length > 0);
   if (explanation.equal) return hasAny ? "All owners have the same." : "No owner has anything.";

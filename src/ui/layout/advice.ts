@@ -1,4 +1,4 @@
-/** How many nodes there should be, in a sentence. */
+/** The recommended node count, as a sentence. */
 import type { ScaleAdvice } from "../../quorum/scaling.ts";
 import { counted } from "../parts/format.ts";
 

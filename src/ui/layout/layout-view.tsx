@@ -1,4 +1,7 @@
-/** Changing the ring: a change is staged, its effect shown, and then applied or dropped. Nothing moves before that. */
+/**
+ * Layout changes: a change is staged, its effect shown, and then applied or dropped. Nothing moves
+ * before that.
+ */
 import { useState } from "preact/hooks";
 import type { ChangeRequest, LayoutSummary, StagedChange } from "../../quorum/administration.ts";
 import type { ScaleAdvice } from "../../quorum/scaling.ts";
@@ -17,7 +20,7 @@ import { Button } from "../parts/button.tsx";
 
 const PATH = "/v1/cluster/layout";
 const RELOAD_MS = 3000;
-/** All nodes are asked for it. */
+/** Computing the advice queries all nodes. */
 const ADVICE_MS = 10_000;
 
 export function LayoutView() {
@@ -68,7 +71,7 @@ export function LayoutView() {
 
 function Advice() {
   const { value: advice } = useAnswer<ScaleAdvice>("/v1/cluster/scale", { everyMs: ADVICE_MS });
-  // A node alone has nobody to share with.
+  // A single node has no peers to share load with.
   return advice === undefined || advice.nodes === 1 ? null : <p>{wordsOfAdvice(advice)}</p>;
 }
 

@@ -1,5 +1,6 @@
 /**
- * What the staged changes would do: copies and bytes that move, load before and after, spread over zones, objections.
+ * The effect of the staged changes: replicas and bytes that move, load before and after, spread
+ * over zones, objections.
  */
 import type { PreviewSummary, SpreadCounts } from "../../quorum/administration.ts";
 import { counted, formatBytes } from "../parts/format.ts";

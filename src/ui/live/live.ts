@@ -1,7 +1,7 @@
 /**
- * What the node tells once a second, kept for all views. The stream is read with `fetch`; where it breaks it is opened
- * again, after waits that double up to `WAIT_MAX_MS`. What was seen last stays on the screen, marked as old. One `Live`
- * for the page; it stops while the page is hidden.
+ * The node's live samples, one a second, shared by all views. The stream is read with `fetch`;
+ * where it breaks it is opened again, after waits that double up to `WAIT_MAX_MS`. The last sample
+ * stays on the screen, marked as stale. One `Live` for the page; it stops while the page is hidden.
  */
 import { useEffect, useState } from "preact/hooks";
 import { EventParser, type LiveEvent } from "../../client/event-parser.ts";
@@ -13,10 +13,10 @@ import { whileSeen } from "../parts/seen.ts";
 
 export type LiveStatus = "connecting" | "live" | "gone";
 
-/** What charts show of a sample that is over. */
+/** The parts of a past sample that charts show. */
 export type Past = Pick<LiveSample, "atMs" | "rates" | "latency">;
 
-/** `null` where nothing was asked. */
+/** `null` if there were no requests. */
 export function latencyIn(past: Past, kind: "read" | "write", part: "p50" | "p99"): number | null {
   return past.latency[kind].count === 0 ? null : past.latency[kind][part];
 }
@@ -31,8 +31,8 @@ export interface LiveState {
 }
 
 /**
- * A path that is about one node, asked of the one that the page shows: behind one address for many the next answer may
- * be another's. "" until that is known.
+ * Addresses a per-node path to the node that the page shows, because behind a load balancer the
+ * next response may come from another node. Returns "" until that node is known.
  */
 export function atShownNode(path: string, { sample }: LiveState): string {
   return sample === undefined ? "" : `${path}?node=${encodeURIComponent(sample.node)}`;
@@ -48,7 +48,7 @@ export function remembered(history: readonly Past[], sample: LiveSample): readon
 
 const WAIT_MIN_MS = 500;
 const WAIT_MAX_MS = 10_000;
-/** A node that says nothing for so long is as good as gone. */
+/** A node that is silent for this long counts as gone. */
 const SILENCE_MAX_MS = 5000;
 const PATH = "/v1/admin/live";
 
@@ -62,7 +62,7 @@ class Live {
   readonly #listeners = new Set<() => void>();
   #stop = (): void => undefined;
 
-  /** Goes on while the page is seen. */
+  /** Runs while the page is visible. */
   start(): void {
     this.#stop = whileSeen((signal) => void this.#run(signal));
   }
@@ -107,7 +107,7 @@ class Live {
     };
     try {
       const stream = await client.stream(PATH, "text/event-stream", either);
-      const bytes = stream as ReadableStream<Uint8Array<ArrayBuffer>>; // nobody here shares memory
+      const bytes = stream as ReadableStream<Uint8Array<ArrayBuffer>>; // never a SharedArrayBuffer
       const reader = bytes.pipeThrough(new TextDecoderStream(), { signal: either }).getReader();
       const parser = new EventParser();
       for (;;) {

@@ -1,4 +1,4 @@
-/** Buckets with more to tell: caches, and those that other clusters have too. Nothing where there is none. */
+/** Details of caches and linked buckets. Renders nothing if there are none. */
 import type { CacheReport, CacheSummary, LinkSummary } from "../../quorum/administration.ts";
 import { atShownNode, useLive } from "../live/live.ts";
 import { Card } from "../parts/card.tsx";

@@ -76,7 +76,10 @@ function underStrain(nodes: LiveSample["nodes"]): Health | undefined {
   };
 }
 
-/** A quorum is of the copies of one key; with fewer nodes down than it can miss, every key has one. */
+/**
+ * A quorum is among the replicas of one key. While no more nodes are down than it tolerates, every
+ * key has one.
+ */
 function withoutNodes(down: readonly string[], copies: number, sample: LiveSample): Health {
   const missable = copies - (Math.floor(copies / 2) + 1);
   const held = sample.hints.reduce((sum, { count }) => sum + count, 0);

@@ -1,4 +1,4 @@
-/** All nodes with state, doubt, load, data and hints. */
+/** All nodes with state, suspicion level, load, data and hints. */
 import type { NodeSummary } from "../../quorum/administration.ts";
 import type { LiveSample } from "../../http/api/live-api.ts";
 import { coloursOf } from "../parts/colours.ts";
@@ -48,7 +48,7 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
   );
 }
 
-/** A link to its own dashboard: rates and latencies are told by each node of itself. */
+/** A link to the node's own dashboard, because each node reports only its own rates and latencies. */
 function Name({ node, isSelf }: { readonly node: NodeSummary; readonly isSelf: boolean }) {
   const swatch = <i class="swatch" aria-hidden="true" />;
   if (isSelf || node.address === "" || node.state === "down" || node.state === "left")

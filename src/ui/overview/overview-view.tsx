@@ -1,4 +1,7 @@
-/** The cluster at a glance: how it is, its nodes, and what the node that serves the page does right now. */
+/**
+ * The cluster at a glance: its health, its nodes, and the current activity of the node that serves
+ * the page.
+ */
 import type { LiveRates, LiveSample } from "../../http/api/live-api.ts";
 import { type LiveState, latencyIn, useLive } from "../live/live.ts";
 import { type Looked, look } from "../conflicts/look.ts";
@@ -70,7 +73,7 @@ function Facts({ sample }: { readonly sample: LiveSample }) {
 const LOOK_EVERY_MS = 30_000;
 
 /**
- * How many keys there are, and how many of them have several values.
+ * How many keys there are, and how many of them have siblings.
  *
  * @param estimate of the number of keys, for when they are too many to look at
  */

@@ -1,4 +1,4 @@
-/** What one presses. In a form it does not send that, unless it says so. */
+/** A button. It does not submit its form unless its type says so. */
 import type { ButtonHTMLAttributes } from "preact";
 
 export interface ButtonProps extends ButtonHTMLAttributes {

@@ -7,7 +7,7 @@ export interface Line {
   readonly name: string;
   /** A custom property or a colour. */
   readonly colour: string;
-  /** `null` where there is nothing to tell. */
+  /** `null` where there is no data. */
   readonly values: readonly (number | null)[];
 }
 
@@ -16,7 +16,7 @@ export interface ChartProps {
   readonly seconds: Line["values"];
   readonly lines: readonly Line[];
   readonly format: (value: number) => string;
-  /** What the axis shows at least. */
+  /** The minimum upper bound of the axis. */
   readonly topMin: number;
   /** In place of the lines while all of them are empty or zero. */
   readonly quiet: ComponentChildren;
@@ -83,7 +83,7 @@ function newest(values: Line["values"], format: ChartProps["format"]): string {
   return value === null ? "–" : format(value);
 }
 
-/** What is shown at least; it grows with what is known. */
+/** The minimum time window. It grows with the available data. */
 const WINDOW_SECONDS = 60;
 
 function optionsOf(

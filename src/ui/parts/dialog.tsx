@@ -1,4 +1,4 @@
-/** Stands in front of the page until it is answered. What was in use before is in use again after it. */
+/** A modal dialog. Focus returns to the previous element when it closes. */
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Button } from "./button.tsx";

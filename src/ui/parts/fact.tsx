@@ -1,4 +1,4 @@
-/** Something that is known, under its name: a tile of a `dl` of `facts`, or a line of one of `key-facts`. */
+/** A labelled value: a tile of a `dl` of `facts`, or a line of one of `key-facts`. */
 import type { ComponentChildren } from "preact";
 
 export interface FactProps {

@@ -1,14 +1,14 @@
 /**
- * Something that is fetched and shown: what is known, whether more is on its way, and why it could not be had.
+ * Fetched data with its state: the last value, whether a request is in flight, and the last error.
  *
- * What was known stays on the page while it is fetched again, so nothing jumps; an answer that nobody waits for any
- * more is given up and never shown.
+ * The last value stays on the page during a reload, so the layout does not jump. An obsolete
+ * request is aborted and its response is never shown.
  */
 import { useCallback, useEffect, useState } from "preact/hooks";
 import { getJson, wordsOf } from "../api.ts";
 
 export interface Loaded<Value> {
-  /** The last answer; it stays when a later request fails. */
+  /** The last response; it stays when a later request fails. */
   readonly value: Value | undefined;
   readonly error: string;
   readonly isLoading: boolean;
@@ -17,14 +17,14 @@ export interface Loaded<Value> {
 }
 
 export interface LoadOptions {
-  /** How often it is fetched again while the page is seen. Left out: only when something below changes. */
+  /** How often it is fetched again while the page is visible. Left out: only when something below changes. */
   readonly everyMs?: number;
-  /** What the answer depends on besides `id`; the old one is shown until the new one is there. */
+  /** A further dependency besides `id`. The old value is shown until the new one arrives. */
   readonly version?: unknown;
 }
 
 interface Known<Value> {
-  /** Of what the value is. */
+  /** Identifies the value. */
   readonly id: string;
   readonly value: Value | undefined;
   readonly error: string;
@@ -56,7 +56,7 @@ export function useLoaded<Value>(
       (thrown: unknown) => settle(undefined, wordsOf(thrown)),
     );
     return () => abort.abort();
-    // `load` is made anew with every picture of the page; the others say when it is another one.
+    // `load` is recreated on every render, so the other dependencies determine when it has changed.
   }, [id, turn, version]);
   const again = useCallback(() => setTurn((before) => before + 1), []);
   useEffect(() => {
@@ -73,7 +73,7 @@ export function useLoaded<Value>(
   };
 }
 
-/** The JSON answer to a GET, which is of its route's own type. Nothing is fetched for an empty path. */
+/** The JSON response to a GET, which is of its route's own type. Nothing is fetched for an empty path. */
 export function useAnswer<Answer>(path: string, options?: LoadOptions): Loaded<Answer> {
   return useLoaded(path, (signal) => getJson<Answer>(path, signal), options);
 }

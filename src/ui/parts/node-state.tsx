@@ -16,7 +16,7 @@ export function NodeState({ state, slow }: NodeStateProps) {
   );
 }
 
-/** `dc1 / rack2`, without what is not told. */
+/** `dc1 / rack2`, without the parts that are not set. */
 export function zoneText({ dc, rack }: NodeSummary["zone"]): string {
   return [dc, rack].filter((part) => part !== "").join(" / ");
 }

@@ -1,10 +1,10 @@
-/** What goes on only while the page is seen. */
+/** Work that runs only while the page is visible. */
 
 /**
- * Begins `work` now, or when the page is seen, and anew each time that the page is seen again; its signal aborts when
- * the page is hidden.
+ * Begins `work` now, or when the page becomes visible, and again each time it does; its signal
+ * aborts when the page is hidden.
  *
- * @returns what ends it
+ * @returns a function that ends it
  */
 export function whileSeen(work: (signal: AbortSignal) => void): () => void {
   let abort = new AbortController();

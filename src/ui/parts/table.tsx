@@ -1,7 +1,7 @@
-/** A table that moves within itself where the page is too narrow for it. */
+/** A table that scrolls if the page is too narrow for it. */
 import type { ComponentChildren, HTMLAttributes } from "preact";
 
-/** What a table shows of each row; the first one says what the row is about. */
+/** A column of a table. The first column identifies the row. */
 export interface Column<Row> {
   readonly name: string;
   readonly cell: (row: Row) => ComponentChildren;
@@ -13,7 +13,7 @@ export function column<Row>(name: string, cell: Column<Row>["cell"]): Column<Row
   return { name, cell, hint: undefined, class: undefined };
 }
 
-/** They stand to the right. */
+/** A right-aligned column of numbers. */
 export function numbers<Row>(name: string, cell: Column<Row>["cell"], hint?: string): Column<Row> {
   return { name, cell, hint, class: "number" };
 }
@@ -22,7 +22,7 @@ export interface TableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
-  /** By which a row is known again when it has moved. */
+  /** Identifies a row when it has moved. */
   readonly keyOf: (row: Row) => string | number;
   readonly attributesOf?: (row: Row) => HTMLAttributes<HTMLTableRowElement>;
   /** On a phone each row is a card. */

@@ -1,11 +1,11 @@
-/** What a click starts: whether it is under way, how the last one went, and a way to try again. */
+/** The state of an action started by a click: whether it is running, its last result, and a way to retry. */
 import { useState } from "preact/hooks";
 import { wordsOf } from "../api.ts";
 import { Button } from "./button.tsx";
 
 export interface Work {
   readonly isBusy: boolean;
-  /** What the last one has said; "" where it failed, or had nothing to say. */
+  /** The message of the last run; "" if it failed or had none. */
   readonly done: string;
   readonly failed: string;
   /** False where it fails. */

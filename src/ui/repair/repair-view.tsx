@@ -1,4 +1,4 @@
-/** How this node compares its copies with those of others, and when each partition was last found or made equal. */
+/** The anti-entropy of this node, and when each partition was last found or made consistent. */
 import type { Job, RepairSummary } from "../../quorum/administration.ts";
 import { client } from "../api.ts";
 import { atShownNode, useLive } from "../live/live.ts";

@@ -1,9 +1,9 @@
-/** How long ago each partition was last compared with another owner, as cells of a strip. */
+/** How long ago each partition was last compared with another replica, as cells of a strip. */
 
 import type { PartitionRepair } from "../../quorum/administration.ts";
 import { partitionsPerSegment } from "../ring/arcs.ts";
 
-/** From fresh to old; an age below 0 is that of what was never compared. */
+/** From fresh to old; a negative age means never compared. */
 export const AGES = [
   { name: "not yet, or not of this node", belowMs: 0, colour: "var(--raised)" },
   { name: "within a minute", belowMs: 60_000, colour: "#12a594" },
@@ -16,7 +16,7 @@ export const AGES = [
 export interface Cell {
   readonly from: number;
   readonly to: number;
-  /** Of the one that waits longest; -1 where none was compared. */
+  /** The age of the least recently compared partition; -1 if none was compared. */
   readonly ageMs: number;
   readonly lastPeer: string;
   readonly differed: boolean;

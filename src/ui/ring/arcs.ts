@@ -1,9 +1,10 @@
 /**
- * The ring as few shapes: partitions lie clockwise from the top, the copy in the outermost band is the first owner's. A
- * band is drawn as one path per owner, whatever the number of partitions, so the page stays small.
+ * The ring as few shapes: partitions lie clockwise from the top, and the outermost band shows the
+ * first replica. A band is drawn as one path per node, whatever the number of partitions, so the
+ * page stays small.
  *
- * More partitions than `SEGMENTS_MAX` are finer than a pixel: neighbours share a segment, and it has the colour of the
- * owner that most of them have.
+ * More partitions than `SEGMENTS_MAX` are finer than a pixel: neighbours share a segment, and it
+ * has the colour of the node that most of them have.
  */
 
 import type { RingPartition } from "../../quorum/administration.ts";
@@ -11,13 +12,13 @@ import type { RingPartition } from "../../quorum/administration.ts";
 /** 1.4 pixels each on a ring of 460 pixels. */
 export const SEGMENTS_MAX = 1024;
 
-/** What stands for a partition that no one owns in a band. */
-const NOBODY = "";
+/** Marks a partition that has no replica in a band. */
+const NO_NODE = "";
 
 /** How many partitions share a segment: a power of two, as their number is. */
 export const partitionsPerSegment = (q: number): number => Math.ceil(q / SEGMENTS_MAX);
 
-/** The owner of each segment of a band; of equals the one that comes first. */
+/** The node of each segment of a band. On a tie, the first one wins. */
 export function segmentsOf(owners: readonly string[]): readonly string[] {
   const shared = partitionsPerSegment(owners.length);
   return Array.from({ length: Math.ceil(owners.length / shared) }, (_, segment) =>
@@ -25,7 +26,7 @@ export function segmentsOf(owners: readonly string[]): readonly string[] {
   );
 }
 
-/** Of equals the one that comes first; "" of none. */
+/** On a tie, the first one wins. Returns "" for an empty list. */
 export function commonest(names: readonly string[]): string {
   const groups = [...Map.groupBy(names, (name) => name).values()];
   return groups.reduce((best, one) => (one.length > best.length ? one : best), [])[0] ?? "";
@@ -38,7 +39,7 @@ export interface Run {
   readonly end: number;
 }
 
-/** Neighbours with the same owner become one run. The first and the last are not joined across the top. */
+/** Neighbours with the same node become one run. The first and the last are not joined across the top. */
 export function runsOf(segments: readonly string[]): readonly Run[] {
   const runs: Run[] = [];
   let start = 0;
@@ -56,19 +57,19 @@ export interface Band {
 }
 
 /**
- * For each owner the outline of all its runs in a band, as path data around 0, 0.
+ * For each node the outline of all its runs in a band, as path data around 0, 0.
  *
- * @param copy that the band shows; 0 for the first owners
+ * @param copy the replica index that the band shows; 0 for the first replicas
  */
 export function bandPaths(
   partitions: readonly Pick<RingPartition, "owners">[],
   copy: number,
   band: Band,
 ): ReadonlyMap<string, string> {
-  const segments = segmentsOf(partitions.map(({ owners }) => owners[copy] ?? NOBODY));
+  const segments = segmentsOf(partitions.map(({ owners }) => owners[copy] ?? NO_NODE));
   const paths = new Map<string, string>();
   for (const { owner, start, end } of runsOf(segments)) {
-    if (owner === NOBODY) continue;
+    if (owner === NO_NODE) continue;
     const outline = arcPath(start / segments.length, end / segments.length, band);
     paths.set(owner, (paths.get(owner) ?? "") + outline);
   }

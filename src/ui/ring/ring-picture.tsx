@@ -1,4 +1,7 @@
-/** The ring, drawn: a band for each copy, a colour for each owner. Pointer or arrow keys choose a partition. */
+/**
+ * The ring, drawn: a band for each replica, a colour for each node. Pointer or arrow keys choose a
+ * partition.
+ */
 import { useMemo } from "preact/hooks";
 import type { RingPartition } from "../../quorum/administration.ts";
 import type { ColourOf } from "../parts/colours.ts";
@@ -9,7 +12,7 @@ const SIZE = 520;
 const OUTER = 250;
 const BAND = 34;
 const GAP = 3;
-/** More copies than this are seldom, and would leave no middle. */
+/** A higher replication factor is rare, and would leave no space in the middle. */
 const BANDS_MAX = 5;
 
 export interface RingPictureProps {
@@ -17,12 +20,12 @@ export interface RingPictureProps {
   /** -1 for none. */
   readonly chosen: number;
   readonly onChoose: (partition: number) => void;
-  /** What is coloured: an owner, or its zone. */
+  /** Maps a node to the group that determines its colour: the node itself, or its zone. */
   readonly groupOf: (node: string) => string;
   readonly colourOf: ColourOf;
   /** Groups that are shown faint: others than these, where there are any. */
   readonly focused: string;
-  /** Owners that do not answer. */
+  /** Whether a replica does not respond. */
   readonly isDown: (node: string) => boolean;
 }
 

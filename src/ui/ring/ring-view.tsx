@@ -1,4 +1,7 @@
-/** The owners of partitions: the ring coloured by owner or zone, the nodes beside it, and the same as a table. */
+/**
+ * The replicas of partitions: the ring coloured by node or zone, the nodes beside it, and the same
+ * as a table.
+ */
 import { useMemo, useState } from "preact/hooks";
 import type { NodeSummary, RingPartition, RingSummary } from "../../quorum/administration.ts";
 import { useLive } from "../live/live.ts";
@@ -182,7 +185,7 @@ function RingTable({ partitions }: { readonly partitions: readonly RingPartition
   );
 }
 
-/** How many partitions each set of owners has, in their order. */
+/** How many partitions each set of replicas has, in their order. */
 function ownersTable(partitions: readonly RingPartition[]): readonly (readonly [string, number])[] {
   const groups = Map.groupBy(partitions, ({ owners }) => owners.join(", "));
   const counts = Array.from(groups, ([names, { length }]) => [names, length] as const);

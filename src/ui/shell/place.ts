@@ -29,8 +29,8 @@ export function usePlace(): Place {
 }
 
 /**
- * Every view hears of it before this returns, not a task later: what a field shows and where we are change together, so
- * no letter typed before can outlive the place it led to.
+ * Every view is notified before this returns, not a task later: what a field shows and where we are
+ * change together, so no letter typed before can outlive the place it led to.
  */
 export function goTo(hash: string, step: "a step back" | "no step back" = "a step back"): void {
   if (step === "a step back") window.location.hash = hash;

@@ -54,7 +54,7 @@ function Page({ view, place }: { readonly view: View | undefined; readonly place
   );
 }
 
-/** Of a cluster that nobody has named. */
+/** The name of an unnamed cluster. */
 const NAME_DEFAULT = "hutch";
 
 function Header({ current }: { readonly current: string }) {
@@ -114,7 +114,7 @@ function ThemeButton() {
   );
 }
 
-/** The other nodes serve the same page; going there is for the person to decide. */
+/** The other nodes serve the same page; the user decides whether to go there. */
 function GoneBanner() {
   const { status, reason, sample } = useLive();
   if (status !== "gone") return null;

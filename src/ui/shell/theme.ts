@@ -1,4 +1,4 @@
-/** Light or dark: as the system says, until the person says otherwise. The browser remembers the choice. */
+/** Light or dark: as the system says, until the user overrides it. The browser remembers the choice. */
 import { useEffect, useState } from "preact/hooks";
 import { attempt } from "../../base/errors.ts";
 

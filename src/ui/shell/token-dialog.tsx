@@ -1,4 +1,4 @@
-/** Asks for a bearer token when the node answered 401. */
+/** Asks for a bearer token when the node responded with HTTP 401. */
 import { useLayoutEffect, useState } from "preact/hooks";
 import { onTokenWanted } from "../api.ts";
 import { Button } from "../parts/button.tsx";
@@ -11,7 +11,7 @@ interface Question {
 
 export function TokenDialog() {
   const [question, setQuestion] = useState<Question>();
-  // Before the first request is sent: its 401 must find somebody to ask.
+  // Registers the prompt before the first request is sent, so that an HTTP 401 finds it.
   useLayoutEffect(
     () => onTokenWanted((reason) => new Promise((answer) => setQuestion({ reason, answer }))),
     [],

@@ -6,17 +6,17 @@
 * Keys lie in the bucket as with the http driver on `/unstorage/{bucket}`, so both may be used on the same one.
 */
 import { HutchClient, type HutchClientOptions } from "../client/index.js";
-/** The nodes are named by `urls`, and what else a client takes, or by a `client` that there is. */
+/** The nodes are named by `urls`, with the other client options, or by an existing `client`. */
 export interface DriverOptions extends Partial<HutchClientOptions> {
 	readonly client?: HutchClient | undefined;
 	/** Default: `cache`. */
 	readonly bucket?: string | undefined;
-	/** Seconds that a value lives if its own write does not say; 0 as in `ItemOptions`. */
+	/** The default TTL of a value in seconds; 0 as in `ItemOptions`. */
 	readonly ttl?: number | undefined;
 	/** Between the parts of a stored key. Default: `/`, as with the http driver. */
 	readonly separator?: "/" | ":" | undefined;
 }
-/** What `createStorage` and `mount` take. */
+/** The driver type that `createStorage` and `mount` accept. */
 export interface HutchDriver {
 	readonly name: string;
 	readonly options: DriverOptions;

@@ -3,5 +3,5 @@ export interface Unpacked<Head> {
 	readonly parts: readonly Uint8Array[];
 }
 export declare function pack<Head>({ head, parts }: Unpacked<Head>): Uint8Array;
-/** Throws where it is something else. The caller knows what kind of head was stored under the key. */
+/** Throws for data in another format. The caller knows what kind of head was stored under the key. */
 export declare function unpack<Head>(stored: Uint8Array): Unpacked<Head>;

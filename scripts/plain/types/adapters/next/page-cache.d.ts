@@ -1,12 +1,12 @@
 import { type SharedStore } from "./shared-store.js";
 import type { Tags } from "./tags.js";
-/** Fields are texts, JSON, bytes, or a `Map` of bytes; `null` remembers that there is no such page. */
+/** Fields are strings, JSON, bytes, or a `Map` of bytes; `null` remembers that there is no such page. */
 export type PageValue = Readonly<Record<string, unknown>> | null;
 export interface Lifetime {
 	readonly revalidate: number | false;
 	readonly expire?: number | undefined;
 }
-/** What a server says of itself; see `CacheHandlerContext` of Next.js. */
+/** The context that a server provides; see `CacheHandlerContext` of Next.js. */
 export interface ServerContext {
 	readonly serverDistDir?: string | undefined;
 	readonly fs?: {

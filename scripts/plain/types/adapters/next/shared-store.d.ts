@@ -2,13 +2,16 @@ import { type Bucket, type HutchClientOptions } from "../../client/index.js";
 import { type Unpacked } from "./packed.js";
 import type { World } from "./world.js";
 export declare const LIFE_SECONDS: number;
-/** What `HutchClient` takes; nodes and token are those of `HUTCH_URL` and `HUTCH_TOKEN` unless they are named. */
+/**
+* The options of `HutchClient`. Nodes and token are those of `HUTCH_URL` and `HUTCH_TOKEN` unless
+* they are named.
+*/
 export interface NextCacheOptions extends Partial<HutchClientOptions> {
 	/** Default: `next`. */
 	readonly bucket?: string | undefined;
 	/**
-	* Bucket for what is known of tags. Default: `bucket`. Beside one that is a cache it has to be another one: a
-	* cache that forgets that a tag was invalidated shows what is older.
+	* The bucket for the state of tags. Default: `bucket`. If that is a cache, this must be another
+	* bucket, because an evicted invalidation would let stale entries be served.
 	*/
 	readonly tagBucket?: string | undefined;
 }
@@ -17,17 +20,18 @@ export declare class SharedStore {
 	readonly world: World;
 	constructor(options: NextCacheOptions, world: World);
 	get isBuilding(): boolean;
-	/** Made when it is needed first: by then Next.js has read the files of the environment. */
+	/** Created lazily, because by then Next.js has read its environment files. */
 	get tags(): Bucket<unknown>;
-	/** What must not wait until the nodes are asked again by themselves. */
+	/** Ends the pause, for operations that must not wait for it. */
 	endPause(): void;
-	/** The answer of `work`, or `otherwise` where the store has none. */
+	/** Returns the result of `work`, or `otherwise` if the store fails. */
 	ask<Answer>(work: () => Promise<Answer>, otherwise: Answer): Promise<Answer>;
 	read<Head>(kind: string, name: string): Promise<Unpacked<Head> | undefined>;
 	/**
-	* Where the entry is refused, the old one is deleted: it would be served for as long as the new ones are refused.
+	* Where the entry is refused, the old one is deleted: it would be served for as long as the new
+	* ones are refused.
 	*
-	* @param seconds that it may be used; the store forgets it then
+	* @param seconds the TTL of the entry
 	*/
 	write<Head>(kind: string, name: string, entry: Unpacked<Head>, seconds: number): Promise<void>;
 	/** Names that are too long for a key are hashed. */

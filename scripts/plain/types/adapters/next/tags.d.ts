@@ -1,5 +1,8 @@
 import { type SharedStore } from "./shared-store.js";
-/** Of several tags the latest. Entries from before `expiredMs` are gone, from before `staleMs` stale; 0: never. */
+/**
+* The latest invalidation among several tags. Entries from before `expiredMs` are gone, from before
+* `staleMs` stale; 0: never.
+*/
 export interface Invalidated {
 	readonly expiredMs: number;
 	readonly staleMs: number;
@@ -11,6 +14,6 @@ export declare class Tags {
 	invalidate(tags: readonly string[], durations?: {
 		readonly expire?: number | undefined;
 	}): Promise<void>;
-	/** Throws where a node does not answer. */
+	/** Throws if a node does not respond. */
 	read(tags: readonly string[]): Promise<Invalidated>;
 }

@@ -1,4 +1,4 @@
-/** What Next.js calls `cacheHandlers`: the values of functions with `use cache`. */
+/** The `cacheHandlers` of Next.js: the values of functions with `use cache`. */
 import { type SharedStore } from "./shared-store.js";
 import type { Tags } from "./tags.js";
 /** Times are in seconds, but for `timestamp`: milliseconds since 1970. */
@@ -15,6 +15,6 @@ export declare class UseCache {
 	constructor(store: SharedStore, tags: Tags);
 	get(key: string): Promise<UseCacheEntry | undefined>;
 	set(key: string, pending: Promise<UseCacheEntry>): Promise<void>;
-	/** Entries from before it are not used. Where no node can say, that is all that there is. */
+	/** Entries older than the result are not used. If no node responds, that covers all entries. */
 	getExpiration(tags: readonly string[]): Promise<number>;
 }

@@ -1,9 +1,9 @@
 /**
 * A bucket as the KV namespace of a Worker, for code that was written for one.
 *
-* Other than there a read sees every write before it, nothing is cached (`cacheTtl` changes nothing), and a key takes
-* more than one write a second. Keys and values may be as large as there once nodes and bucket allow it; what is
-* refused says how to.
+* Unlike in Workers KV, a read sees every write before it, nothing is cached (`cacheTtl` changes
+* nothing), and a key takes more than one write a second. Keys and values may be as large as in
+* Workers KV once nodes and bucket allow it; a refusal says how to raise the limit.
 */
 import { type HutchClient } from "../../client/index.js";
 export declare const KEY_BYTES_MAX: number;
@@ -57,7 +57,7 @@ export type ListedKeys<Meta = unknown> = {
 export declare class KvNamespace {
 	#private;
 	constructor(client: HutchClient, bucket: string);
-	/** The value, or `null`; of a list of keys a `Map` of these. */
+	/** Returns the value, or `null`. For a list of keys it returns a `Map` of these. */
 	get(key: string, wanted?: Wanted<"text">): Promise<string | null>;
 	get<Json = unknown>(key: string, wanted?: Wanted<"json">): Promise<Json | null>;
 	get(key: string, wanted?: Wanted<"arrayBuffer">): Promise<ArrayBuffer | null>;
@@ -81,6 +81,9 @@ export declare class KvNamespace {
 	>(keys: readonly string[], wanted?: Wanted<"json">): Promise<Map<string, ValueWithMetadata<Json, Meta>>>;
 	put(key: string, value: PutValue, options?: PutOptions): Promise<void>;
 	delete(key: string): Promise<void>;
-	/** Reads the values too, for metadata come with them. A page goes on at the key that its cursor is. */
+	/**
+	* Reads the values too, because metadata comes with them. The cursor is the key at which the next
+	* page continues.
+	*/
 	list<Meta = unknown>(options?: ListOptions): Promise<ListedKeys<Meta>>;
 }

@@ -9,13 +9,14 @@ export interface DevNode {
 	stop(): Promise<void>;
 	[Symbol.asyncDispose](): Promise<void>;
 }
-/** What an implementation starts. */
+/** The result of an implementation's start. */
 export interface Started {
 	readonly url: string;
 	stop(): Promise<void>;
 }
 /**
-* The node that runs on the same folder already, or that the same start gave before `bun --hot` loaded the program
-* anew; else what `begin` starts. Without `--hot` two starts are two nodes, so that tests side by side do not meet.
+* Returns the node that runs on the same folder already, or that the same start gave before `bun
+* --hot` loaded the program anew; otherwise calls `begin`. Without `--hot` two starts are two
+* nodes, so that parallel tests are isolated.
 */
 export declare function runningOr({ dataDir }: DevOptions, begin: (dataDir: string | undefined) => Promise<Started>): Promise<DevNode>;
