@@ -1,12 +1,14 @@
 /**
- * The audit log: a line of JSON for each act, appended and never changed, readable by its owner only.
+ * The audit log: a line of JSON for each action, appended and never changed, readable by its owner
+ * only.
  *
- * A line is handed to the system before the act is answered; it is not synced. Where the disk is full the line is still
- * in the log, which says that it could not be kept. Rotation: move the file away and send SIGHUP.
+ * A line is handed to the system before the response is sent; it is not synced. Where the disk is
+ * full the line is still in the log, which says that it could not be kept. Rotation: move the file
+ * away and send SIGHUP.
  *
- * A file that was there before is used only where others have no right to it, as with tokens and keys: it says who
- * administers, and a user who may change it could hide an act. A link is refused, as it could lead the lines into any
- * file of the node's user.
+ * A file that was there before is used only where others have no access to it, as with tokens and
+ * keys: it shows who administers, and a user who may change it could hide an action. A link is
+ * refused, as it could lead the lines into any file of the node's user.
  */
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { HutchError, messageOf } from "../base/errors.ts";
@@ -14,7 +16,7 @@ import type { LogFields, Logger } from "../ports/logger.ts";
 
 const OWNER_ONLY = 0o600;
 const OTHERS_MODE = 0o077;
-/** Without O_NONBLOCK a pipe that nobody reads would hold the start up. */
+/** Without O_NONBLOCK, a pipe without a reader would block the start. */
 const FLAGS =
   constants.O_WRONLY |
   constants.O_APPEND |
@@ -43,7 +45,7 @@ export class AuditFile {
     }
   }
 
-  /** After somebody has moved the file away. @throws HutchError `bad-config`, and goes on with the old one */
+  /** Reopens the file after a rotation. @throws HutchError `bad-config`, and continues with the old file */
   reopen(): void {
     const file = opened(this.#path);
     closeSync(this.#file);

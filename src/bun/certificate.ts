@@ -10,7 +10,7 @@ export interface Certificate {
   readonly expiresAtMs: number;
 }
 
-/** @throws HutchError `bad-config` where they are no PEM or do not belong together */
+/** @throws HutchError `bad-config` where they are not PEM or do not belong together */
 export function checkCertificate(cert: string, key: string): Certificate {
   try {
     createSecureContext({ cert, key });

@@ -3,7 +3,7 @@ import { assert } from "../base/assert.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { machineSleepMeter } from "./sleep-meter.ts";
 
-/** `setTimeout` takes a signed 32-bit count of milliseconds; what is longer is waited for in legs. */
+/** `setTimeout` takes a signed 32-bit count of milliseconds; a longer delay is split into several timers. */
 const LEG_MS_MAX = 2 ** 31 - 1;
 
 export class BunClock implements Clock {
@@ -26,14 +26,14 @@ export class BunClock implements Clock {
     return new BunTimer(this.monoMs() + delayMs, callback);
   }
 
-  /** A turn only to let others in takes 2 us as an immediate, 1.2 ms as a timer. */
+  /** Yielding to the event loop takes 2 us as an immediate, 1.2 ms as a timer. */
   sleep(delayMs: number): Promise<void> {
     if (delayMs === 0) return new Promise((resolve) => void setImmediate(resolve));
     return new Promise((resolve) => this.after(delayMs, resolve));
   }
 }
 
-/** Never early: `setTimeout` rounds, so what is left over is waited for again. */
+/** Never early: `setTimeout` rounds, so the remainder gets another timer. */
 class BunTimer implements Timer {
   private readonly dueMs: number;
   private readonly callback: () => void;

@@ -1,9 +1,10 @@
 /**
- * zstd (RFC 8878) for table blocks, level 1: at 4 KiB a block, higher levels cost time and gain little.
+ * zstd (RFC 8878) for SSTable blocks, level 1: at 4 KiB a block, higher levels cost time and gain
+ * little.
  *
- * The decoder allocates what the frame header announces, and unpacks every frame that follows. So the headers are read
- * first: a frame that announces another size than the caller expects, or that is not the only one, is refused before
- * anything is unpacked.
+ * The decoder allocates what the frame header announces, and unpacks every frame that follows. So
+ * the headers are read first: a frame that announces another size than the caller expects, or that
+ * is not the only one, is refused before anything is unpacked.
  */
 import { concatBytes } from "../base/bytes.ts";
 import type { Compression } from "../storage/table/compression.ts";
@@ -57,7 +58,7 @@ function firstBlockOf(frame: Uint8Array): Uint8Array {
 }
 
 interface FrameHeader {
-  /** -1 where it does not say. */
+  /** -1 if the header announces no size. */
   readonly announcedBytes: number;
   /** Where the first block begins. */
   readonly headerBytes: number;
@@ -90,7 +91,7 @@ function announcedAt(view: DataView, at: number, sizeBytes: number): number {
   return -1;
 }
 
-/** Behind the last block of the frame, or behind `frame` where it is cut short. */
+/** The offset after the frame's last block, or after `frame` if it is truncated. */
 function blocksEnd(frame: Uint8Array, start: number): number {
   let at = start;
   for (let isLast = false; !isLast;) {
@@ -101,7 +102,7 @@ function blocksEnd(frame: Uint8Array, start: number): number {
   return at;
 }
 
-/** Behind the block at `at` (3.1.1.2). */
+/** The offset after the block at `at` (3.1.1.2). */
 function blockEnd(frame: Uint8Array, at: number): number {
   const header = frame[at]! | (frame[at + 1]! << 8) | (frame[at + 2]! << 16);
   const contentBytes = ((header >>> 1) & 3) === RLE_BLOCK ? 1 : header >>> 3;

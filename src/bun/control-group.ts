@@ -1,12 +1,12 @@
 /**
- * How much memory the kernel lets this process have: the least limit on the way from its own control group up to the
- * root, as each of them holds.
+ * How much memory the kernel lets this process have: the least limit on the way from its own
+ * control group up to the root, as each of them holds.
  *
  *   /proc/self/cgroup                                 the limit, and those above it
  *   version 2   0::/system.slice/hutch.service         /sys/fs/cgroup/system.slice/hutch.service/memory.max
  *   version 1   4:memory:/system.slice/hutch.service   /sys/fs/cgroup/memory/.../memory.limit_in_bytes
  *
- * A container may be told a path that it cannot see; the limit is that of the root of what it sees then.
+ * A container may be given a path that it cannot see. The limit of its visible root applies then.
  */
 import { readFileSync } from "node:fs";
 import { attempt } from "../base/errors.ts";
@@ -17,7 +17,7 @@ const GROUPS = "/sys/fs/cgroup";
 /**
  * Bytes; `Infinity` where there is no limit, or no control group.
  *
- * @param root what stands before all paths, for tests
+ * @param root a prefix for all paths, for tests
  */
 export function controlGroupLimit(root = ""): number {
   const limits = groupsOf(root, "memory").map(({ directory, version }) =>
@@ -27,12 +27,13 @@ export function controlGroupLimit(root = ""): number {
 }
 
 /**
- * How many cores the kernel lets this process use, as the memory above: time in a period.
+ * How many cores the kernel lets this process use, found like the memory limit above, as CPU time
+ * per period.
  *
  *   version 2   cpu.max             "50000 100000", or "max 100000" for no limit
  *   version 1   cpu.cfs_quota_us    50000, or -1 for no limit; the period is beside it
  *
- * @param root what stands before all paths, for tests
+ * @param root a prefix for all paths, for tests
  */
 export function controlGroupCores(root = ""): number {
   const limits = groupsOf(root, "cpu").map(({ directory, version }) =>
@@ -72,7 +73,7 @@ function groupsOf(root: string, controller: "cpu" | "memory"): Group[] {
     });
 }
 
-/** "" for what is not there, as on another system. */
+/** Returns "" for a missing file, as on another system. */
 export function textOf(file: string): string {
   return attempt(Error, () => readFileSync(file, "utf8")) ?? "";
 }

@@ -1,9 +1,10 @@
 /**
  * UDP on `Bun.udpSocket`.
  *
- * Linux keeps what ICMP says about an earlier datagram ("nobody listens there") as an error of the socket and fails the
- * *next* send with it, whatever address that goes to. Repeating the send takes the error away, so a dead peer costs the
- * others nothing; without an `error` handler the same message would end the process.
+ * Linux keeps an ICMP error for an earlier datagram ("port unreachable") as an error of the socket
+ * and fails the *next* send with it, whatever address that goes to. Retrying the send clears the
+ * error, so a dead peer costs the others nothing; without an `error` handler the same message would
+ * end the process.
  */
 import { messageOf } from "../base/errors.ts";
 import {
@@ -38,7 +39,7 @@ export class BunDatagrams implements Datagrams {
     this.addresses = new PeerAddresses(resolve);
   }
 
-  /** Rejects with an error of the system (`EADDRINUSE`, `EACCES`) when the port cannot be had. */
+  /** Rejects with an error of the system (`EADDRINUSE`, `EACCES`) when the port cannot be bound. */
   static async bind(options: DatagramOptions): Promise<BunDatagrams> {
     const datagrams = new BunDatagrams(options.resolve);
     datagrams.socket = await Bun.udpSocket({

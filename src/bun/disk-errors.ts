@@ -15,7 +15,7 @@ const KIND_OF_ERRNO: Readonly<Record<string, DiskErrorKind>> = {
   ENFILE: "too-many-files",
 };
 
-/** What `thrown` by a call of `node:fs` means; `action` is a verb: "open", "append to". */
+/** Converts an exception of `node:fs`; `action` is a verb: "open", "append to". */
 export function diskErrorOf(action: string, path: string, thrown: unknown): DiskError {
   if (thrown instanceof DiskError) return thrown;
   const errno = errnoOf(thrown);
@@ -25,7 +25,7 @@ export function diskErrorOf(action: string, path: string, thrown: unknown): Disk
   return new DiskError(kind, path, `Cannot ${action} "${path}": ${reason}`, thrown);
 }
 
-/** Runs one file system call; what it throws arrives as a `DiskError`. */
+/** Runs one file system call; its exceptions become a `DiskError`. */
 export function calling<T>(action: string, path: string, call: () => T): T {
   try {
     return call();

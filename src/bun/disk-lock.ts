@@ -1,8 +1,9 @@
 /**
  * One process per data directory: `flock` on a file, held for life.
  *
- * The kernel drops the lock with the descriptor, so a killed process leaves none behind; what the file says (process
- * id, note) is for people. The file is never unlinked: two processes could then hold locks on two files of one name.
+ * The kernel drops the lock with the descriptor, so a killed process leaves none behind; the file's
+ * content (process id, note) is for people. The file is never unlinked: two processes could then
+ * hold locks on two files of one name.
  */
 import { dlopen, FFIType } from "bun:ffi";
 import * as fs from "node:fs";

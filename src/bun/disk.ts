@@ -144,8 +144,8 @@ export class BunDisk implements Disk {
   }
 
   /**
-   * That of the root is kept: a log segment must be registered also when no descriptor is left. A directory that cannot
-   * be opened is no failed sync: nothing was tried.
+   * The root's descriptor is kept, because a write-ahead log segment must be registered also when
+   * no descriptor is left. A directory that cannot be opened is no failed sync: nothing was tried.
    */
   private directoryDescriptor(directory: string): number {
     if (directory === "" && this.rootDescriptor >= 0) return this.rootDescriptor;
@@ -250,7 +250,8 @@ class BunDiskFile implements DiskFile {
 
   isCached(offset: number, length: number): boolean {
     if (pageCache === undefined) return true;
-    // The question starts a read of what is missing, which must not be longer than what was asked for.
+    // The query starts a read of the missing pages, which must not extend beyond the requested
+    // range.
     if (this.readsAhead) pageCache.expectRandomReads(this.open());
     this.readsAhead = false;
     return pageCache.has(this.open(), offset, length);

@@ -1,9 +1,9 @@
 /**
  * Maps of whole files, which end when the runtime collects them as garbage.
  *
- * When the last reference to a deleted file goes, the kernel frees its pages before the call returns: some 10 ms for a
- * table, while the collector holds everything up. So a deleted file keeps a descriptor until its map has ended, and
- * that is closed off the loop.
+ * When the last reference to a deleted file goes, the kernel frees its pages before the call
+ * returns: some 10 ms for an SSTable, while the garbage collector blocks the process. So a deleted
+ * file keeps a descriptor until its map has ended, and that is closed off the loop.
  */
 import * as fs from "node:fs";
 import { attempt } from "../base/errors.ts";
@@ -19,7 +19,7 @@ const ended = new FinalizationRegistry<MappedFile>(({ descriptor }) => {
 });
 
 export class FileMaps {
-  /** By path; a table is mapped once, and its name never used again. */
+  /** By path; an SSTable is mapped once, and its name never used again. */
   readonly #files = new Map<string, MappedFile>();
 
   map(path: string): Uint8Array {

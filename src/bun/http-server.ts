@@ -1,8 +1,9 @@
 /**
- * The client port: `Bun.serve` around the REST face's application.
+ * The client port: `Bun.serve` around the REST API's application.
  *
- * What Bun would do on its own is switched off: listening on all interfaces, sharing the port with another process
- * (`reusePort`) that nobody knows of, error pages for developers, a body limit that answers without a problem document.
+ * These defaults of Bun are switched off: listening on all interfaces, sharing the port with an
+ * unknown process (`reusePort`), error pages for developers, a body limit that responds without a
+ * problem document.
  */
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../ports/logger.ts";
@@ -26,7 +27,7 @@ export interface HttpServerOptions {
   readonly logger: Logger;
   /** Seconds that a connection may be silent; up to 11 more pass before it is ended. */
   readonly idleTimeout?: number;
-  /** Other processes may listen on the same address; the system deals connections out to them. */
+  /** Other processes may listen on the same address; the kernel distributes connections among them. */
   readonly isShared?: boolean;
   /** With it clients connect by TLS 1.2 or later only; Bun refuses what is older. */
   readonly certificate?: Pick<Certificate, "cert" | "key"> | undefined;
@@ -35,22 +36,26 @@ export interface HttpServerOptions {
 export interface HttpServer {
   readonly hostname: string;
   readonly port: number;
-  /** Requests that are not answered yet. */
+  /** The number of requests without a response yet. */
   pendingRequests(): number;
   /**
-   * From the next connection on. Bun's `reload()` leaves the certificate as it is, so another listener takes the port:
-   * requests under way end on the old one, and for well under a millisecond a connection is refused.
+   * Takes effect with the next connection. Bun's `reload()` leaves the certificate as it is, so
+   * another listener takes the port: requests in flight end on the old one, and for well under a
+   * millisecond a connection is refused.
    *
    * @throws HutchError where the port is gone
    */
   useCertificate(certificate: Pick<Certificate, "cert" | "key">): void;
-  /** Takes no new connections and settles when the requests in flight are answered, at the latest after `graceMs`. */
+  /**
+   * Takes no new connections and settles when the requests in flight have completed, at the latest
+   * after `graceMs`.
+   */
   stop(graceMs?: number): Promise<void>;
 }
 
 /**
- * Bodies above this are refused by the parser, without a body in the answer. The routes have their own, lower limits
- * and answer themselves; an import has none.
+ * Bodies above this are refused by the parser, without a body in the response. The routes have
+ * their own, lower limits and respond themselves; an import has none.
  */
 const BODY_BYTES_MAX = 2 ** 40;
 const IDLE_SECONDS = 10;
@@ -59,7 +64,10 @@ const IDLE_SECONDS = 10;
  * 4 s to it, and Bun 1.4.5 takes 12 s regardless. Each request then sets the idle timeout, which outlasts the response.
  */
 const FIRST_HEAD_SECONDS = 8;
-/** The runtime looks at its connections so often: one that may be silent for 4 s could be ended at once. */
+/**
+ * The runtime checks its connections at this interval, so one with an idle timeout of 4 s could be
+ * closed at once.
+ */
 const SILENCE_STEP_SECONDS = 4;
 const SILENCE_SECONDS_MAX = 255;
 const STOP_GRACE_MS = 10_000;
@@ -75,7 +83,8 @@ export function startHttpServer(options: HttpServerOptions): HttpServer {
     port,
     pendingRequests: () => server.pendingRequests,
     useCertificate: (certificate) => {
-      // What goes on there ends by itself: a request is short, and a stream is the dashboard's, which connects again.
+      // The work on the old listener ends by itself: a request is short, and a stream is the
+      // dashboard's, which connects again.
       void stop(server, STOP_GRACE_MS);
       server = listen(options, port, certificate);
     },
@@ -110,7 +119,7 @@ function listen(
   }
 }
 
-/** What the runtime is told, so that it waits for no less than `seconds`; 0 is for ever. */
+/** The timeout to give the runtime, so that it waits for at least `seconds`; 0 means no limit. */
 function allowedSilence(seconds: number): number {
   return seconds === 0 ? 0 : Math.min(seconds + SILENCE_STEP_SECONDS, SILENCE_SECONDS_MAX);
 }
@@ -121,7 +130,10 @@ async function stop(server: Bun.Server<undefined>, graceMs: number): Promise<voi
   clearTimeout(patience);
 }
 
-/** The application answers its own errors; what arrives here broke in a stream or in the application itself. */
+/**
+ * The application handles its own errors. One that arrives here comes from a stream or from a
+ * defect in the application.
+ */
 function internalProblem(error: Error, logger: Logger): Response {
   logger.error("http_failed", { message: messageOf(error), stack: error.stack ?? "" });
   const problem = {

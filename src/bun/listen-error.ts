@@ -1,6 +1,6 @@
 import { HutchError, messageOf } from "../base/errors.ts";
 
-/** Why a port could not be had. @param place as people read it: `"127.0.0.1:7001"` */
+/** The error for a port that cannot be bound. @param place as people read it: `"127.0.0.1:7001"` */
 export function listenError(thrown: unknown, place: string): HutchError {
   // Errors of the operating system carry its name for them.
   const { code } = thrown as { readonly code?: string };

@@ -1,8 +1,8 @@
 /**
- * How much of its machine a node uses. A node answers on one thread, so it is full long before its machine is. That
- * thread is busy, whichever is most:
+ * How much of its machine a node uses. A node serves on one thread, so it is saturated long before
+ * its machine is. That thread is busy, whichever is most:
  *
- *   runs     its processor time, over its share of a core
+ *   runs     its CPU time, over its share of a core
  *   wants    the same with the time for which it waited for a core: on a machine with too few of them it gets no more
  *   blocks   the part of the time for which timers waited for it, whatever it did: the disk counts, too
  */
@@ -12,7 +12,10 @@ import type { LoadMeter, Usage } from "../ports/load-meter.ts";
 import { controlGroupCores, textOf } from "./control-group.ts";
 import type { MemoryGuard } from "./memory-guard.ts";
 
-/** Of the thread that reads it: `ran waited slices`, the first two in nanoseconds. Not every kernel has it. */
+/**
+ * The statistics of the reading thread: `ran waited slices`, the first two in nanoseconds. Not
+ * every kernel has it.
+ */
 const SCHEDULER = "/proc/thread-self/schedstat";
 const NANOSECONDS_IN_MS = 1e6;
 const MICROSECONDS_IN_MS = 1e3;

@@ -1,7 +1,7 @@
 /**
- * Standard error as a place for log lines that is never in the way of the program: a reader that went away, a full
- * disk, a pipe that nobody empties. What cannot be written is dropped and counted; as soon as lines get through again,
- * one says how many were lost.
+ * Standard error as a log sink that never blocks or stops the program, even with a closed reader, a
+ * full disk or a full pipe. Lines that cannot be written are dropped and counted; as soon as lines
+ * get through again, one says how many were lost.
  */
 
 /** Lines that wait for a slow reader, in characters; more are dropped. */
@@ -21,7 +21,8 @@ export class LogOutput {
   constructor(stream: Writable, tellLost: (count: number) => void) {
     this.#stream = stream;
     this.#tellLost = tellLost;
-    // Each failed write tells its own callback as well; without a listener it would end the process.
+    // Each failed write calls its own callback as well; without a listener it would end the
+    // process.
     stream.on("error", () => undefined);
   }
 

@@ -42,7 +42,10 @@ export interface BunLoggerOptions {
 /** One for the process, however many loggers it makes. */
 let standardError: LogOutput | undefined;
 
-/** A whole line with its end, as those of the logger: it is in nobody's way, and may be lost where nobody reads. */
+/**
+ * Writes a whole line with its line end, like the logger: it never blocks, and may be lost if there
+ * is no reader.
+ */
 export function writeToStandardError(line: string): void {
   standardError ??= new LogOutput(process.stderr, (count) =>
     getLogger(CATEGORY).warn("log_lines_lost", { count }),

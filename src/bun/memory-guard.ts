@@ -1,9 +1,9 @@
 /**
- * Is the process near the end of its memory?
+ * Detects when the process is close to its memory limit.
  *
- * Looked at once a second: what the process holds besides mapped files (RssAnon and RssShmem of /proc/self/status),
- * which the kernel cannot take back, against four fifths of the limit. The limit is the operator's, else that of the
- * control groups, else the machine's memory.
+ * Once a second it compares the memory that the process holds besides mapped files (RssAnon and
+ * RssShmem of /proc/self/status), which the kernel cannot reclaim, with four fifths of the limit.
+ * The limit is the operator's, else that of the control groups, else the machine's memory.
  */
 import { totalmem } from "node:os";
 import { attempt } from "../base/errors.ts";
@@ -11,11 +11,11 @@ import { controlGroupLimit, textOf } from "./control-group.ts";
 
 const CHECK_INTERVAL_MS = 1000;
 const SHARE = 0.8;
-/** A client that asks for more than there is asks again at once; to collect what is garbage takes some 20 ms. */
+/** A refused client retries at once, and a garbage collection takes about 20 ms. */
 const COLLECT_AGAIN_MS = 200;
 const COLLECT_SHARE = 1 / 16;
 
-/** What there is for all processes: the limit of the control group, or the machine's memory. */
+/** The memory for all processes: the limit of the control group, or the machine's memory. */
 export function machineMemory(): number {
   return Math.min(controlGroupLimit(), totalmem());
 }
@@ -23,10 +23,10 @@ export function machineMemory(): number {
 export class MemoryGuard {
   /** New bodies are refused while it is true. */
   isOver = false;
-  /** Without mapped files, when it was looked at last. */
+  /** The memory without mapped files, at the last check. */
   heldBytes = 0;
   readonly limitBytes: number;
-  /** When garbage was collected for a body last, and what was held then. */
+  /** When garbage was collected for a body last, and the memory held then. */
   #collectedMs = -Infinity;
   #collectedBytes = 0;
 

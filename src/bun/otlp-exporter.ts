@@ -1,16 +1,16 @@
 /**
- * Brings spans to an OpenTelemetry collector: OTLP over HTTP (https://opentelemetry.io/docs/specs/otlp/), one POST at a
- * time.
+ * Brings spans to an OpenTelemetry collector: OTLP over HTTP
+ * (https://opentelemetry.io/docs/specs/otlp/), one POST at a time.
  *
  *   span -> queue (at most `QUEUE_MAX`) -> after `GATHER_MS`, or when `BATCH_MAX` wait: a batch
  *
- *   200                        taken, but for what `partialSuccess` says was rejected
+ *   200                        accepted, except for spans that `partialSuccess` rejects
  *   429, 502, 503, 504, none   the same batch again, after `Retry-After` or after a pause that doubles; too old at
  *                              last, and dropped
  *   anything else              dropped: it would be refused again
  *
- * Tracing never slows down or refuses anything: what has no room while a batch waits is dropped, too. All that is
- * dropped is counted.
+ * Tracing never slows down or refuses anything: spans that do not fit into the queue while a batch
+ * waits are dropped too. All dropped spans are counted.
  */
 import { messageOf } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -24,19 +24,19 @@ import {
 
 const QUEUE_MAX = 4096;
 const BATCH_MAX = 512;
-/** So long a first span waits for others. */
+/** The time for which the first span waits for others. */
 const GATHER_MS = 1000;
 const EXPORT_TIMEOUT_MS = 5000;
 /** A batch that no attempt has brought to the collector within this time is given up: newer spans say more. */
 const KEEP_MS = 5 * 60_000;
 const PAUSE_MS_MIN = 1000;
 const PAUSE_MS_MAX = 30_000;
-/** What a collector may ask for at most. */
+/** The longest delay that a collector may request. */
 const RETRY_AFTER_MS_MAX = 60 * 60_000;
 const RETRYABLE: readonly number[] = [429, 502, 503, 504];
-/** A collector that is away is not told of in every second. */
+/** The minimum interval between warnings about an unreachable collector. */
 const WARN_EVERY_MS = 60_000;
-/** Of an answer, which says little. */
+/** The limit on a response, which holds little information. */
 const ANSWER_BYTES_MAX = 64 * 1024;
 const REASON_LENGTH_MAX = 200;
 
@@ -48,7 +48,7 @@ export interface OtlpExporterOptions {
   readonly logger: Logger;
 }
 
-/** `pauseMs`: at least so long the collector wants to be left alone; 0 where it does not say. */
+/** `pauseMs` is the minimum delay that the collector requests; 0 if it gives none. */
 type Outcome =
   | { readonly kind: "taken"; readonly rejected: number; readonly reason: string }
   | { readonly kind: "again"; readonly pauseMs: number; readonly reason: string }
@@ -77,7 +77,7 @@ export class OtlpExporter {
       return;
     }
     this.#queue.push(span);
-    // The sending that is under way comes back for it.
+    // The running export will pick it up.
     if (this.#sending === undefined) this.#gather();
   }
 
@@ -97,7 +97,7 @@ export class OtlpExporter {
     return this.#sending;
   }
 
-  /** What waits is tried once more; where the collector does not take it, that was all. */
+  /** Tries the queued spans once more, and drops them if the collector does not accept them. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#wake();
@@ -121,7 +121,7 @@ export class OtlpExporter {
       }
       if (outcome.kind === "refused") return this.#drop(spans.length, outcome.reason);
       this.#warn(0, outcome.reason);
-      // Nodes that lost their collector together do not come back together.
+      // Jitter keeps nodes that lost their collector together from retrying together.
       await this.#pause(outcome.pauseMs || pauseMs * (1 + Math.random()) * 0.5);
       if (this.#isStopping)
         return this.#drop(spans.length + this.#queue.splice(0).length, outcome.reason);

@@ -1,6 +1,6 @@
 /**
- * Spans as OTLP's JSON (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding): ids in hex, whole numbers of
- * 64 bits as text.
+ * Spans as OTLP's JSON (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding): ids in
+ * hex, 64-bit integers as strings.
  */
 import { attempt } from "../base/errors.ts";
 import type { TraceContext } from "../base/trace-context.ts";
@@ -12,7 +12,7 @@ const STATUS_ERROR = 2;
 
 export type SpanKind = keyof typeof KINDS;
 
-/** The node that tells of the spans. */
+/** The node that reports the spans. */
 export interface TraceResource {
   readonly version: string;
   readonly nodeId: string;
@@ -71,15 +71,15 @@ function valueJson(value: Attribute): object {
   return Number.isInteger(value) ? { intValue: String(value) } : { doubleValue: value };
 }
 
-/** What a collector says of an export: an `ExportTraceServiceResponse`, or the `Status` of a refusal. */
+/** A collector's response to an export: an `ExportTraceServiceResponse`, or the `Status` of a refusal. */
 export interface CollectorAnswer {
-  /** Spans that it did not take, of an export that it took otherwise. */
+  /** The spans that it rejected from an otherwise accepted export. */
   readonly rejectedCount: number;
-  /** "" where it says nothing. */
+  /** "" if there is no message. */
   readonly message: string;
 }
 
-/** An answer in another form says nothing that is needed. */
+/** A response in another format holds nothing that is needed. */
 export function parseCollectorAnswer(text: string): CollectorAnswer {
   const answer = membersIn(attempt(SyntaxError, (): unknown => JSON.parse(text)));
   const { rejectedSpans, errorMessage } = membersIn(answer["partialSuccess"]);

@@ -1,5 +1,5 @@
 /**
- * Makes spans of what a node does and hands those that have ended to the exporter (`otlp-exporter.ts`).
+ * Creates spans for a node's work and hands the ended ones to the exporter (`otlp-exporter.ts`).
  */
 import { isSpanId, isTraceId, parseTraceParent, type TraceContext } from "../base/trace-context.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -15,7 +15,7 @@ const ATTRIBUTES_MAX = 32;
 const APART_MS_MAX = 100;
 
 export interface OtlpTracerOptions extends OtlpExporterOptions {
-  /** Of requests that bring no decision, the share that is sampled. */
+  /** The share that is sampled among requests without a sampling decision. */
   readonly ratio: number;
   readonly clock?: Clock;
 }
@@ -77,8 +77,8 @@ export class OtlpTracer implements Tracer {
   }
 
   /**
-   * Unix time with the resolution of the monotonic clock, which stands still while the machine sleeps and does not
-   * follow a wall clock that is set.
+   * Unix time with the resolution of the monotonic clock, which pauses while the machine sleeps and
+   * does not follow a wall clock that is set.
    */
   #unixNs(monoMs: number): bigint {
     const apartMs = this.#clock.wallMs() - monoMs;
@@ -86,7 +86,7 @@ export class OtlpTracer implements Tracer {
     return nanoseconds(this.#apartMs + monoMs);
   }
 
-  /** What waits is sent, and nothing more. */
+  /** Sends the queued spans, and nothing more. */
   stop(): Promise<void> {
     return this.#exporter.stop();
   }

@@ -6,7 +6,7 @@
 import { messageOf } from "../base/errors.ts";
 import type { Outbound, OutboundAnswer } from "../ports/outbound.ts";
 
-/** One record, which is at most as long as a block of storage, and what stands around it. */
+/** One record, which is at most as long as a block of storage, plus its envelope. */
 const ANSWER_BYTES_MAX = 65 * 1024 * 1024;
 
 /** By host, with its port where it has one. */
@@ -45,13 +45,13 @@ async function fetched(url: string, init: BunFetchRequestInit): Promise<Response
   try {
     return await fetch(url, init);
   } catch (cause) {
-    // The runtime adds what a programmer may do about it.
+    // The runtime appends advice for programmers.
     const [reason] = messageOf(cause).split(/(?<=\.) /);
     throw new Error(reason, { cause });
   }
 }
 
-/** Throws for more than an answer can be. */
+/** Throws if the response exceeds the size limit. */
 async function bytesOf(response: Response): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let length = 0;

@@ -1,16 +1,17 @@
 /**
- * Where the program's own files are: in a checkout, bundled in a package (scripts/build-package.ts), or inside an
- * executable that `bun build --compile` has made (scripts/build-executable.ts).
+ * Where the program's own files are: in a checkout, bundled in a package
+ * (scripts/build-package.ts), or inside an executable that `bun build --compile` has made
+ * (scripts/build-executable.ts).
  *
- * A bundle says nothing of the files it was made of. What has to be loaded by its own address, workers, what they
- * import, and the program itself as a child process, is an entry point of its own and keeps its path below `src`; in a
- * package it is JavaScript, as this file is then.
+ * A bundle says nothing of the files it was made of. Each file that is loaded by its own address
+ * (workers, their imports, and the program itself as a child process) is an entry point of its own
+ * and keeps its path below `src`; in a package it is JavaScript, as this file is then.
  */
 
 /** Where an executable keeps the files that it is made of. */
 const EMBEDDED_ROOT = "/$bunfs/root/";
 
-/** What `src` is in a checkout. Chunks of a bundle lie one folder deep too. */
+/** The equivalent of `src` in a checkout. Chunks of a bundle lie one folder deep too. */
 const FILES_ROOT = new URL("../", import.meta.url);
 const EXTENSION = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
 

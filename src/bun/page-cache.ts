@@ -13,7 +13,10 @@ const RWF_NOWAIT = 8;
 const EAGAIN = 11;
 const POSIX_FADV_RANDOM = 1;
 const POSIX_FADV_WILLNEED = 3;
-/** Of one call. The kernel cuts `WILLNEED` down to the device's read-ahead, which is 128 KiB by default. */
+/**
+ * The size of one call. The kernel cuts `WILLNEED` down to the device's read-ahead, which is 128
+ * KiB by default.
+ */
 const PIECE_BYTES = 128 * 1024;
 
 const { i32, i64, i64_fast: count, ptr: pointer } = FFIType;
@@ -27,7 +30,7 @@ type Calls = ReturnType<typeof dlopen<typeof SYMBOLS>>["symbols"];
 
 export class PageCache {
   readonly #calls: Calls;
-  /** Of this thread. */
+  /** The errno of this thread. */
   readonly #errno: Int32Array;
   readonly #scratch = new Uint8Array(PIECE_BYTES);
   /** A `struct iovec` of the scratch bytes, in words: the address, then the length. */

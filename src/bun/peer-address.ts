@@ -13,7 +13,7 @@ export interface HostAndPort {
   readonly port: number;
 }
 
-/** The host is numeric, or a name for a resolver. Undefined for what is no address. */
+/** The host is numeric, or a name for a resolver. Undefined for an invalid address. */
 export function parsePeerAddress(address: PeerAddress): HostAndPort | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(address);
   const port = Number(match?.[3]);
@@ -35,7 +35,7 @@ export class PeerAddresses {
     this.names = new PeerNames(resolve);
   }
 
-  /** At once; `undefined` for what is no address, and for a name whose numbers have not come yet. */
+  /** Returns at once; `undefined` for an invalid address, and for a name that is not resolved yet. */
   parse(address: PeerAddress): HostAndPort | undefined {
     const target = parsePeerAddress(address);
     if (target === undefined || isIP(target.host) !== 0) return target;
@@ -44,8 +44,8 @@ export class PeerAddresses {
   }
 
   /**
-   * All that it stands for, at least one. Asks the resolver where it has to; rejects within `timeoutMs`, with the
-   * reason.
+   * Returns all its IP addresses, at least one. Queries the resolver if necessary; rejects within
+   * `timeoutMs`, with the reason.
    */
   async find(address: PeerAddress, timeoutMs: number): Promise<readonly HostAndPort[]> {
     const target = parsePeerAddress(address);

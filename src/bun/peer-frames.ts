@@ -3,9 +3,9 @@
  *
  *   u32 length, little-endian | that many bytes | u32 length | ...
  *
- * The reader copies every message out of the chunks that the network brings, so a small message does not keep a large
- * chunk alive. For a message that is announced but not there yet it takes memory as the bytes come, never more than
- * twice what has come: a length is only a claim.
+ * The reader copies every message out of the chunks that the network brings, so a small message
+ * does not keep a large chunk alive. For a message that is announced but not there yet it takes
+ * memory as the bytes come, never more than twice the bytes received: a length is only a claim.
  */
 import { MESSAGE_BYTES_MAX } from "../ports/transport.ts";
 
@@ -41,7 +41,7 @@ function endOfGroup(messages: readonly Uint8Array[], start: number): number {
 function groupOf(messages: readonly Uint8Array[], start: number, end: number): Uint8Array {
   let byteCount = 0;
   for (let i = start; i < end; i++) byteCount += PREFIX_BYTES + copiedBytes(messages[i]!);
-  // What streams take as it is; of anything else they make one, and that costs more than the copy.
+  // Streams accept a Buffer as it is. They convert any other type, which costs more than the copy.
   const bytes = Buffer.allocUnsafe(byteCount);
   let at = 0;
   for (let i = start; i < end; i++) {
@@ -63,7 +63,7 @@ function copiedBytes(message: Uint8Array): number {
 
 export class MessageReader {
   private readonly receive: (message: Uint8Array) => void;
-  /** Of a prefix that is not complete. */
+  /** The bytes received of an incomplete prefix. */
   private prefixFilled = 0;
   private length = 0;
   private isInMessage = false;

@@ -1,11 +1,11 @@
-/** What the two sides of a link's HTTP/2 stream agree on. */
+/** The conventions between the two sides of a link's HTTP/2 stream. */
 import { fromBase64url } from "../base/bytes.ts";
 
 /** The last part is the version of the framing; that of the messages is in the hello. */
 export const PEER_PATH = "/hutch/peer/1";
 /**
- * The hello of the side that asks, base64url. That of the other side is the first message: Bun sends no headers before
- * a body.
+ * The hello of the connecting side, base64url. That of the other side is the first message: Bun
+ * sends no headers before a body.
  */
 export const HELLO_HEADER = "hutch-hello";
 

@@ -1,12 +1,12 @@
 /**
- * Host names of peers and the numbers behind them: where nodes move between addresses and keep their names, as in
- * Kubernetes.
+ * Host names of peers and their IP addresses, for deployments in which nodes move between addresses
+ * and keep their names, as in Kubernetes.
  *
  *   find(name)    asks the resolver at every attempt to connect, because a node that moved is found only so
- *   known(name)   the last answer, at once, for datagrams; asks in the background where the answer is old or missing
+ *   known(name)   the last result, at once, for datagrams; queries in the background if it is old or missing
  *
- * Callers of one name share one question. A failed question keeps the answer before it for `known`. IPv4 is taken where
- * a name has both.
+ * Callers of one name share one query. A failed query keeps the previous result for `known`. IPv4
+ * is taken where a name has both.
  */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
@@ -19,11 +19,14 @@ const NAME_PATTERN =
   /^(?=.{1,253}$)[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_-]+)*\.?$/;
 const LETTER_PATTERN = /[A-Za-z]/;
 
-/** Names that are remembered; all are forgotten at the limit, and those in use are back with their next message. */
+/**
+ * The limit on cached names. The cache is cleared at the limit, and names in use return with their
+ * next message.
+ */
 const NAMES_MAX = 1024;
-/** Questions at the same time: names come from other nodes too. */
+/** The limit on concurrent queries, because names also come from other nodes. */
 const QUESTIONS_MAX = 64;
-/** An answer this old is asked for again when a datagram needs it; so is a failure. */
+/** A result of this age is refreshed when a datagram needs it, and so is a failure. */
 const FRESH_MS = 2000;
 
 interface Entry {
@@ -32,7 +35,7 @@ interface Entry {
   question: Promise<readonly string[]> | undefined;
 }
 
-/** True for what may be a name: a numeric address is none. */
+/** Whether the host may be a name. A numeric address is not one. */
 export function isHostName(host: string): boolean {
   return NAME_PATTERN.test(host) && LETTER_PATTERN.test(host) && isIP(host) === 0;
 }
@@ -46,16 +49,19 @@ export class PeerNames {
     this.resolve = resolve;
   }
 
-  /** Numeric; `undefined` where no answer has come yet. */
+  /** Returns the IP address; `undefined` if the name is not resolved yet. */
   known(name: string): string | undefined {
     const entry = this.entryOf(name);
     const isOld = performance.now() - entry.askedMs >= FRESH_MS;
-    // A caller that waits for the answer hears of a failure; here the next datagram asks again.
+    // A caller that awaits the result gets the failure. Here the next datagram queries again.
     if (isOld && entry.question === undefined) this.ask(name, entry).catch(() => undefined);
     return entry.host;
   }
 
-  /** All of the kind that is taken, numeric. Rejects where the resolver knows none, with its reason. */
+  /**
+   * Returns all IP addresses of the preferred family. Rejects where the resolver knows none, with
+   * its reason.
+   */
   find(name: string): Promise<readonly string[]> {
     const entry = this.entryOf(name);
     return entry.question ?? this.ask(name, entry);

@@ -1,19 +1,23 @@
-/** Mutual TLS between nodes: what each of them shows, whom it believes, and what names a certificate vouches for. */
+/**
+ * Mutual TLS between nodes: the certificate that each presents, the CAs that it trusts, and the
+ * names that a certificate vouches for.
+ */
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import { HutchError, messageOf } from "../base/errors.ts";
 import { checkCertificate } from "./certificate.ts";
 
-/** PEM texts. */
+/** PEM strings. */
 export interface PeerTls {
   readonly cert: string;
   readonly key: string;
-  /** Whom certificates of other nodes have to come from; the authorities of the machine do not count. */
+  /** The CAs that must have signed the certificates of other nodes. The machine's CAs do not count. */
   readonly ca: string;
 }
 
 /**
- * @throws HutchError `bad-config` where a certificate and its key do not belong together, or the authorities are none
+ * @throws HutchError `bad-config` where a certificate and its key do not belong together, or the CA
+ * certificates are invalid
  */
 export function checkPeerTls({ cert, key, ca }: PeerTls): void {
   checkCertificate(cert, key);
@@ -30,7 +34,7 @@ export function expiryMsOf({ cert, key }: PeerTls): number {
 
 export const TLS_VERSION_MIN = "TLSv1.2";
 
-/** What `namesOf` gives on the other side of a link. The certificate has been checked. */
+/** The result of `namesOf` on the other side of a link. The certificate has been checked. */
 export function namesIn({ cert }: PeerTls): readonly string[] {
   return namesOf(new X509Certificate(cert).toLegacyObject());
 }
@@ -57,7 +61,7 @@ const TROUBLES: Readonly<Record<string, string>> = {
  */
 export function handshakeTrouble(code: string | undefined): string | undefined {
   if (code === undefined) return undefined;
-  // All that is left of certificates: the authority.
+  // The remaining certificate errors concern the CA.
   const isForeign = /CERT|SIGNATURE/.test(code);
   return TROUBLES[code] ?? (isForeign ? "its certificate is not from the peer-ca here" : undefined);
 }

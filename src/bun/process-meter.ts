@@ -1,7 +1,8 @@
 /**
  * The process of a node, measured: `/proc/self` where there is one, the runtime elsewhere.
  *
- * Lag is what a timer of `TICK_MS` is late by, so a loop that is blocked for a second is one sample of a second.
+ * Lag is the lateness of a timer of `TICK_MS`, so a loop that is blocked for a second is one sample
+ * of a second.
  */
 import { readdirSync, readlinkSync } from "node:fs";
 import { attempt } from "../base/errors.ts";
@@ -13,10 +14,10 @@ import { textOf } from "./control-group.ts";
 const TICK_MS = 100;
 const MICROSECONDS = 1e6;
 
-/** What the server of the client port knows; before it is there, nothing. */
+/** The load of the client port's server; empty before the server exists. */
 export interface ServerLoad {
   readonly port: number;
-  /** Answered by several processes of the machine. */
+  /** Set if several processes of the machine serve the port. */
   readonly sharedPort?: number | undefined;
   pendingRequests(): number;
 }
@@ -83,7 +84,7 @@ function connectionsTo(port: number): number {
   return count;
 }
 
-/** "" for what is none, or closed meanwhile. */
+/** Returns "" for a descriptor that is not a socket, or was closed meanwhile. */
 function socketOf(descriptor: string): string {
   const target = attempt(Error, () => readlinkSync(`/proc/self/fd/${descriptor}`)) ?? "";
   return /^socket:\[(\d+)\]$/.exec(target)?.[1] ?? "";

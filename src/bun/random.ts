@@ -15,7 +15,7 @@ export class BunRandom implements Random {
       this.next = 0;
     }
     const word = this.pool[this.next]!;
-    // Handed out once: what may become part of a secret does not stay behind in memory.
+    // Each byte is handed out once and then erased, because it may become part of a secret.
     this.pool[this.next++] = 0;
     return word;
   }

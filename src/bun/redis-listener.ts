@@ -9,16 +9,16 @@ export interface RedisListenerOptions {
   /** As in `HttpServerOptions`. */
   readonly isShared: boolean;
   readonly certificate: Pick<Certificate, "cert" | "key"> | undefined;
-  /** How long a client may take nothing of its answers; for tests. */
+  /** How long a client may leave its replies unread; for tests. */
   readonly stuckSeconds?: number;
   readonly accept: (outlet: SocketOutlet) => SocketClient;
 }
 
-/** With one more the new one is told so and closed. */
+/** A further client gets an error and is disconnected. */
 export const CLIENTS_MAX = 10_000;
-/** Answers that a client has not taken; with more it is full. */
+/** The limit on replies that a client has not read. Beyond it, its connection counts as full. */
 const WAITING_BYTES_MAX = 1024 * 1024;
-/** A client that takes nothing of its answers for so long is cut off: it may have vanished, which nobody is told. */
+/** A client that reads no replies for this long is disconnected, because it may have vanished unnoticed. */
 const STUCK_SECONDS = 60;
 const FULL = new TextEncoder().encode("-ERR max number of clients reached\r\n");
 
@@ -28,7 +28,7 @@ interface Connected {
 }
 type Socket = Bun.Socket<Connected>;
 
-/** Keeps what the system does not take at once. */
+/** Buffers the bytes that the kernel does not accept at once. */
 class Outlet implements SocketOutlet {
   readonly address: string;
   readonly #socket: Socket;
@@ -153,7 +153,7 @@ export class RedisListener {
     return this.#sockets.size;
   }
 
-  /** From the next connection on. */
+  /** Takes effect with the next connection. */
   useCertificate(certificate: Pick<Certificate, "cert" | "key">): void {
     this.#listener.stop();
     this.#listener = this.#listen(certificate);

@@ -15,9 +15,12 @@ import { HELLO_HEADER, PEER_PATH } from "./peer-http.ts";
 import { handshakeTrouble, namesOf, type PeerTls, TLS_VERSION_MIN } from "./peer-tls.ts";
 import { StreamLink } from "./transport-link.ts";
 
-/** Of a stream and of its connection. They must be equal: the runtime renews that of a stream only by the other. */
+/**
+ * The flow-control window of a stream and of its connection. They must be equal: the runtime renews
+ * that of a stream only by the other.
+ */
 const WINDOW_BYTES = 16 * 1024 * 1024;
-/** Of a refusal; what is longer is cut. */
+/** The limit on a refusal's body. A longer one is truncated. */
 const REFUSAL_BYTES_MAX = 64 * 1024;
 
 const RESET = "reset by the peer";
@@ -27,7 +30,7 @@ const MAY_REFUSE = "; if it refuses the certificate of this node, its log says w
 
 export interface Dial {
   readonly target: HostAndPort;
-  /** Where the connection comes from; undefined leaves it to the system. */
+  /** The source address of the connection; undefined leaves it to the system. */
   readonly localAddress: string | undefined;
   readonly hello: Uint8Array;
   readonly timeoutMs: number;
@@ -80,7 +83,7 @@ export class LinkConnection {
     this.onEnded();
   }
 
-  /** A caller that is told that the connection was refused knows that no process is there. */
+  /** A caller that learns that the connection was refused knows that no process is there. */
   private failure(reason: string): Error {
     const { address, systemCode } = this;
     const { tls: ownTls } = this.dial;
@@ -159,7 +162,8 @@ function connectSession(
         ...(localAddress === undefined ? {} : { localAddress }),
       };
       const socket = dial.tls === undefined ? net.connect(where) : connectTls(where, dial.tls);
-      // Before the session hears of it: that one tells its streams only that they are over.
+      // Listens before the session does, because the session tells its streams only that they have
+      // ended.
       socket.on("error", (error: NodeJS.ErrnoException) => onFailure(error.code));
       return socket;
     },
@@ -167,7 +171,8 @@ function connectSession(
 }
 
 /**
- * The name that has to be in the certificate is that of the node, which its hello tells: addresses have no part in it.
+ * The name that has to be in the certificate is that of the node, which its hello states: addresses
+ * have no part in it.
  */
 function connectTls(where: net.TcpNetConnectOpts, files: PeerTls): tls.TLSSocket {
   return tls.connect({

@@ -1,15 +1,15 @@
 /**
  * One end of a link over a stream of bytes each way, whichever side opened it.
  *
- * A message is written at once. A sender of many puts together what comes up in one turn of the event loop
- * (`cluster/peers/peer-flush.ts`): many small answers cost one system call and one HTTP/2 frame then
- * (docs/decisions/peer-links.md).
+ * A message is written at once. A sender of many batches the messages of one turn of the event loop
+ * (`cluster/peers/peer-flush.ts`): many small responses cost one system call and one HTTP/2 frame
+ * then (docs/decisions/peer-links.md).
  */
 import type { Link, LinkEvents } from "../ports/transport.ts";
 import { MESSAGE_BYTES_MAX } from "../ports/transport.ts";
 import { frameBytes, framesOf, MessageReader } from "./peer-frames.ts";
 
-/** What carries a link. */
+/** The byte stream that carries a link. */
 export interface ByteStream {
   /** `taken` is called when the network has taken the bytes, at once or later; not at all when the stream has ended. */
   write(bytes: Uint8Array, taken: () => void): void;
@@ -50,7 +50,7 @@ export class StreamLink implements Link {
     if (!this.isOpen) events.ended(this.endReason);
   }
 
-  /** What was sent until now goes out, and what is sent later. */
+  /** Sends the buffered messages, and all later ones. */
   attach(stream: ByteStream): void {
     this.stream = stream;
     if (!this.isOpen) return stream.end();

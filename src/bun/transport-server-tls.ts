@@ -1,9 +1,9 @@
 /**
- * The side that lets links in, with TLS: a server of `node:http2`, which shows the certificate of the other side;
- * `Bun.serve` would check it and not tell whose it is.
+ * The side that accepts links, with TLS: a server of `node:http2`, which shows the certificate of
+ * the other side; `Bun.serve` would check it and not reveal whose it is.
  *
- * A caller without a certificate of the cluster's authority ends in the handshake, counted; after it everything is as
- * in `transport-server.ts`.
+ * A caller without a certificate of the cluster's CA ends in the handshake, counted; after it
+ * everything is as in `transport-server.ts`.
  */
 import * as http2 from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -42,7 +42,7 @@ export class TlsLinkServer implements LinkServer {
   private readonly links = new Set<StreamLink>();
 
   private readonly refusals: MinuteLog;
-  /** A socket whose handshake has failed does not know any more who was there. */
+  /** A socket whose handshake has failed no longer knows its remote address. */
   private readonly callers = new WeakMap<object, string | undefined>();
 
   private constructor({ logger, tls }: TlsLinkServerOptions) {
@@ -65,7 +65,7 @@ export class TlsLinkServer implements LinkServer {
     });
   }
 
-  /** Rejects with an error of the system when the port cannot be had. */
+  /** Rejects with an error of the system when the port cannot be bound. */
   static async listen(options: TlsLinkServerOptions): Promise<TlsLinkServer> {
     const server = new TlsLinkServer(options);
     const { promise, resolve, reject } = Promise.withResolvers<void>();

@@ -1,9 +1,9 @@
 /**
- * The side that lets links in: `Bun.serve` with HTTP/2 on the peer port.
+ * The side that accepts links: `Bun.serve` with HTTP/2 on the peer port.
  *
- * A link is one POST whose body and answer both stay open. Nothing else is served here; whatever a stranger asks for is
- * 404 or 400, and the routes of clients do not exist. A peer that vanishes is told by `request.signal` as soon as its
- * system says so.
+ * A link is one POST whose request and response bodies both stay open. Nothing else is served here;
+ * any other request gets 404 or 400, and the routes of clients do not exist. A peer that vanishes
+ * is reported by `request.signal` as soon as its system says so.
  */
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../ports/logger.ts";
@@ -15,9 +15,9 @@ import { StreamLink } from "./transport-link.ts";
 
 /** Links that others may have opened to us; more are refused with 503. */
 export const LINKS_MAX = 4096;
-/** A connection on which nothing is asked for is closed after this; Bun takes up to twice as long. */
+/** A connection without a request is closed after this; Bun takes up to twice as long. */
 const HANDSHAKE_SECONDS = 5;
-/** A link carries at most a petabyte; the asking node opens the next. */
+/** A link carries at most a petabyte; the connecting node opens the next. */
 const STREAM_BYTES_MAX = 2 ** 50;
 
 /** @param certified names that the certificate of the other side vouches for; undefined without TLS */
@@ -27,7 +27,7 @@ export type Accept = (
   certified?: readonly string[],
 ) => AcceptedLink | RefusedLink;
 
-/** What listens for links, with TLS or without. */
+/** A listener for links, with or without TLS. */
 export interface LinkServer {
   accept: Accept;
   readonly port: number;
@@ -69,7 +69,7 @@ export class PlainLinkServer implements LinkServer {
   private readonly logger: Logger;
   private readonly links = new Set<StreamLink>();
 
-  /** Throws an error of the system when the port cannot be had. */
+  /** Throws an error of the system when the port cannot be bound. */
   constructor(options: LinkServerOptions) {
     this.logger = options.logger;
     this.server = Bun.serve({
@@ -131,7 +131,7 @@ export class PlainLinkServer implements LinkServer {
     return new Response(this.serve(request, body, answer));
   }
 
-  /** Opens the link; what it sends is the answer's body. */
+  /** Opens the link. Its outgoing messages are the response's body. */
   private serve(
     request: Request,
     body: ReadableStream<Uint8Array>,

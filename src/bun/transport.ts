@@ -30,15 +30,15 @@ export interface PeerPortsOptions {
   readonly logger: Logger;
   /** Links by mutual TLS; datagrams have none. */
   readonly tls?: PeerTls | undefined;
-  /** Of the names of other nodes; the system's unless a test knows better. */
+  /** The resolver for the names of other nodes. It is the system's unless a test replaces it. */
   readonly resolve?: Resolve;
 }
 
 export interface BoundPeerPorts extends PeerPorts {
   readonly transport: BunTransport;
-  /** Where others reach it. */
+  /** The address at which other nodes reach it. */
   readonly address: PeerAddress;
-  /** All numeric ones at which it is reached directly. */
+  /** All numeric addresses at which it is reached directly. */
   readonly addresses: readonly PeerAddress[];
 }
 
@@ -72,7 +72,10 @@ async function bindOnce(options: PeerPortsOptions): Promise<BoundPeerPorts> {
   }
 }
 
-/** Where it listens on all: those of all interfaces, and the one that Debian gives to a machine's own name. */
+/**
+ * For a wildcard bind, returns the addresses of all interfaces, and the one that Debian gives to a
+ * machine's own name.
+ */
 function hostsOf(hostname: string): readonly string[] {
   if (!isEverywhere(hostname)) return [hostname];
   const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
@@ -94,7 +97,7 @@ export class BunTransport implements Transport {
     this.server = server;
   }
 
-  /** Rejects with an error of the system when the port cannot be had. */
+  /** Rejects with an error of the system when the port cannot be bound. */
   static async listen(options: PeerPortsOptions): Promise<BunTransport> {
     const { tls } = options;
     if (tls !== undefined) checkPeerTls(tls);
@@ -105,7 +108,7 @@ export class BunTransport implements Transport {
   }
 
   /**
-   * Another certificate, key or authority for connections from now on, where there is TLS.
+   * Another certificate, key or CA for connections from now on, where there is TLS.
    * @throws HutchError `bad-config`
    */
   setTls(tls: PeerTls): void {
@@ -115,7 +118,7 @@ export class BunTransport implements Transport {
     this.tls = tls;
   }
 
-  /** Connections of others that ended in the handshake of TLS. */
+  /** Incoming connections that failed in the TLS handshake. */
   get refusedHandshakes(): number {
     return this.server instanceof TlsLinkServer ? this.server.refusedHandshakes : 0;
   }

@@ -9,7 +9,7 @@ import type { JobEnvironment, JobTable } from "../ports/workers.ts";
 import { BunClock } from "./clock.ts";
 import { BunDisk } from "./disk.ts";
 
-// What travels between `workers.ts` and here. The first message is `WorkerInit`, the rest are jobs.
+// The messages between `workers.ts` and here. The first message is `WorkerInit`, the rest are jobs.
 
 export interface WorkerInit {
   readonly type: "init";
@@ -31,7 +31,7 @@ export type WorkerRequest = WorkerInit | WorkerJob;
 /** A worker has one job at a time, so a reply needs no number. */
 export type WorkerReply =
   | { readonly type: "ready" }
-  /** It could not load what jobs need, and never will: a failed import is kept. */
+  /** The worker could not load the jobs' modules, and never will: a failed import is kept. */
   | { readonly type: "useless"; readonly failure: JobFailure }
   | { readonly type: "done"; readonly result: unknown }
   | { readonly type: "failed"; readonly failure: JobFailure };

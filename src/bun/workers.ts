@@ -28,7 +28,7 @@ const DEATHS_MAX = 3;
 const DEATHS_WINDOW_MS = 60_000;
 
 export interface BunWorkersOptions {
-  /** Whose directory jobs work in. */
+  /** The disk in whose directory jobs work. */
   readonly disk: BunDisk;
   /** The table, for the lanes of its kinds ... */
   readonly jobs: JobTable;
@@ -77,7 +77,7 @@ interface WaitingJob {
   readonly reject: (reason: Error) => void;
 }
 
-/** Invariant: `running` is set exactly while the worker owes an answer. */
+/** Invariant: `running` is set exactly while the worker owes a reply. */
 class Lane {
   private readonly init: WorkerInit;
   private readonly disk: BunDisk;

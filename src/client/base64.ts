@@ -1,4 +1,4 @@
-/** base64url with what every runtime has (`toBase64` of typed arrays is younger than some that the client runs in). */
+/** base64url with the APIs of every runtime. Some supported runtimes predate `toBase64` of typed arrays. */
 
 export function toBase64url(bytes: Uint8Array): string {
   let text = "";

@@ -6,8 +6,9 @@
  *   await carts.put("7", { ...cart, note: "!" });    replaces exactly what was read
  *   await carts.update("7", (now) => ({ ...now, count: (now?.count ?? 0) + 1 }));
  *
- * A handle remembers what it read (`context-memory.ts`). It costs nothing to make: take one for each unit of work where
- * several of them may touch the same key at once, or use `update`, which keeps to what it has read itself.
+ * A handle remembers the causal contexts of its reads (`context-memory.ts`). It costs nothing to
+ * make: take one for each unit of work where several of them may touch the same key at once, or use
+ * `update`, which uses only the context of its own read.
  */
 
 import { utf8 } from "../base/bytes.ts";
@@ -108,7 +109,7 @@ export class Bucket<Value, Input = Value> {
     return entry.value;
   }
 
-  /** The value with all that belongs to it; its siblings where nothing resolves them; or that it is absent. */
+  /** Returns the value with its metadata, its siblings if nothing resolves them, or an absent entry. */
   async getEntry(key: string, options: ReadOptions<Value, Input> = {}): Promise<Entry<Value>> {
     return this.#entry(await this.#read(key, options), key, options);
   }
@@ -136,17 +137,18 @@ export class Bucket<Value, Input = Value> {
     return this.#calls.key(this.name, key, request, options, readHead);
   }
 
-  /** Writes a value that follows what this handle has read of the key, or what `context` covers. */
+  /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
     const encoded = await encodedBy(this.#options.codec, value);
     return this.#write("PUT", key, options, await encodeContent(encoded, options.contentEncoding));
   }
 
   /**
-   * Writes a value of any size, read while it is sent: a `File` or `Blob`, bytes, a stream, or a function that opens
-   * one. All but a bare stream are sent anew where a node fails. Nobody sees the value before it is whole.
+   * Writes a value of any size, read while it is sent: a `File` or `Blob`, bytes, a stream, or a
+   * function that opens one. All but a bare stream are retried if a node fails. The value is
+   * invisible until it is complete.
    *
-   *   await media.upload("film.mp4", file, { onProgress: (done, total) => show(done, total) });
+   *   await media.upload("video.mp4", file, { onProgress: (done, total) => show(done, total) });
    */
   async upload(key: string, source: UploadSource, options: UploadOptions = {}): Promise<Written> {
     const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...write } = options;
@@ -160,11 +162,11 @@ export class Bucket<Value, Input = Value> {
   }
 
   /**
-   * A value, or a part of it, as a stream; `undefined` where the key is absent. Where its node dies the stream goes on
-   * from another one, and fails where the value has been replaced meanwhile.
+   * Returns a value or a byte range as a stream; `undefined` where the key is absent. If its node
+   * fails, the stream resumes on another one. It fails if the value has been replaced meanwhile.
    *
-   *   const film = await media.download("film.mp4", { range: [0, 999] });
-   *   if (film !== undefined) for await (const piece of film.stream) show(piece);
+   *   const video = await media.download("video.mp4", { range: [0, 999] });
+   *   if (video !== undefined) for await (const piece of video.stream) show(piece);
    *
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
@@ -182,14 +184,14 @@ export class Bucket<Value, Input = Value> {
     return { key, stream, sizeBytes, ...facts };
   }
 
-  /** Absent already is fine. */
+  /** Deletes a key. An absent key is no error. */
   delete(key: string, options: WriteOptions = {}): Promise<Written> {
     return this.#write("DELETE", key, options);
   }
 
   /**
-   * Changes a value that merges by itself: counts, sets, fields, changed by many at once without siblings. Answers with
-   * the value after it, `undefined` where nothing is left.
+   * Updates a CRDT (a counter, set or map), which many clients can change concurrently without
+   * siblings. Returns the new value, or `undefined` if nothing is left.
    *
    *   await hits.patch("home", { increment: 1 });
    *   await carts.patch("7", { increment: { tea: 2 }, delete: ["milk"] });
@@ -220,15 +222,16 @@ export class Bucket<Value, Input = Value> {
   }
 
   /**
-   * Reads, changes and writes until nobody came in between: `change` may run several times. What it returns as
-   * `undefined` is not written. A write that another node let in at the same time becomes a sibling, never lost;
-   * `resolve` merges it at the next read.
+   * Runs a read-modify-write until no other write intervenes, so `change` may run several times. If
+   * it returns `undefined`, nothing is written. A write that another node accepted concurrently
+   * becomes a sibling, never lost; `resolve` merges it at the next read.
    *
    *   read -> change(value) -> PUT with the context that was read, `If-Match` the etag, or `If-None-Match: *`
-   *                            412: somebody wrote since; after a pause from the start
+   *                            412: another client has written; back off and start over
    *
-   * The context alone makes sure that nothing is lost. The condition, which is advisory, makes siblings rare. An
-   * outcome that is not known is thrown, never taken for a refusal: the change may have been made already.
+   * The context alone makes sure that nothing is lost. The condition, which is advisory, makes
+   * siblings rare. An unknown outcome is thrown, never taken for a refusal: the change may have
+   * been made already.
    */
   async update(
     key: string,
@@ -258,8 +261,8 @@ export class Bucket<Value, Input = Value> {
   }
 
   /**
-   * Takes the key for this process alone, until it is released or lost; `undefined` where somebody else has it. The
-   * bucket has to be strong.
+   * Acquires a lease on the key, until it is released or lost. Returns `undefined` if another
+   * process holds it. The bucket has to be strong.
    */
   lease(key: string, options: LeaseOptions = {}): Promise<Lease | undefined> {
     const texts = new Bucket(this.name, this.#calls, { codec: text() });
@@ -294,10 +297,10 @@ export class Bucket<Value, Input = Value> {
   }
 
   /**
-   * What changes, for as long as it is read: each change at least once, several in quick succession as one. Goes on by
-   * itself at another node when one dies.
+   * Yields the bucket's changes while it is iterated. Each change arrives at least once, and
+   * several in quick succession may be merged. It fails over to another node automatically.
    *
-   * @throws RequestError `too-old` where `since` is from before the time for which deletions are remembered
+   * @throws RequestError `too-old` if `since` is older than the retention of tombstones
    */
   async *watch(options: WatchOptions = {}): AsyncGenerator<Changed<Value>, void, undefined> {
     const { since = "", onReady } = options;
@@ -310,9 +313,9 @@ export class Bucket<Value, Input = Value> {
   }
 
   /**
-   * Up to 1,000 operations in one request; not atomic, in order for each key. Results stand at the places of their
-   * operations; one that failed is `{ kind: "failed", error }`. Outside of sessions, and it neither uses nor keeps
-   * contexts.
+   * Up to 1,000 operations in one request; not atomic, in order for each key. Results have the
+   * indexes of their operations; one that failed is `{ kind: "failed", error }`. Outside of
+   * sessions, and it neither uses nor keeps contexts.
    */
   async batch(
     operations: readonly BatchOperation<Input>[],
@@ -359,14 +362,17 @@ export class Bucket<Value, Input = Value> {
     );
   }
 
-  /** What the caller makes of the siblings, written so that it follows them all where that is wanted. */
+  /**
+   * Resolves the siblings with the caller's function, and writes the result back over all of them
+   * if that is enabled.
+   */
   async #resolve(
     { key, siblings, context, etag }: SiblingsEntry<Value>,
     resolve: Resolve<Value, Input>,
     options: ReadOptions<Value, Input>,
   ): Promise<ValueEntry<Value> | AbsentEntry> {
     const { codec } = this.#options;
-    // To `resolve` it would look like one that is deleted.
+    // To `resolve`, a sibling whose value was omitted would look like a tombstone.
     if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
       throw new SiblingsError(key, siblings, context);
     const writeBack = async (write: () => Promise<Written>) => {
@@ -408,7 +414,7 @@ export class Bucket<Value, Input = Value> {
     return this.#calls.any(request, false, options, read);
   }
 
-  /** Page after page, each of them whole. */
+  /** Yields complete pages, one after the other. */
   async *#pages(
     options: ListOptions,
     withValues: boolean,

@@ -1,4 +1,7 @@
-/** How a handle's requests reach the cluster: level, owners and session are added, the transport does the rest. */
+/**
+ * How a handle's requests reach the cluster: consistency level, replicas and session are added, the
+ * transport does the rest.
+ */
 
 import { type Incoming, openDownload } from "./download.ts";
 import type { Platform } from "./platform.ts";
@@ -12,7 +15,7 @@ import { type HeaderFields, type WireRequest, bucketPath, keyPath } from "./wire
 
 export interface CallsOptions {
   readonly transport: Transport;
-  /** Left out: any node. */
+  /** Without it, requests go to any node. */
   readonly ring?: RingView | undefined;
   readonly session?: Session | undefined;
   readonly consistency?: ConsistencyLevel | undefined;
@@ -32,7 +35,7 @@ export class Calls {
     this.#options = options;
   }
 
-  /** The same nodes and options, but for these. */
+  /** Returns a copy with the same nodes, and with these options overridden. */
   with(others: Partial<CallsOptions>): Calls {
     return new Calls({ ...this.#options, ...others });
   }
@@ -45,12 +48,15 @@ export class Calls {
     return this.#options.transport.options.platform;
   }
 
-  /** Every write has one, also where we send it once: runtimes and proxies may repeat PUT and DELETE by themselves. */
+  /**
+   * Every write has an idempotency key, even if it is sent once, because runtimes and proxies may
+   * retry PUT and DELETE by themselves.
+   */
   idempotencyKey(given = ""): string {
     return given === "" ? this.platform.newIdempotencyKey() : given;
   }
 
-  /** A value of this key on its way, or an answer that is something else. */
+  /** Returns a streaming download of the key's value, or another kind of response. */
   download(
     bucket: string,
     key: string | Uint8Array,

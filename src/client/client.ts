@@ -1,13 +1,14 @@
 /**
- * The REST interface as plain calls, for programs that show what they get: the command line and the dashboard.
- * Applications take `HutchClient`, which stands on the same `Calls`.
+ * The REST API as plain calls, for programs that show what they get: the command line and the
+ * dashboard. Applications take `HutchClient`, which stands on the same `Calls`.
  *
- * Several addresses are tried in turn: a request goes to the next one only when nobody answered. That is safe for
- * writes too, as each carries an `Idempotency-Key`: when the first node did the write and its answer was lost, the
- * second answers with the first one's result (in a cluster) or does the same write (a node alone has nobody to ask).
+ * Several addresses are tried in turn: a request goes to the next one only when there was no
+ * response. That is safe for writes too, as each carries an `Idempotency-Key`: when the first node
+ * did the write and its response was lost, the second returns the first one's result (in a cluster)
+ * or does the same write (a single node has no peers to ask).
  *
- * How a request is sent is handed in, so the client runs in a browser, in a worker and against an application in
- * memory.
+ * The function that sends requests is injected, so the client runs in a browser, in a worker and
+ * against an application in memory.
  */
 
 import { assert } from "../base/assert.ts";
@@ -44,7 +45,7 @@ export interface ClientOptions {
   readonly newIdempotencyKey?: () => string;
 }
 
-/** A write without a context takes the place of what is there, unless the bucket says otherwise. */
+/** A write without a context replaces the current value, unless the bucket says otherwise. */
 export type WriteOptions = Omit<
   BucketWriteOptions,
   "timeoutMs" | "signal" | "ifMatch" | "ifNoneMatch"
@@ -107,7 +108,7 @@ export class Client {
     return this.exchange({ method: "GET", path: keyPath(bucket, key), headers }, readReading);
   }
 
-  /** Writes a value; with `context` it replaces exactly what that covers. */
+  /** Writes a value; with `context` it replaces exactly the versions that the context covers. */
   async put(
     bucket: string,
     key: string | Uint8Array,
@@ -119,7 +120,7 @@ export class Client {
     return this.exchange({ ...request, body: value }, readAcks);
   }
 
-  /** The same of a value that is read while it is sent. */
+  /** Like `put`, for a value that is streamed. */
   async upload(
     bucket: string,
     key: string | Uint8Array,
@@ -136,7 +137,7 @@ export class Client {
     }
   }
 
-  /** As `get`, with the value on its way. */
+  /** Like `get`, with the value as a stream. */
   async download(
     bucket: string,
     key: string | Uint8Array,
@@ -149,7 +150,7 @@ export class Client {
     return reading;
   }
 
-  /** Changes a value that merges by itself, as the JSON of `change` says; the value after it. */
+  /** Applies `change` to a CRDT, and returns the new value. */
   async patch(
     bucket: string,
     key: string,
@@ -161,7 +162,7 @@ export class Client {
     return this.exchange({ ...request, body: change }, readReading);
   }
 
-  /** Deletes a key; absent already is fine. */
+  /** Deletes a key; an absent key is no error. */
   async delete(
     bucket: string,
     key: string | Uint8Array,
@@ -179,19 +180,20 @@ export class Client {
       query: listQuery(options, withValues),
       headers: { "X-Consistency": consistency },
     } as const;
-    // Our own server made it; the fields are in its contract.
+    // The response comes from our own server, and its OpenAPI document defines the fields.
     return (await this.exchange(request, readJson, signal)) as ListAnswer;
   }
 
-  /** What changes, for as long as it is read; goes on at another node when one dies. */
+  /** Yields changes while it is iterated, and fails over to another node when one dies. */
   watch(bucket: string, options: WatchedLines = {}): AsyncGenerator<WatchLine, void, undefined> {
     return this.#calls.watch(bucket, options);
   }
 
   /**
-   * Sends lines of NDJSON. `merge` takes only exported lines, `write` only lines with `key` and `value`.
+   * Sends lines of NDJSON. `merge` takes only exported lines, `write` only lines with `key` and
+   * `value`.
    *
-   * Throws where lines failed that would not fail a moment later: sending all of them again leaves the same.
+   * Throws if lines failed with a transient error. Sending all of them again is idempotent.
    */
   async importLines(
     bucket: string,
@@ -219,22 +221,22 @@ export class Client {
     return this.exchange({ method: "GET", path, query: { after } }, readStream);
   }
 
-  /** Any other JSON answer of the administration, such as `/v1/cluster`. */
+  /** Any other JSON response of the admin API, such as `/v1/cluster`. */
   json(path: string, signal?: AbortSignal): Promise<unknown> {
     return this.exchange({ method: "GET", path }, readJson, signal);
   }
 
-  /** The body of a long answer, such as the events of `/v1/admin/live`. */
+  /** The body of a long response, such as the events of `/v1/admin/live`. */
   stream(path: string, accept: string, signal?: AbortSignal): Promise<ReadableStream<Uint8Array>> {
     return this.exchange({ method: "GET", path, headers: { Accept: accept } }, readStream, signal);
   }
 
-  /** Asks the administration to do something, such as `/v1/admin/repair`; its JSON answer. */
+  /** Starts an admin operation, such as `/v1/admin/repair`, and returns its JSON response. */
   post(path: string, body?: unknown): Promise<unknown> {
     return this.ask("POST", path, body);
   }
 
-  /** The JSON answer to any request that may be sent twice; `undefined` where the answer has no body. */
+  /** Returns the JSON response to any request that is safe to retry; `undefined` if it has no body. */
   ask(method: "POST" | "PATCH" | "DELETE", path: string, body?: unknown): Promise<unknown> {
     const json = body !== undefined && {
       headers: { "Content-Type": "application/json" },
@@ -245,7 +247,7 @@ export class Client {
     );
   }
 
-  /** The name of the node that answers. */
+  /** The name of the node that responds. */
   nodeName(): Promise<string> {
     const readName = async (response: Response): Promise<string> => {
       await readJson(response);
@@ -255,9 +257,9 @@ export class Client {
   }
 
   /**
-   * Any request; the answer of the first address that has one.
+   * Sends any request, and returns the response of the first address that responds.
    *
-   * @param read what is wanted of an answer, whatever it is. Throws what a problem document says
+   * @param read extracts the result from any response, and throws the error of a problem document
    */
   exchange<Answer>(
     request: WireRequest,
@@ -288,7 +290,7 @@ async function readReading(response: Response): Promise<Reading> {
   const raw = await readRawEntry(response);
   if (raw.kind === "absent") return raw;
   const { context, contentType, etag, expiresAt = "" } = factsOf(raw.headers);
-  // The fields are in the server's contract.
+  // The OpenAPI document defines the fields.
   if (raw.kind === "siblings")
     return { kind: raw.kind, context, siblings: raw.siblings as readonly SiblingAnswer[] };
   return { kind: raw.kind, value: raw.bytes, context, contentType, etag, expiresAt };

@@ -3,8 +3,9 @@
  *
  *   bytes()  text()  json<Cart>()  json(schema)
  *
- * With a schema, what is written is checked and stored as it was given; what is read is checked and comes as the schema
- * makes it (defaults filled in, texts turned into dates). So `Input` of a write and `Value` of a read may differ.
+ * With a schema, a written value is validated and stored as it was given; a read value is validated
+ * and transformed by the schema (defaults filled in, strings turned into dates). So `Input` of a
+ * write and `Value` of a read may differ.
  */
 
 import { utf8Text } from "../base/bytes.ts";
@@ -32,7 +33,7 @@ export function bytes(contentType = "application/octet-stream"): Codec<Uint8Arra
   return { contentType, encode: (value) => value, decode: (value) => value };
 }
 
-/** UTF-8. Throws `ValueError` on reading what is not. */
+/** UTF-8. Throws `ValueError` on reading invalid UTF-8. */
 export function text(contentType = "text/plain; charset=utf-8"): Codec<string> {
   return {
     contentType,
@@ -78,7 +79,7 @@ function encodeJson(value: unknown): string {
 }
 
 function decodeJson(value: Uint8Array): unknown {
-  // A byte-order mark is no part of what stands behind it (RFC 8259, section 8.1).
+  // A byte-order mark is not part of the JSON text (RFC 8259, section 8.1).
   const encoded = textIn(value, "JSON").replace(/^\ufeff/, "");
   try {
     return JSON.parse(encoded);

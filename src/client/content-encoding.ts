@@ -1,8 +1,10 @@
 /**
- * Values that are stored compressed. `fetch` undoes a content encoding where the answer is the value itself; in
- * envelopes, lists and batches the bytes come as they are stored, and what is written has to be made here.
+ * Values that are stored compressed. `fetch` undoes a content encoding where the response is the
+ * value itself; in envelopes, lists and batches the bytes come as they are stored, and written
+ * values have to be compressed here.
  *
- * A name that is no compression is between those who write and read: such bytes are taken as they are, as `fetch` does.
+ * An encoding that is not a compression is a matter for writers and readers: such bytes are taken
+ * as they are, as `fetch` does.
  */
 
 import { ValueError } from "./errors.ts";
@@ -15,7 +17,7 @@ const FORMATS: Readonly<Record<string, string>> = {
   br: "brotli",
   zstd: "zstd",
 };
-/** A few kilobytes can say so much that a process dies of them. More is an error. */
+/** A few kilobytes can decompress to enough data to kill a process. More than this is an error. */
 export const DECODED_BYTES_MAX: number = 256 * 1024 * 1024;
 
 /** Whether this runtime can store a value so. All have gzip and deflate. */
@@ -60,7 +62,7 @@ export async function decodeContent(value: Uint8Array, contentEncoding = ""): Pr
   }
 }
 
-/** `undefined` for what is no compression. */
+/** `undefined` for an encoding that is not a compression. */
 export function formatOf(contentEncoding: string): string | undefined {
   const name = contentEncoding.toLowerCase();
   return Object.hasOwn(FORMATS, name) ? FORMATS[name] : undefined;

@@ -1,12 +1,13 @@
 /**
- * The contexts of what one handle has read, so that a write after a read replaces exactly that.
+ * The causal contexts of one handle's reads, so that a write replaces exactly the versions that
+ * were read.
  *
- *   get k            -> context of what was read is kept
- *   put k            -> goes out with it; what the answer covers is kept in its place, so a chain of writes stays one
- *   put k, not read  -> goes out without, and nothing is kept: it follows nothing
+ *   get k            -> the context of the read is kept
+ *   put k            -> is sent with it, and the response's context replaces it, so a chain of writes stays one
+ *   put k, not read  -> is sent without a context, and none is kept
  *
- * Least recently used go first, beyond `CONTEXTS_MAX`; a write of a forgotten key follows nothing, as if the key had
- * not been read.
+ * Beyond `CONTEXTS_MAX` the least recently used are evicted. A write of an evicted key has no
+ * context, as if the key had not been read.
  */
 
 export const CONTEXTS_MAX = 1024;

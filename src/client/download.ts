@@ -1,9 +1,9 @@
 /**
- * A value as a stream that goes on at another node when one dies, by `Range` where it stopped and by `If-Range` in the
- * very version that was begun.
+ * A value as a stream that resumes on another node when one dies. `Range` continues at the same
+ * offset, and `If-Range` ensures the same version.
  *
- * The first request has a range as well: its answer then says how long the value is, however it is sent. So an answer
- * that ends too early is known for what it is.
+ * The first request has a range too, so that its response states the value's length however it is
+ * sent. A truncated response is therefore detected.
  */
 
 import { messageOf } from "../base/errors.ts";
@@ -19,16 +19,19 @@ import type { HeaderFields } from "./wire.ts";
 const SILENT_MS = 10_000;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 5000;
-/** In a row, without a byte; with their pauses a quarter of a minute, in which a node may start anew. */
+/**
+ * The limit on consecutive failures without progress. Their pauses add up to 15 s, in which a node
+ * may restart.
+ */
 const FAILURES_MAX = 8;
 
-/** The answer of some node to a GET with these headers, its body still to come. */
+/** Sends a GET with these headers to some node, and returns the response before its body is read. */
 type Open = (headers: HeaderFields) => Promise<Response>;
 
 /**
- * The value that is there, on its way; or an answer that is something else.
+ * Returns a streaming download of the value, or another kind of response.
  *
- * @throws ValueError for a range that is none: a node would answer it with the whole
+ * @throws ValueError for an invalid range, for which a node would return the whole value
  */
 export async function openDownload(
   open: Open,
@@ -42,7 +45,7 @@ export async function openDownload(
     );
   const answer = await open({ Range: `bytes=${first}-${last ?? ""}` });
   if (isValue(answer)) return new Incoming(open, transport, options, answer);
-  // Nothing has no parts, and is a value all the same.
+  // An empty value has no satisfiable range, but is still a value.
   const isEmpty = answer.headers.get("Content-Range") === "bytes */0";
   if (!isEmpty || options.range !== undefined) return answer;
   await answer.body?.cancel();
@@ -58,14 +61,14 @@ function isValue({ status }: Response): boolean {
   return status === 200 || status === 206;
 }
 
-/** Where an answer begins and ends in the value; `Infinity` for what it does not say. */
+/** The offsets at which a response begins and ends in the value; `Infinity` if unknown. */
 interface Place {
   readonly start: number;
   readonly end: number;
   readonly sizeBytes: number;
 }
 
-/** @param wanted the first place that was asked for */
+/** @param wanted the first requested offset */
 function placeOf({ status, headers }: Response, wanted: number): Place {
   if (status !== 206) {
     const length = headers.get("Content-Length") ?? "";
@@ -82,18 +85,18 @@ function placeOf({ status, headers }: Response, wanted: number): Place {
 export class Incoming {
   readonly headers: Headers;
   readonly stream: ReadableStream<Uint8Array>;
-  /** `undefined` where nobody says it. */
+  /** `undefined` if the size is unknown. */
   readonly sizeBytes: number | undefined;
   readonly #open: Open;
   readonly #transport: Transport;
   readonly #options: DownloadOptions;
   readonly #start: number;
-  /** The first place behind what is wanted; `Infinity` where only the end of the answer tells. */
+  /** The offset after the requested range; `Infinity` if only the end of the response shows it. */
   readonly #end: number;
-  /** Up to here it has been read. */
+  /** The offset up to which the value has been read. */
   #place: number;
   #answer: OpenAnswer | undefined;
-  /** In a row, without a byte. */
+  /** Consecutive failures without progress. */
   #failures = 0;
   #isOpen = true;
 
@@ -101,7 +104,7 @@ export class Incoming {
     const { headers } = response;
     const [first, last = Infinity] = options.range ?? [0];
     const { start, end, sizeBytes } = placeOf(response, first);
-    // The runtime undoes the encoding: what comes has another length, and its places are not those of the value.
+    // The runtime decodes the body, so its length and offsets are not those of the stored value.
     const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
     if (isEncoded && options.range !== undefined)
       throw new ValueError(
@@ -138,7 +141,7 @@ export class Incoming {
         pull: async (controller) => {
           try {
             const piece = await this.#next();
-            // Nobody reads any more.
+            // The reader has cancelled the stream.
             if (!this.#isOpen) return;
             if (piece !== undefined) return controller.enqueue(piece);
             end();
@@ -166,7 +169,7 @@ export class Incoming {
     return wanted;
   }
 
-  /** From whatever node has it. */
+  /** Reads from any node that has the value. */
   async #read(): Promise<Uint8Array | undefined> {
     const { timeoutMs = SILENT_MS } = this.#options;
     while (this.#isOpen && this.#place < this.#end) {
@@ -185,7 +188,7 @@ export class Incoming {
     return undefined;
   }
 
-  /** Returns where the rest may be asked for. */
+  /** Returns if the rest may be requested again. */
   async #afterFailure(thrown: unknown): Promise<void> {
     const { platform, pool } = this.#transport.options;
     if (this.#answer !== undefined) {
@@ -221,11 +224,11 @@ export class Incoming {
   }
 }
 
-/** One answer of one node. */
+/** One response of one node. */
 class OpenAnswer {
   readonly node: string;
   readonly #reader: Pick<ReadableStreamDefaultReader<Uint8Array>, "read" | "cancel"> | undefined;
-  /** What a node that knows no ranges sends before what is wanted. */
+  /** The bytes before the requested range, from a node that does not support ranges. */
   #surplusBytes: number;
 
   constructor({ headers, body }: Response, surplusBytes: number) {

@@ -1,7 +1,7 @@
 /**
- * Server-sent events out of a stream of text (WHATWG HTML, "Parsing an event stream"), for `fetch`, which can send an
- * `Authorization` header where `EventSource` cannot. Text comes in pieces that end anywhere; what is not a whole event
- * yet waits.
+ * Server-sent events out of a stream of text (WHATWG HTML, "Parsing an event stream"), for `fetch`,
+ * which can send an `Authorization` header where `EventSource` cannot. Text comes in pieces that
+ * end anywhere; an incomplete event is buffered.
  */
 
 export interface LiveEvent {

@@ -1,4 +1,4 @@
-/** What `import ... from "hutch/client"` gives. */
+/** The exports of `hutch/client`. */
 
 export { HutchError } from "../base/errors.ts";
 export type { ErrorCode, Retry } from "../base/errors.ts";

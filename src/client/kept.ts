@@ -1,6 +1,7 @@
 /**
- * What goes along where the client writes a value again by itself (`update`, `resolve`): its type, metadata and content
- * encoding, and the end of its life as `ttl: "keep"` has it. What the caller says wins.
+ * The attributes that are preserved when the client rewrites a value (`update`, `resolve`): its
+ * type, metadata and content encoding, and its expiry as with `ttl: "keep"`. The caller's options
+ * take precedence.
  */
 
 import { utf8 } from "../base/bytes.ts";
@@ -9,9 +10,9 @@ import type { Sibling, ValueEntry, WriteOptions } from "./types.ts";
 
 export type Kept = Pick<ValueEntry<unknown>, "contentType" | "contentEncoding" | "metadata">;
 
-/** What nodes say of a value that was stored without a type. */
+/** The type that nodes report for a value that was stored without one. */
 const UNTYPED = "application/octet-stream";
-/** What a node takes of metadata, names included. */
+/** A node's limit on metadata, names included. */
 const METADATA_BYTES_MAX = 4096;
 
 export function keeping(kept: Kept, options: WriteOptions): WriteOptions {
@@ -21,7 +22,7 @@ export function keeping(kept: Kept, options: WriteOptions): WriteOptions {
     ...options,
     // One that has no type gets that of the codec.
     contentType: options.contentType ?? (contentType === UNTYPED ? undefined : contentType),
-    // What `fetch` can undo and nobody here can make is stored plain.
+    // An encoding that `fetch` can decode but this runtime cannot produce is stored uncompressed.
     contentEncoding:
       options.contentEncoding ?? (canEncode(contentEncoding) ? contentEncoding : undefined),
     metadata: options.metadata ?? metadata,
@@ -30,8 +31,8 @@ export function keeping(kept: Kept, options: WriteOptions): WriteOptions {
 }
 
 /**
- * The newest value gives type and encoding, as it gives the end. Metadata are those of all, the newest first, as far as
- * a node takes them.
+ * The newest value gives type and encoding, as it gives the expiry. Metadata is merged from all
+ * siblings, newest first, up to a node's limit.
  *
  * @param siblings the newest first
  */

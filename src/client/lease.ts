@@ -1,15 +1,16 @@
 /**
- * Something that one process at a time may have: a key of a strong bucket that lives for as long as it is renewed.
+ * A lock that expires: a key of a strong bucket that lives for as long as it is renewed.
  *
- *   const lease = await locks.lease("report", { ttl: "30s" });     undefined: somebody has it
+ *   const lease = await locks.lease("report", { ttl: "30s" });     undefined: another process holds it
  *   try { await work(lease.fencingToken, lease.signal); } finally { await lease.release(); }
  *
  *   0 s        10 s       20 s       30 s
- *   taken ---- renewed -- renewed -- ...        each third of its time; what fails is tried again
+ *   taken ---- renewed -- renewed -- ...        at each third of its TTL; failures are retried
  *                         `signal` aborts at nine tenths of the time since the last renewal was begun
  *
- * A process can stand still for longer than that and not know it, so a lease is no proof that its holder works alone.
- * The token is: it is greater with each new holder, and what is protected refuses a smaller one than it has seen.
+ * A process can be paused for longer than that and not know it, so a lease is no proof that its
+ * holder works alone. The fencing token is: it grows with each new holder, and the protected
+ * resource refuses a smaller one than it has seen.
  */
 import { parseDurationMs } from "../base/spellings.ts";
 import { RequestError, isRefused } from "./errors.ts";
@@ -17,28 +18,31 @@ import type { Platform } from "./platform.ts";
 import type { CallOptions, WriteOptions, Written } from "./types.ts";
 
 export interface LeaseOptions extends CallOptions {
-  /** How long it lasts without its holder: `30s`, `5m`, or seconds; at least 5 s. Default 30 s. */
+  /** How long the lease lasts without a renewal: `30s`, `5m`, or seconds; at least 5 s. Default 30 s. */
   readonly ttl?: number | string | undefined;
 }
 
-/** A bucket of texts. */
+/** A bucket of strings. */
 interface Target {
   put(key: string, value: string, options: WriteOptions): Promise<Written>;
   delete(key: string, options: WriteOptions): Promise<Written>;
 }
 
-/** One that nobody has answered yet. It may be done, and then only its repetition says under which ETag. */
+/**
+ * A renewal without a response yet. It may have been applied, and then only its retry reveals the
+ * new ETag.
+ */
 interface Renewal {
   readonly idempotencyKey: string;
   readonly startedMs: number;
 }
 
-/** The condition says all that a write follows. */
+/** The condition alone identifies the version that a write replaces. */
 const STRONG = { consistency: "STRONG", context: "" } as const;
 const TTL_DEFAULT = "30s";
 export const TTL_MS_MIN = 5000;
 const RENEWALS = 3;
-/** Of its time since the last renewal was begun, the clocks of two machines taken into account. */
+/** The share of the TTL that is safe after a renewal began, allowing for the clocks of two machines. */
 const SAFE_SHARE = 0.9;
 const AGAIN_SHARE = 1 / 20;
 
@@ -76,7 +80,10 @@ export class Lease {
     this.#holdFrom(startedMs);
   }
 
-  /** `undefined` where somebody else has it. @throws RequestError `bad-consistency` where the bucket is not strong */
+  /**
+   * `undefined` if another process holds the lease. @throws RequestError `bad-consistency` where
+   * the bucket is not strong
+   */
   static async take(
     target: Target,
     platform: Platform,
@@ -90,7 +97,7 @@ export class Lease {
       const written = await target.put(key, platform.newIdempotencyKey(), write);
       const lease = new Lease(target, platform, written, ttlMs, startedMs);
       if (platform.nowMs() < startedMs + SAFE_SHARE * ttlMs) return lease;
-      // The answer came so late that somebody else may have it.
+      // The response came so late that another process may hold the lease.
       await lease.release();
       return undefined;
     } catch (thrown) {
@@ -141,7 +148,10 @@ export class Lease {
       this.#ending.abort(new RequestError("lease-lost", `The lease "${this.key}" is lost: ${why}`));
   }
 
-  /** Others may have it at once. A lease that is lost already is nobody's to give back. */
+  /**
+   * Releases the lease, so that others can take it at once. A lease that is already lost needs no
+   * release.
+   */
   async release(): Promise<void> {
     this.#isReleased = true;
     this.#cancelRenewal();
@@ -154,7 +164,7 @@ export class Lease {
     if (this.#etag !== etag) await this.#giveBack();
   }
 
-  /** False where the key holds something else than we know of. */
+  /** Returns false if the key holds an unexpected version. */
   async #giveBack(): Promise<boolean> {
     try {
       await this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });

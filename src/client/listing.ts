@@ -1,4 +1,4 @@
-/** Pages of keys: what is asked, and what an answer comes to. */
+/** Listings of keys: the request for a page, and the parsing of its response. */
 
 import type { SiblingJson } from "../base/sibling-json.ts";
 import { RequestError } from "./errors.ts";
@@ -71,9 +71,9 @@ function listedKey({ key, keyB64, etag, size, expiresAt, siblings }: ListedJson)
   };
 }
 
-/** A page as it is, or only a whole one: one that misses a part of the bucket is asked for again. */
+/** Reads a page. With `isWhole`, a page that misses part of the bucket is requested again. */
 export async function readPage(response: Response, isWhole: boolean): Promise<PageJson> {
-  // The shape is that of docs/rest.md; the answer comes from a node.
+  // The shape is that of docs/rest.md; the response comes from a node.
   const page = (await readJson(response)) as PageJson;
   const keys = listIn<ListedJson>(page, "keys");
   const isKnown = ({ siblings }: ListedJson): boolean =>

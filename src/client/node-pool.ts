@@ -1,10 +1,11 @@
 /**
- * The nodes that a client knows, which of them answer, and which one is asked next.
+ * The nodes that a client knows, which of them respond, and which one is tried next.
  *
- *   owners of the key, as the ring has them -> other good nodes, in turn -> nodes that failed a moment ago
+ *   replicas of the key, as the ring has them -> other good nodes, in turn -> nodes that failed a moment ago
  *
- * A node that did not answer is "bad" for a short time that doubles with each failure; one answer makes it good again.
- * Bad is a preference, never a ban: where all are bad, the one whose time is over first is asked.
+ * A node that did not respond is "bad" for a short time that doubles with each failure; one
+ * response makes it good again. Bad is a preference, never a ban: where all are bad, the one whose
+ * backoff ends first is tried.
  */
 
 const BAD_MS_MIN = 1000;
@@ -14,15 +15,15 @@ const NODES_MAX = 1024;
 
 export interface PoolNode {
   url: string;
-  /** By the caller; its address is not changed by what the cluster says. */
+  /** Whether the caller gave this address. The cluster's reports do not change it. */
   readonly isGiven: boolean;
-  /** As `X-Node` says it; "" until the node has answered. */
+  /** The name from `X-Node`; "" until the node has responded. */
   id: string;
   badUntilMs: number;
   badMs: number;
 }
 
-/** `sticky`: the one that answered last; `spread`: each one in turn. */
+/** `sticky`: the one that responded last; `spread`: each one in turn. */
 export type PoolOrder = "sticky" | "spread";
 
 export class NodePool {
@@ -39,7 +40,7 @@ export class NodePool {
   /**
    * The node for the next attempt.
    *
-   * @param owners ids, best first
+   * @param owners the ids of the replicas, best first
    * @param tried nodes of earlier attempts; where that is all of them, they come again
    */
   pick(owners: readonly string[], tried: readonly PoolNode[], nowMs: number): PoolNode {
@@ -59,7 +60,7 @@ export class NodePool {
     );
   }
 
-  /** True where somebody is left to ask without waiting. */
+  /** Whether a node is left that can be tried without waiting. */
   hasFresh(tried: readonly PoolNode[], nowMs: number): boolean {
     return this.#nodes.some((node) => node.badUntilMs <= nowMs && !tried.includes(node));
   }
@@ -76,20 +77,24 @@ export class NodePool {
     node.badUntilMs = nowMs + node.badMs;
   }
 
-  /** Its answer ended too early: others are asked first for a moment, as where there is none. */
+  /** Marks a node whose response was truncated. Others are preferred for a moment, as after no response. */
   brokeOff(id: string, nowMs: number): void {
     const node = this.#nodes.find((each) => each.id === id);
     if (node !== undefined) this.failed(node, nowMs);
   }
 
-  /** True where its address is a given one, or one that answered; false for one that has moved or is gone. */
+  /**
+   * True where its address is a given one, or one that responded; false for one that has moved or
+   * is gone.
+   */
   knows(id: string): boolean {
     const node = this.#nodes.find((each) => each.id === id);
     return node !== undefined && (node.isGiven || node.badMs === 0);
   }
 
   /**
-   * A node that the cluster names and that has answered. One whose id is known keeps the address that was given for it.
+   * A node that the cluster names and that has responded. One whose id is known keeps the address
+   * that was given for it.
    */
   learn(id: string, url: string): void {
     const known = this.#nodes.find((node) => node.id === id || node.url === url);

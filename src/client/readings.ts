@@ -1,4 +1,4 @@
-/** Answers about one key, still in bytes, and how they become entries with values. */
+/** Responses for one key, still in bytes, and how they become entries with values. */
 
 import { utf8 } from "../base/bytes.ts";
 import { HutchError, attempt, messageOf } from "../base/errors.ts";
@@ -29,7 +29,7 @@ export interface EntryJson extends SiblingJson {
   readonly siblings?: number | readonly SiblingJson[];
 }
 
-/** An answer whose body has been read. */
+/** A response whose body has been read. */
 export type RawEntry =
   | { readonly kind: "value"; readonly bytes: Uint8Array; readonly headers: Headers }
   | {
@@ -39,7 +39,7 @@ export type RawEntry =
     }
   | { readonly kind: "absent"; readonly context: string };
 
-/** Throws what a problem document says, other than that the key is absent; a change may have left nothing. */
+/** Throws the error of a problem document, except for an absent key. A CRDT update may have left no value. */
 export async function readRawEntry(response: Response): Promise<RawEntry> {
   const { headers } = response;
   if (response.status === 200)
@@ -69,7 +69,7 @@ export async function entryOf<Value, Input>(
   return { kind: "siblings", key, siblings, context: facts.context, etag: facts.etag };
 }
 
-/** What belongs to one value. */
+/** The metadata of one value. */
 export function factsOf(headers: Headers): Omit<ValueEntry<unknown>, "kind" | "key" | "value"> {
   return {
     context: headers.get("X-Causal-Context") ?? "",
@@ -144,7 +144,7 @@ export async function entryIn<Value, Input>(
       contentEncoding: json.contentEncoding,
     };
   } catch (thrown) {
-    // What is no answer of a node ends the call.
+    // An invalid response fails the whole call.
     if (thrown instanceof RequestError) throw thrown;
     return new UnreadableEntry(key, json, thrown);
   }
@@ -210,7 +210,7 @@ export function bytesOfBase64url(text: string, status = 200): Uint8Array {
 /** The list of objects called `name`. */
 export function listIn<Item extends object>(json: unknown, name: string, status = 200): Item[] {
   const list = (json as Readonly<Record<string, unknown>> | null)?.[name];
-  // What is in the objects is that of docs/rest.md; the answer comes from a node.
+  // The objects have the shape in docs/rest.md, because the response comes from a node.
   if (isList(list)) return list as Item[];
   throw unreadable(`it has no list of ${name}`, status);
 }
@@ -219,12 +219,12 @@ export function isList(json: unknown): boolean {
   return Array.isArray(json) && json.every((item) => typeof item === "object" && item !== null);
 }
 
-/** Something between us and the node has changed its answer, or it is a server that we do not know. */
+/** An intermediary has changed the response, or it comes from an unknown server. */
 export function unreadable(why: string, status = 200, cause?: unknown): RequestError {
   return new RequestError("internal", `Cannot read the node's answer: ${why}`, { status, cause });
 }
 
-/** Throws what a problem document says. */
+/** Throws the error of a problem document. */
 export async function readWritten(response: Response, key: string): Promise<Written> {
   if (!response.ok) throw await problemOf(response);
   const { headers } = response;
@@ -251,7 +251,7 @@ export async function readStream(response: Response): Promise<ReadableStream<Uin
 
 const KEY_STATUSES: readonly number[] = [200, 206, 300, 404, 416];
 
-/** An answer that says what a key holds, with its body still to come. Throws all other problems. */
+/** Returns a response with a key's state, before its body is read. Throws all other problems. */
 export async function readBegun(response: Response): Promise<Response> {
   if (KEY_STATUSES.includes(response.status)) return response;
   throw await problemOf(response);
@@ -265,7 +265,7 @@ export async function readHead(response: Response): Promise<boolean> {
   throw problem;
 }
 
-/** What a problem inside a batch says. */
+/** The error for a problem inside a batch. */
 export function problemIn(
   problem: Readonly<Record<string, unknown>>,
   status: number,

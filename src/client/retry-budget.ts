@@ -1,15 +1,15 @@
 /**
- * How many attempts may be repetitions: a fifth of the calls, and ten a second besides. Where everything fails, a
- * client that repeats each call three times would be four times the load on nodes that have too much already; with the
- * budget it is a little more than one. (Finagle's `RetryBudget`.)
+ * The retry budget: a fifth of the calls, and ten a second besides. Where everything fails, a
+ * client that retries each call three times would be four times the load on nodes that have too
+ * much already; with the budget it is a little more than one. (Finagle's `RetryBudget`.)
  *
- * Kept as a balance: each call pays in, each repetition takes one out, and seconds pay in by themselves. At an empty
- * balance a failure is thrown at once.
+ * Kept as a balance: each call pays in, each retry takes one out, and seconds pay in by themselves.
+ * At an empty balance a failure is thrown at once.
  */
 
 const SHARE = 0.2;
 const PER_SECOND = 10;
-/** What can be saved up: ten seconds' worth of 1,000 calls a second. */
+/** The largest balance: ten seconds' worth of 1,000 calls a second. */
 const BALANCE_MAX = 2000;
 
 export class RetryBudget {

@@ -1,4 +1,4 @@
-/** Failures that a moment later may be gone. */
+/** Transient failures. */
 
 import type { ErrorCode } from "../base/errors.ts";
 import { HutchError } from "../base/errors.ts";
@@ -13,18 +13,19 @@ const BUSY: ReadonlySet<string> = new Set<ErrorCode>([
   "body-timeout",
 ]);
 
-/** True for codes that a moment later may be gone. */
+/** Whether the error code is transient. */
 export function isPassing(code: string): boolean {
   return BUSY.has(code) || code === "node-unreachable";
 }
 
-/** True where a node answered that it cannot just now. */
+/** Whether a node responded that it is temporarily unable to serve. */
 export function isBusy(thrown: unknown): boolean {
   return thrown instanceof HutchError && BUSY.has(thrown.code);
 }
 
 /**
- * True where no node answered, or one that was busy; a connection that breaks in a body is an error without a code.
+ * True where no node responded, or one that was busy; a connection that breaks in a body is an
+ * error without a code.
  */
 export function isAwayOrBusy(thrown: unknown): boolean {
   return !(thrown instanceof HutchError) || isPassing(thrown.code);

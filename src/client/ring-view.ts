@@ -1,11 +1,13 @@
 /**
- * Which nodes own a key, as the ring had it a moment ago, so that a request can go to one of them and save a hop.
+ * The replicas of a key, from a recent copy of the ring, so that a request can go to one of them
+ * and save a hop.
  *
  *   /v1/cluster        layout version, asked for every `REFRESH_MS` while there are requests; where it has changed:
- *   /v1/cluster/ring   owners of each partition;  /v1/cluster/nodes  their addresses
+ *   /v1/cluster/ring   replicas of each partition;  /v1/cluster/nodes  their addresses
  *
- * It is only ever a hint: no request waits for it, a node that is not an owner forwards, and where the ring cannot be
- * read (a token without that right, a cluster that is too large) requests go to the nodes in turn.
+ * It is only ever a hint: no request waits for it, a node that is not a replica forwards, and where
+ * the ring cannot be read (a token without that right, a cluster that is too large) requests go to
+ * the nodes in turn.
  */
 
 import { utf8 } from "../base/bytes.ts";
@@ -16,9 +18,12 @@ import { readJson } from "./readings.ts";
 import type { Transport } from "./transport.ts";
 
 const REFRESH_MS = 30_000;
-/** After a failure, and the time after which one that never ended (a worker whose request was over) is forgotten. */
+/**
+ * The delay after a failure. A refresh that never ends (in a worker whose request is over) is
+ * abandoned after it too.
+ */
 const REFRESH_AGAIN_MS = 5000;
-/** An address that the cluster names is used once it has answered: it may be one that only nodes reach. */
+/** An address that the cluster names is used once it has responded: it may be one that only nodes reach. */
 const PROBE_MS = 2000;
 /** About 400 KB of JSON; larger rings are not worth reading. */
 const PARTITIONS_MAX = 8192;
@@ -49,7 +54,7 @@ export class RingView {
   #dueMs = -Infinity;
   #turn = 0;
 
-  /** @param protocol of the node addresses, which the cluster tells without one: `http:` or `https:` */
+  /** @param protocol of the node addresses, which the cluster reports without one: `http:` or `https:` */
   constructor(transport: Transport, pool: NodePool, platform: Platform, protocol: string) {
     this.#transport = transport;
     this.#pool = pool;
@@ -63,9 +68,10 @@ export class RingView {
   }
 
   /**
-   * Ids of the owners of a key, the one to ask first; none while the ring is not known.
+   * The ids of a key's replicas, with the preferred one first; none while the ring is not known.
    *
-   * A write without a context is minted by the first owner, so it goes there; reads take the owners in turn.
+   * The first replica coordinates a write without a context, so such a write goes there. Reads
+   * rotate among the replicas.
    */
   ownersOf(bucket: string, key: string, isWrite: boolean): readonly string[] {
     if (this.#platform.nowMs() >= this.#dueMs) void this.#refresh();
@@ -81,13 +87,13 @@ export class RingView {
   async #refresh(): Promise<void> {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     try {
-      // The shapes are those of docs/rest.md; the answers come from nodes.
+      // The shapes are those of docs/rest.md; the responses come from nodes.
       const cluster = (await this.#read("/v1/cluster")) as { layoutVersion: number; q: number };
       if (cluster.layoutVersion !== this.layoutVersion && cluster.q <= PARTITIONS_MAX)
         await this.#readRing();
       this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
     } catch {
-      // What was known stays; the next request after a while tries again.
+      // The old ring is kept, and a later request tries again.
     }
   }
 
@@ -108,7 +114,7 @@ export class RingView {
     this.#ring = { layoutVersion: ring.layoutVersion, partitionBits: Math.log2(ring.q), owners };
   }
 
-  /** Adds a node once it has said that it is the one. Never rejects. */
+  /** Adds a node once it has confirmed its id. Never rejects. */
   async #meet(id: string, url: string): Promise<void> {
     if (this.#pool.knows(id)) return;
     const controller = new AbortController();

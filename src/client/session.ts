@@ -1,16 +1,17 @@
 /**
- * What the client has seen so far, carried in `X-Session`: it reads its own writes and never goes back, on any node.
+ * What the client has seen so far, carried in `X-Session`: it gives read-your-writes and monotonic
+ * reads on any node.
  *
- * Each answer's token says what the request's token said plus what this answer showed. Two requests that start from one
- * token end with two that know nothing of each other, and only a node could merge them. So the requests
- * of one token take turns:
+ * Each response's token covers the request's token plus the versions in this response. Two requests
+ * that start from one token end with two that know nothing of each other, and only a node could
+ * merge them. So the requests of one token take turns:
  *
  *   one lane    one token for all: it can be handed on (a cookie, the next process), and one request is under way at a
  *               time
- *   many lanes  a token for each group of keys: what a session promises is a promise for each key, and a key is always
- *               in the same lane; requests for keys of different lanes go side by side
+ *   many lanes  a token for each group of keys: the guarantees of a session are per key, and a key is always
+ *               in the same lane; requests for keys of different lanes run concurrently
  *
- * Nothing is ever forgotten for want of room: the lanes are fixed, and a token holds 64 keys exactly and the rest by
+ * Nothing is ever evicted: the lanes are fixed, and a token holds 64 keys exactly and the rest by
  * its floor.
  */
 
@@ -37,7 +38,7 @@ export class Session {
   /**
    * Runs `call` when its lane is free.
    *
-   * @param call gets the token, and says what the answer's was by `keep`
+   * @param call gets the token, and passes the response's token to `keep`
    */
   run<Answer>(
     place: string,
@@ -51,7 +52,7 @@ export class Session {
       return call(this.#tokens[lane]!, (token) => void (this.#tokens[lane] = token));
     };
     const answer = turn();
-    // One that gives up while it waits leaves the others behind those before it.
+    // If a waiting call gives up, the later calls still wait for the earlier ones.
     const end: Promise<void> = Promise.allSettled([before, answer]).then(() => {
       if (this.#ends[lane] === end) this.#ends[lane] = undefined;
     });

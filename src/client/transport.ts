@@ -1,19 +1,23 @@
 /**
- * One call: attempts on one node after the other until one answers, or trying again cannot help or is not safe, or time
- * is up.
+ * One call: attempts on one node after the other until one responds, or trying again cannot help or
+ * is not safe, or time is up.
  *
- *   attempt -> answer                                 done
+ *   attempt -> response                               done
  *           -> problem, retry "no"                    thrown
- *           -> problem, retry "safe..."; no answer    another node at once where one is left, else after a pause; again
+ *           -> problem, retry "safe..."; no response  another node at once where one is left, else after a pause; again
  *
- * - Repeating is safe: reads change nothing, writes carry an `Idempotency-Key`, under which all attempts are one write.
- * - Pauses are full jitter: evenly in [0, cap), the cap doubling; `Retry-After` is the least that is waited before the
- *   same node is asked again. ("Exponential Backoff And Jitter", AWS architecture blog, 2015)
- * - Repetitions have a budget (`retry-budget.ts`): a cluster in trouble is not given several times its load.
- * - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that a node that hangs
- *   leaves time for another.
- * - What is thrown after a write whose fate one attempt left open says so, whatever the later ones met.
- * - A body that is read while it is sent takes as long as it takes: the time of an attempt counts from its last piece.
+ * - Retrying is safe: reads change nothing, writes carry an `Idempotency-Key`, under which all
+ *   attempts are one write.
+ * - Pauses are full jitter: evenly in [0, cap), the cap doubling; `Retry-After` is the least that
+ *   is waited before the same node is asked again. ("Exponential Backoff And Jitter", AWS
+ *   architecture blog, 2015)
+ * - Retries have a budget (`retry-budget.ts`): a cluster in trouble is not given several times its
+ *   load.
+ * - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that
+ *   a node that hangs leaves time for another.
+ * - If one attempt of a write has an unknown outcome, the error says so, regardless of later
+ *   attempts.
+ * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
  */
 
 import { HutchError, messageOf } from "../base/errors.ts";
@@ -35,12 +39,12 @@ const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 2000;
 /** An attempt is given at least this, as long as the call has it. */
 const ATTEMPT_MS_MIN = 50;
-/** The node's own limit where nobody says one; a shorter one has to be told. */
+/** The node's default timeout. A shorter one has to be sent with the request. */
 const NODE_TIMEOUT_MS = 2000;
 const NODE_TIMEOUT_MS_MAX = 60_000;
-/** The node gives up so much earlier than we do, so that its answer says why. */
+/** The node times out this much earlier than the client, so that its response can give the reason. */
 const ANSWER_MS_MAX = 100;
-/** Errors of a connection that never was: nothing was sent. */
+/** Errors of a connection that was never established, so nothing was sent. */
 const NEVER_SENT = new Set(["ECONNREFUSED", "ConnectionRefused", "ENOTFOUND", "EAI_AGAIN"]);
 
 export interface TransportOptions {
@@ -48,11 +52,14 @@ export interface TransportOptions {
   readonly pool: NodePool;
   /** Attempts after the first one. */
   readonly retries: number;
-  /** False: only where nobody answered, and without pauses. */
+  /** If false, only attempts without a response are retried, and without pauses. */
   readonly isRetryingProblems: boolean;
   /** 0: none. */
   readonly timeoutMs: number;
-  /** Whether the caller chose `timeoutMs`, so that nodes are told even where it is longer than their own. */
+  /**
+   * Whether the caller chose `timeoutMs`, so that it is sent to nodes even if it is longer than
+   * their own.
+   */
   readonly isTimeoutTold?: boolean;
   readonly token?: string | (() => string) | undefined;
 }
@@ -68,14 +75,14 @@ export interface TransportCall {
 interface Running {
   readonly request: WireRequest;
   readonly call: TransportCall;
-  /** Of the request, where it is one. */
+  /** The request's body, if it is streamed. */
   readonly outgoing: OutgoingBody | undefined;
   /** For the whole call, or for each silence of an outgoing body; `Infinity` for none. */
   readonly timeoutMs: number;
   readonly deadlineMs: number;
   readonly tried: PoolNode[];
   readonly failures: string[];
-  /** An attempt of a write ended without anybody knowing what became of it. */
+  /** An attempt of a write ended with an unknown outcome. */
   isUncertain: boolean;
 }
 
@@ -89,9 +96,10 @@ export class Transport {
   }
 
   /**
-   * Sends until an answer is there, and reads it.
+   * Retries until there is a response, and reads it.
    *
-   * @param read of the answer's body what is needed; runs within the attempt. Throws the error of a problem document
+   * @param read reads the response's body within the attempt, and throws the error of a problem
+   * document
    */
   async run<Answer>(
     request: WireRequest,
@@ -123,7 +131,10 @@ export class Transport {
     }
   }
 
-  /** Returns where another attempt may follow, after the pause that it wants; else throws what the caller is told. */
+  /**
+   * Returns after the backoff if another attempt may follow. Otherwise it throws the error for the
+   * caller.
+   */
   async #afterFailure(
     running: Running,
     node: PoolNode,
@@ -148,7 +159,10 @@ export class Transport {
     if (pauseMs > 0) await sleep(platform, pauseMs, call.signal);
   }
 
-  /** Going from a silent node to a sound one is bounded by the bad marks, and a dead node must not cost answers. */
+  /**
+   * Failover from a silent node to a healthy one is bounded by the bad marks, and a dead node must
+   * not fail requests.
+   */
   #isAffordable({ tried }: Running, error: RequestError): boolean {
     const { platform, pool } = this.options;
     const nowMs = platform.nowMs();
@@ -158,7 +172,7 @@ export class Transport {
   #pauseMs({ tried }: Running, attempt: number, error: RequestError): number {
     const { platform, pool } = this.options;
     const isElsewhere = pool.hasFresh(tried, platform.nowMs());
-    // Nobody answered and somebody else is there: waiting would help nobody.
+    // There was no response and another node is available, so a pause would not help.
     if (isElsewhere && error.status === 0) return 0;
     const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN * 2 ** attempt, PAUSE_MS_MAX);
     return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
@@ -209,7 +223,7 @@ export class Transport {
   #headers({ call, request }: Running, attempt: number, budgetMs: number): HeaderFields {
     const { token, isTimeoutTold = false } = this.options;
     const bearer = typeof token === "function" ? token() : token;
-    // A read that says nothing special may be answered from what the node keeps ready.
+    // A read without options may be served from the node's response cache.
     const isChosen = call.timeoutMs !== undefined || isTimeoutTold;
     const isTold = budgetMs < NODE_TIMEOUT_MS || (isChosen && budgetMs !== Infinity);
     return {
@@ -225,7 +239,7 @@ function nodeTimeout(budgetMs: number): string {
   return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
 }
 
-/** Rings when the time is up, which an outgoing body begins anew with each piece. Returns what stops it. */
+/** Fires at the timeout, which each piece of a streamed body restarts. Returns a function that cancels it. */
 function alarmOf(
   platform: Platform,
   budgetMs: number,
@@ -252,7 +266,10 @@ function timeoutError({ request, call }: Running, budgetMs: number): RequestErro
     : new RequestError("read-timeout", detail, { retry: "safe" });
 }
 
-/** What a failed attempt comes to. A broken connection is told with all the addresses that were tried. */
+/**
+ * Converts a failed attempt to an error. A broken connection is reported with all the addresses
+ * that were tried.
+ */
 function asRequestError(thrown: unknown, running: Running, url: string): RequestError {
   if (thrown instanceof RequestError) return thrown;
   if (thrown instanceof HutchError)

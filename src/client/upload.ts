@@ -1,10 +1,11 @@
 /**
- * The body of an upload, read as it is sent: a film takes no more memory than a picture.
+ * The body of an upload, read as it is sent: a video needs no more memory than an image.
  *
  *   a Blob or File, bytes, a function that opens a stream    read again for another node, where one has failed
  *   a stream                                                 once
  *
- * Browsers take no stream as a body over HTTP/1.1; what they get is whole (`Platform.sendWhole`).
+ * Browsers take no stream as a body over HTTP/1.1; they get the whole body at once
+ * (`Platform.sendWhole`).
  */
 
 import { messageOf } from "../base/errors.ts";
@@ -17,9 +18,9 @@ export type ByteStream = ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>;
 export type UploadSource =
   Blob | Uint8Array | ByteStream | (() => ByteStream | Promise<ByteStream>);
 
-/** A slow line takes as long for what is under way when the last byte is handed over. */
+/** A slow link may need this long for the data in flight after the last byte is handed over. */
 export const UPLOAD_SILENT_MS = 60_000;
-/** What is handed over at once, and told of. */
+/** The size of each piece that is sent and reported as progress. */
 const PIECE_BYTES = 64 * 1024;
 
 export class Upload implements OutgoingBody {
@@ -27,7 +28,7 @@ export class Upload implements OutgoingBody {
   readonly #source: UploadSource;
   readonly #platform: Platform;
   readonly #onProgress: Progress | undefined;
-  /** `undefined` where only its end tells. */
+  /** `undefined` if the size is unknown until the end. */
   readonly #sizeBytes: number | undefined;
   #hasBegun = false;
   /** Why the source could not be read: no fault of a node. */
@@ -47,9 +48,9 @@ export class Upload implements OutgoingBody {
   }
 
   /**
-   * What `thrown` comes to for the caller, where it has ended the upload.
+   * Converts the error that ended the upload into the one for the caller.
    *
-   * @param better than a stream, and can be sent again
+   * @param better names a source that, unlike a stream, can be sent again
    */
   reasonFor(thrown: unknown, better: string): unknown {
     if (this.#failure !== undefined) return this.#failure;
@@ -86,7 +87,7 @@ export class Upload implements OutgoingBody {
     return { ...request, headers, body: this.#stream(), duplex: "half" } as RequestInit;
   }
 
-  /** Takes a piece from the source when the connection has room for one. */
+  /** Takes a piece from the source when the connection can accept one. */
   #stream(): ReadableStream<Uint8Array> {
     let pieces: AsyncIterator<Uint8Array> | undefined;
     let sentBytes = 0;
@@ -106,7 +107,7 @@ export class Upload implements OutgoingBody {
         controller.enqueue(value);
         this.#moved(sentBytes);
       } catch (cause) {
-        // What a source says when it is let go is no failure of its own.
+        // An error from a source that is being cancelled is not a failure.
         if (!isWanted) return;
         this.#failure = new ValueError(
           `Cannot read what is to be sent: ${messageOf(cause)}`,
@@ -142,7 +143,7 @@ function isWhole(source: UploadSource): source is Blob | Uint8Array {
   return source instanceof Blob || source instanceof Uint8Array;
 }
 
-/** Nothing, and what no file system knows, is read to its end: a file that is not there has no size either. */
+/** A source whose size is zero or unknown is read to its end, because a missing file has no size either. */
 function sizeOf(source: UploadSource): number | undefined {
   const bytes =
     source instanceof Blob ? source.size : source instanceof Uint8Array ? source.length : 0;

@@ -1,6 +1,6 @@
 /**
- * The lines of a watch, from whatever node has them: a stream that breaks, ends or falls silent is opened again, at the
- * last id that was heard.
+ * The lines of a watch, from whatever node has them: a stream that breaks, ends or falls silent is
+ * opened again, at the last id that was received.
  */
 
 import { HutchError } from "../base/errors.ts";
@@ -8,25 +8,25 @@ import type { ListedJson } from "./listing.ts";
 import { type Platform, sleep } from "./platform.ts";
 import { isAwayOrBusy } from "./retry.ts";
 
-/** An id comes every second; a node that says nothing for so long is as good as dead. */
+/** An id comes every second, so a node that is silent for this long counts as dead. */
 const SILENT_MS = 10_000;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 5000;
 
 export interface WatchLine extends Partial<ListedJson> {
   readonly deleted?: true;
-  /** What had changed before is told. */
+  /** The backlog of changes has been delivered. */
   readonly ready?: true;
-  /** Where to go on, at any node. */
+  /** The position at which to resume, on any node. */
   readonly id?: string;
 }
 
 /**
- * Ends with its reader, or with `signal`. What fails at first is thrown, later only what another attempt would meet,
- * too.
+ * Ends with its reader, or with `signal`. A failure at the start is thrown; a later one only if a
+ * retry would fail too.
  *
- * @param open the lines from there on, of some node
- * @param since "0" for all that is there, "" for what comes
+ * @param open opens the lines from a position, on some node
+ * @param since "0" for all existing keys, "" for new changes only
  */
 export async function* watchLines(
   open: (since: string) => Promise<ReadableStream<Uint8Array>>,
@@ -56,8 +56,8 @@ export async function* watchLines(
 }
 
 /**
- * A beginning with all that is there has its first id at its end. Where it breaks off, the next one does not tell what
- * was deleted in between; so that is told here.
+ * The initial snapshot of all existing keys has its first id at its end. If it is interrupted, the
+ * next one omits the keys deleted in between, so this class reports them.
  */
 class Beginning {
   #told = new Set<string>();

@@ -1,5 +1,6 @@
 /**
- * The world as browsers, Workers, Deno, Node and Bun all have it. The only file of the client that names it.
+ * The platform APIs that browsers, Workers, Deno, Node and Bun share. The only file of the client
+ * that names them.
  */
 
 import { pastProxy } from "../base/this-machine.ts";
@@ -20,13 +21,13 @@ export const webPlatform: Platform = {
   newIdempotencyKey,
 };
 
-/** All runtimes that are no browser say another name, or none. */
+/** All runtimes other than browsers report another name, or none. */
 function isBrowser(): boolean {
   const { navigator, XMLHttpRequest } = globalThis as unknown as Partial<BrowserWorld>;
   return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
 }
 
-/** What this file needs of a browser, as far as other runtimes do not have it too. */
+/** The browser APIs that this file needs and other runtimes lack. */
 interface BrowserWorld {
   readonly navigator: { readonly userAgent: string };
   readonly XMLHttpRequest: new () => BrowserRequest;
@@ -45,7 +46,7 @@ interface BrowserRequest {
   abort(): void;
 }
 
-/** `fetch` does not tell how much is sent. */
+/** `fetch` does not report upload progress. */
 function sendAndTell(
   url: string,
   { method = "PUT", headers, body, signal }: RequestInit,

@@ -1,6 +1,6 @@
 /**
- * One request of the REST interface as `fetch` wants it, and one answer as it came: paths, queries, headers, problem
- * documents. No decisions about nodes or repetition; those are in `transport.ts`.
+ * One request of the REST API as `fetch` wants it, and one response as it came: paths, queries,
+ * headers, problem documents. No decisions about nodes or retries; those are in `transport.ts`.
  */
 
 import { bucketNameMistake } from "../base/bucket-name.ts";
@@ -43,7 +43,7 @@ const RETRIES: ReadonlySet<unknown> = new Set(["safe", "safe-with-idempotency-ke
 /** Nothing in it is escaped. */
 const PLAIN_KEY = /^[\w-]+$/;
 
-/** Answers without a problem document: to HEAD, and those of a proxy between us and the node. */
+/** Responses without a problem document: to HEAD, and those of a proxy between us and the node. */
 const CODE_OF_STATUS: Readonly<Record<number, readonly [ErrorCode, Retry]>> = {
   401: ["unauthenticated", "no"],
   403: ["forbidden", "no"],
@@ -56,7 +56,7 @@ const CODE_OF_STATUS: Readonly<Record<number, readonly [ErrorCode, Retry]>> = {
   504: ["write-indeterminate", "safe-with-idempotency-key"],
 };
 
-/** Texts of JavaScript can have half a character, for which UTF-8 has no bytes; encoders replace it. */
+/** JavaScript strings can contain a lone surrogate, for which UTF-8 has no bytes; encoders replace it. */
 export function wellFormed(text: string): string {
   if (text.isWellFormed()) return text;
   throw new ValueError(
@@ -64,7 +64,10 @@ export function wellFormed(text: string): string {
   );
 }
 
-/** The path of a bucket. What is no name of one would be another path: `b/k` a key, `..` whatever lies above. */
+/**
+ * The path of a bucket. An invalid name would address another path: `b/k` a key, `..` whatever lies
+ * above.
+ */
 export function bucketPath(
   route: "kv" | "kv64" | "import" | "export" | "watch",
   bucket: string,
@@ -87,7 +90,7 @@ export function keyPath(bucket: string, key: string | Uint8Array): string {
   return `${bucketPath("kv", bucket)}/${segments.map(encodeURIComponent).join("/")}`;
 }
 
-/** What a write says of itself; left out is what is undefined or "". */
+/** The headers of a write. Options that are undefined or "" are omitted. */
 export function writeHeaders(options: WriteOptions): HeaderFields {
   const { ttl, metadata } = options;
   const headers: Record<string, string | undefined> = {
@@ -121,7 +124,8 @@ function escaped(value: string | number | Uint8Array): string {
 }
 
 /**
- * `redirect` is "manual" because Workers have no "error"; what comes from a redirect has no `X-Node` and is refused.
+ * `redirect` is "manual" because Workers have no "error"; a redirect response has no `X-Node` and
+ * is refused.
  */
 export function requestInit(
   { method, headers, body }: WireRequest,
@@ -150,10 +154,10 @@ function addHeaders(target: Record<string, string>, headers: HeaderFields | unde
   }
 }
 
-/** What the HTTP parser under a node, or a proxy before it, answers by itself, without the node's headers. */
+/** The statuses that a node's HTTP parser, or a proxy, returns by itself without the node's headers. */
 const FOREIGN_STATUSES: readonly number[] = [400, 413, 429, 431, 502, 503, 504];
 
-/** Every answer of a node names the node; anything else is somebody else's server. */
+/** Every response of a node names the node. Any other comes from a foreign server. */
 export function checkedAnswer(response: Response, url: string): Response {
   if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
     return response;
@@ -180,7 +184,7 @@ export async function problemOf(response: Response): Promise<RequestError> {
       : "internal";
   const retry = RETRIES.has(problem["retry"]) ? (problem["retry"] as Retry) : assumedRetry;
   const isOfProxy = !isNode && status >= 502;
-  // An answer that a program has made itself has no address.
+  // A response that a program has constructed itself has no URL.
   const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
   const silence = isOfProxy ? `Cannot reach a node: ${at} answers in its place, with ` : "";
   const detail =

@@ -1,6 +1,7 @@
 /**
- * Commands on one key that run as one step: no other command comes between them, and all or none of their changes are
- * stored. A step travels as one command that no client can send, so a minter never cuts it in two.
+ * Commands on one key that run as one step: no other command comes between them, and all or none of
+ * their changes are stored. A step travels as one command that no client can send, so a coordinator
+ * never splits it in two.
  *
  *   MULTI version count words... count words...    replies with a list, or with null where the version differs
  *   TAKE key version                               deletes the key; for `rename.ts`
@@ -43,7 +44,7 @@ export function stepIn(words: readonly string[]): Step {
   return { version: words[1] ?? ANY_VERSION, commands };
 }
 
-/** The key is minted by a node of an older version. */
+/** The key's coordinator runs an older version. */
 export function isUnknownStep(thrown: unknown): boolean {
   return (
     thrown instanceof CommandError && /^ERR unknown command '(MULTI|TAKE)'$/.test(thrown.message)

@@ -2,11 +2,11 @@
  * The keys of one bucket as one client's commands use them.
  *
  *   reads     a quorum shows each key; the command runs here on what was read
- *   writes    the command travels to where its key is minted and runs there (`minted-call.ts`); other keys that it only
- *             reads are read before and go with it
+ *   writes    the command travels to the coordinator of its key and runs there (`minted-call.ts`);
+ *             other keys that it only reads are read before and go with it
  *
- * Reads and writes are of a quorum of owners, whatever the bucket's own level is: a side without one refuses, and no
- * count is ever made twice by two sides.
+ * Reads and writes use a quorum of replicas, whatever the bucket's own level is. During a network
+ * partition a side without a quorum refuses, so two sides never produce the same count.
  */
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
@@ -48,11 +48,14 @@ import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./channel-commands.ts";
 import type { Channels } from "./channels.ts";
 
-/** What the commands need of a node. */
+/** The interface that the commands need from a node. */
 export interface CommandStore {
-  /** Every node is known to run atomic steps (`atomic-step.ts`). Left out where nobody can tell. */
+  /** Every node is known to run atomic steps (`atomic-step.ts`). Absent if that is unknown. */
   readonly knowsSteps?: boolean;
-  /** min(bucket's n, nodes in the layout): what consistency counts are of. While n changes, the one that holds now. */
+  /**
+   * min(bucket's n, nodes in the layout): the base for consistency levels. While n changes, the one
+   * that holds now.
+   */
   effectiveN(bucket: string): number;
   /** Effective properties; any well-formed name works. */
   bucket(bucket: string): BucketProperties;
@@ -63,7 +66,7 @@ export interface CommandStore {
   flushCache(bucket: string): Promise<void>;
 }
 
-/** The client that asks, and what it may touch. */
+/** The calling client and its permissions. */
 export interface CommandCaller {
   /** For all keys that start with `prefix`; a key is the prefix of itself. @throws HutchError `forbidden` */
   requirePrefix(prefix: Uint8Array, isWrite: boolean): void;
@@ -79,19 +82,19 @@ export interface CommandWorld {
   readonly scripts: Scripts;
   readonly channels: Channels;
   readonly timeoutMs: number;
-  /** Of keys that commands may write. */
+  /** The limit for keys that commands may write. */
   readonly keyBytesMax: number;
   /** Left out where no other client shares the memory and the event loop. */
   readonly guard?: ReadGuard;
 }
 
-/** What a command says besides its value: keys, options, a script. */
+/** The size of a command apart from its value: keys, options, a script. */
 const OTHER_WORDS_BYTES_MAX = 128 * 1024;
-/** Of every key that there can be. */
+/** The upper limit for any key. */
 const KEY_BYTES_MAX = 1024;
 /** The name of the command, or a script that calls it. */
 const COPY = /\bcopy\b/i;
-/** Of the values that travel with a write to the node that runs it. */
+/** The limit for the values that travel with a write to the node that runs it. */
 export const CARRIED_BYTES_MAX = 16 * 1024 * 1024;
 /** Keys of one command that wait for their read at the same time. */
 const READS_AT_ONCE = 1024;
@@ -105,7 +108,7 @@ const PRESENCE_COMMANDS: ReadonlySet<string> = new Set(["EXISTS", "TOUCH"]);
 const PRESENT: Entry = { value: { kind: "string", text: "" }, expiresAtMs: 0 };
 const BY_COMMAND = { kind: "command" } as const;
 
-/** Makes what is kept of a key's visible value. Its bytes are valid during the call. */
+/** Extracts the retained part of a key's visible value. Its bytes are valid only during the call. */
 type Take<Taken> = (stored: StoredEntry, key: string, etag: string | undefined) => Taken;
 
 export class BucketCommands {
@@ -131,7 +134,7 @@ export class BucketCommands {
     return parsed.command.isWrite ? this.write(parsed, given) : this.read(parsed);
   }
 
-  /** Without a promise where this node knows the answer. */
+  /** Returns synchronously if this node has the result. */
   read(parsed: Parsed): Reply | Promise<Reply> {
     if (parsed.command.name === "GET") return this.#get(parsed);
     // A command that has to wait does so before it holds any value.
@@ -206,7 +209,7 @@ export class BucketCommands {
     return DecodedCollections.of(this.world.store).entryOf(this.bucket, key, etag, stored);
   };
 
-  /** The key with its version (`atomic-step.ts`). The bytes of a large value are left out. */
+  /** Returns the key with its version (`atomic-step.ts`). The bytes of a large value are left out. */
   async versioned(
     name: string,
   ): Promise<{ readonly version: string; readonly entry: StoredEntry | undefined }> {
@@ -217,8 +220,8 @@ export class BucketCommands {
   }
 
   /**
-   * Runs one command where `key` is minted, if the key has `version`; `reply` is `undefined` where it has not. The
-   * caller has asked `expectAllowed`.
+   * Runs one command on the coordinator of `key`, if the key has `version`; `reply` is `undefined`
+   * where it has not. The caller has called `expectAllowed`.
    *
    * @returns with the context of the key afterwards
    */
@@ -259,8 +262,8 @@ export class BucketCommands {
   }
 
   /**
-   * Runs a command, or a script, where the key that it writes is minted. Which one that is a script shows only when it
-   * runs, so the first of `keys` is a guess.
+   * Runs a command, or a script, on the coordinator of the key that it writes. A script reveals
+   * that key only when it runs, so the first of `keys` is a guess.
    */
   async mint(words: readonly string[], keys: readonly string[]): Promise<Reply> {
     this.#refuseLong(words);
@@ -269,7 +272,7 @@ export class BucketCommands {
     let target = keys[0] ?? "";
     while (!tried.has(target)) {
       tried.add(target);
-      // The answer may tell what is there, which is more than a plain SET does.
+      // The reply may reveal the stored value, which a plain SET does not.
       this.caller.requirePrefix(bytesOfText(target), false);
       const otherKeys = keys.filter((key) => key !== target);
       const carry = (stored: StoredEntry): StoredEntry =>
@@ -290,8 +293,9 @@ export class BucketCommands {
   }
 
   /**
-   * Runs commands on one key, each on what the one before it has left, and stores that once. Answers the first of them,
-   * as many as one turn of the minter takes. The caller has asked `expectAllowed` for each.
+   * Runs commands on one key, each on the result of the previous one, and stores the value once.
+   * Returns replies for as many leading commands as fit into one turn of the coordinator. The
+   * caller has called `expectAllowed` for each.
    */
   async mintTogether(
     key: string,
@@ -318,7 +322,7 @@ export class BucketCommands {
     if (!isBlind) this.caller.requirePrefix(bytes, false);
   }
 
-  /** More than a value can hold is refused before anybody works on it. */
+  /** A command that exceeds the value limit is refused before any work is done. */
   #refuseLong(words: readonly string[]): void {
     const valueBytesMax = wholeBytesMax(this.world.store.bucket(this.bucket));
     const length = lengthOf(words);
@@ -328,7 +332,7 @@ export class BucketCommands {
       );
   }
 
-  /** What ends at once is deleted, and that is a command's work. */
+  /** A value that expires at once is deleted, which takes a command. */
   #put(words: Words, expiry: Expiry): Promise<Reply> {
     const value = bytesOfText(words.text(1));
     return this.#write(words.text(0), value, expiry, NO_CONDITION).then(() => OK);
@@ -344,7 +348,8 @@ export class BucketCommands {
     try {
       for (let at = 0; at < wanted.length; at += READS_AT_ONCE) {
         const some = wanted.slice(at, at + READS_AT_ONCE);
-        // Each in a promise: where one is refused at once, the others may still fail, and somebody has to hear of it.
+        // Each read is wrapped in a promise: if one is refused at once, later failures of the
+        // others must still be handled.
         const taken = await Promise.all(some.map(async (key) => this.#read(key, take, stop)));
         for (const [index, key] of some.entries()) found.set(key, taken[index]);
       }
@@ -464,7 +469,7 @@ function wholeEntry(entry: StoredEntry): StoredEntry {
   return entry;
 }
 
-/** Of a SET that depends on nothing: an ordinary write. `undefined` for other commands. */
+/** The expiry of an unconditional SET, which is an ordinary write. `undefined` for other commands. */
 function plainExpiry({ command, words }: Parsed, clock: Clock): Expiry | undefined {
   if (command.name !== "SET") return undefined;
   if (words.length === 2) return DEFAULT_EXPIRY;

@@ -1,12 +1,12 @@
 /**
- * Byte strings as texts in which each character stands for one byte: what commands and scripts work with, because a
- * `Map` finds texts and not arrays.
+ * Byte texts are strings in which each character stands for one byte. Commands and scripts use them
+ * because a `Map` compares strings by value, but not arrays.
  *
  *   bytes   c3 a9            byte text   "\u00c3\u00a9"            JSON text   "é"
  *   bytes   ff 41            byte text   "\u00ffA"                 JSON text   "\udcffA"
  *
- * In JSON a byte string is its own text where it is UTF-8. Where it is not, each byte above 0x7f is half a surrogate
- * pair, which no text has alone.
+ * In JSON a byte string is its own text where it is UTF-8. Where it is not, each byte above 0x7f is
+ * half a surrogate pair, which no text has alone.
  */
 import type { ByteWriter } from "../base/byte-writer.ts";
 import { utf8, utf8Text } from "../base/bytes.ts";
@@ -14,12 +14,15 @@ import { utf8, utf8Text } from "../base/bytes.ts";
 const ASCII = /^[\0-\x7f]*$/;
 const ESCAPED = /^[\0-\x7f\udc80-\udcff]*$/;
 const ESCAPE_BASE = 0xdc00;
-/** Up to this length a loop is quicker than a call of native code, and a collection has many such texts. */
+/** Up to this length a loop is quicker than a call of native code, and a collection has many such strings. */
 const SHORT_LENGTH_MAX = 24;
-/** Finds most texts that are not UTF-8, which is far quicker than the decoder's exception. */
+/** Finds most strings that are not UTF-8, which is far quicker than the decoder's exception. */
 const NO_UTF8 = /[\xc0\xc1\xf5-\xff]|(?:^|[\0-\x7f])[\x80-\xbf]|[\xc2-\xf4](?![\x80-\xbf])/;
 
-/** Natively: a value has megabytes, and a loop over them would hold up everybody. Any `Uint8Array` will do. */
+/**
+ * Natively: a value has megabytes, and a loop over them would block the event loop. Any
+ * `Uint8Array` will do.
+ */
 const { toString: textIn, write: writeIn } = Buffer.prototype;
 
 export function byteText(bytes: Uint8Array, start = 0, end = bytes.length): string {
@@ -32,7 +35,7 @@ export function bytesOfText(text: string): Uint8Array {
   return bytes;
 }
 
-/** There has to be room for it behind `at`. */
+/** `bytes` must have enough space after `at`. */
 export function writeByteText(bytes: Uint8Array, at: number, text: string): void {
   if (text.length > SHORT_LENGTH_MAX)
     writeIn.call(bytes as Buffer, text, at, text.length, "latin1");
@@ -45,7 +48,7 @@ export function appendByteText(writer: ByteWriter, text: string): void {
   writer.length += text.length;
 }
 
-/** What people typed, as bytes. */
+/** Converts typed text to its bytes. */
 export function byteTextOf(typed: string): string {
   return ASCII.test(typed) ? typed : byteText(utf8(typed));
 }

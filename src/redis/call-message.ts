@@ -1,5 +1,5 @@
 /**
- * Commands on their way to the node that mints their key (`minted-call.ts`).
+ * Commands on their way to the coordinator of their key (`minted-call.ts`).
  *
  *   call      the key to write text | commands | other keys, as they were read before | traits
  *   commands  count varint, each: count varint, texts
@@ -48,7 +48,7 @@ const entry = struct<Omit<StoredEntry, "traits" | "large">>({
   bytes,
 });
 
-/** As many as there is room for: the message is as long as a value may be. */
+/** The count is limited only by the message, which is as long as a value may be. */
 const MANY = Infinity;
 const pair: Field<readonly [string, string]> = {
   bytesMin: 2,

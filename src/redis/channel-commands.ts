@@ -8,7 +8,10 @@ import type { Words } from "./words.ts";
 
 export const CHANNEL_BYTES_MAX = 1024;
 export const MESSAGE_BYTES_MAX = 1024 * 1024;
-/** Of `PUBSUB CHANNELS`: the bytes of the names times those of the pattern from its first wildcard on. */
+/**
+ * The work limit of `PUBSUB CHANNELS`: the bytes of the names times those of the pattern from its
+ * first wildcard on.
+ */
 const MATCH_WORK_MAX = 8 * 1024 * 1024;
 
 /** The channels of one bucket, as one client may use them. */

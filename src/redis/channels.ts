@@ -1,15 +1,19 @@
 /**
- * Pub/sub on one node: who listens to which channel or pattern. Nothing is stored, and a message arrives at most once.
- * Channels belong to a bucket. In a cluster `cluster/coordinator/shared-channels.ts` adds the other nodes.
+ * Pub/sub on one node: the subscribers of each channel or pattern. Nothing is stored, and a message
+ * arrives at most once. Channels belong to a bucket. In a cluster
+ * `cluster/coordinator/shared-channels.ts` adds the other nodes.
  */
 import { defineCounters } from "../base/counters.ts";
 import type { Metrics } from "../base/metrics.ts";
 import { fixedPrefixOf, matcherOf } from "./glob.ts";
 import { CommandError } from "./reply.ts";
 
-/** Of one node; a further `SUBSCRIBE` or `PSUBSCRIBE` is refused. */
+/** The limit per node; a further `SUBSCRIBE` or `PSUBSCRIBE` is refused. */
 export const SUBSCRIPTIONS_MAX = 100_000;
-/** Of all distinct patterns of a node, behind their fixed prefixes. Every message is matched against them. */
+/**
+ * The total size of a node's distinct patterns, after their fixed prefixes. Every message is
+ * matched against them.
+ */
 export const WILDCARD_BYTES_MAX = 8192;
 /** In the reply to `PUBSUB CHANNELS`; more are refused. */
 export const NAMES_MAX = 10_000;
@@ -23,7 +27,10 @@ export interface Publication {
 }
 
 export interface Listener {
-  /** `pattern` is left out for a subscription to the channel itself. False where the listener is cut off instead. */
+  /**
+   * `pattern` is left out for a subscription to the channel itself. False where the listener is
+   * disconnected instead.
+   */
   hear(publication: Publication, pattern: string | undefined): boolean;
   /** The node is stopping. */
   cutOff(): void;
@@ -36,7 +43,7 @@ interface Audience {
 
 export class Channels {
   readonly counters = { published: 0, delivered: 0, dropped: 0, cutOff: 0 };
-  /** Of messages that wait for a subscriber of this node, counted once for each. */
+  /** The bytes of messages that wait for a subscriber of this node, counted once for each. */
   pendingBytes = 0;
   #subscriptionCount = 0;
   /** By bucket, then by name. */
@@ -65,7 +72,7 @@ export class Channels {
       );
   }
 
-  /** The listener does not have this subscription yet. */
+  /** The listener must not have this subscription yet. */
   add(kind: SubscriptionKind, bucket: string, name: string, listener: Listener): void {
     const audiences = this.#audiences[kind].get(bucket) ?? new Map<string, Audience>();
     this.#audiences[kind].set(bucket, audiences);
@@ -99,7 +106,7 @@ export class Channels {
     return this.deliver(publication);
   }
 
-  /** To the subscribers of this node. */
+  /** Delivers to the subscribers of this node. */
   protected deliver(publication: Publication): number {
     const { bucket, channel } = publication;
     let count = 0;

@@ -1,8 +1,11 @@
-/** What stands before the commands of a client: token, rate limit, admission, memory guard, metrics and audit log. */
+/**
+ * The checks before a client's commands: token, rate limit, admission, memory guard, metrics and
+ * audit log.
+ */
 import type { CommandCaller } from "./bucket-commands.ts";
 import { isReading, isWriting } from "./command-table.ts";
 
-/** Of one connection. `http/gate/command-gate.ts` makes it of the guards of HTTP. */
+/** The gate of one connection. `http/gate/command-gate.ts` builds it from the guards of HTTP. */
 export interface ClientGate {
   /** @throws HutchError `unauthenticated`; the former token stays then */
   logIn(token: string): void;
@@ -30,7 +33,7 @@ export interface ClientGate {
    * @throws HutchError `overloaded`, only where they are more than before
    */
   hold(bytes: number): void;
-  /** Bytes from the socket. Those of refused commands are garbage, which the memory guard has to hear of. */
+  /** Bytes from the socket. Those of refused commands are garbage, which the memory guard has to count. */
   received(bytes: number): void;
   /** @param operation left out for a command that is no operation on keys */
   observe(name: string, operation: KeyOperation | undefined): ObservedCommand;

@@ -10,7 +10,7 @@ type Kind = "hash" | "set" | "zset";
 type Row = readonly [name: string, ...beside: Reply[]];
 type RowsOf = (room: Room, words: Words) => readonly Row[];
 
-/** As many as a client may ask for with repetitions, which nothing else bounds. */
+/** The most members that a client may request with duplicates, which nothing else bounds. */
 const REPEATED_MAX = 100_000;
 const PICK_WORK = 4;
 
@@ -46,7 +46,7 @@ export function scans(name: string, rowsOf: RowsOf): Command {
   });
 }
 
-/** `key [count [option]]`: members by chance, with the option what stands beside them, too. */
+/** `key [count [option]]`: random members; with the option, also their values or scores. */
 export function picks(name: string, rowsOf: RowsOf, option?: string): Command {
   return reads(name, 1, option === undefined ? 2 : 3, (room, words) => {
     const rows = rowsOf(room, words);

@@ -1,7 +1,8 @@
 /**
- * Commands of one client that do not wait for each other's answers: those that touch the same key run in the order
- * given, others side by side. What has one key only runs together with its neighbours there (`key-run.ts`). A command
- * on keys that nobody can name before waits for all, and all later ones for it.
+ * Commands of one client that do not wait for each other's replies: those that touch the same key
+ * run in the order given, others concurrently. A single-key command runs together with its
+ * neighbours there (`key-run.ts`). A command on keys that are unknown in advance waits for all, and
+ * all later ones for it.
  */
 import { attempt } from "../base/errors.ts";
 import { ANY_VERSION, isUnknownStep, wordsOfStep } from "./atomic-step.ts";
@@ -16,7 +17,7 @@ import { maySweep } from "./sweeping-script.ts";
 import { Abandoned } from "./meter.ts";
 import type { ChannelScope } from "./channel-commands.ts";
 
-/** The last that is under way on a key: a run, which the next command may join, or something else. */
+/** The last work in flight on a key: a run, which the next command may join, or something else. */
 interface Lane {
   /** Never fails. */
   readonly ended: Promise<unknown>;
@@ -26,9 +27,9 @@ interface Lane {
 export interface Placed {
   /** With the text of its script. */
   readonly words: readonly string[];
-  /** Left out where only the command's end shows them. */
+  /** Absent if the keys are known only when the command has ended. */
   readonly keys: readonly string[] | undefined;
-  /** Of a command or a script that can be part of an atomic step. */
+  /** Set for a command or a script that can be part of an atomic step. */
   readonly key: string | undefined;
   readonly mayWrite: boolean;
 }
@@ -40,12 +41,12 @@ const SCRIPT_COMMAND = /^(?:script|eval(?:sha)?(?:_ro)?)$/i;
 export class CommandQueue {
   readonly #bucket: BucketCommands;
   readonly #openRuns: OpenRuns;
-  /** Of each key that has a command under way, since the last one that waits for all. */
+  /** The lane of each key with a command in flight, since the last one that waits for all. */
   readonly #lanes = new Map<string, Lane>();
   /** The last command that waits for all, while it is under way. */
   #barrier: Promise<unknown> | undefined;
 
-  /** @param openRuns what this client's commands may join */
+  /** @param openRuns the runs that this client's commands may join */
   constructor(bucket: BucketCommands, openRuns = new OpenRuns()) {
     this.#bucket = bucket;
     this.#openRuns = openRuns;
@@ -139,7 +140,7 @@ export class CommandQueue {
     return this.answer(given);
   }
 
-  /** Without a promise where the answer is known at once. Throws, or rejects, as `BucketCommands.run`. */
+  /** Returns synchronously if the reply is known at once. Throws, or rejects, as `BucketCommands.run`. */
   answer(given: readonly string[]): Reply | Promise<Reply> {
     const parsed = parseCommand(given);
     if (parsed !== undefined && parsed.command.keys === undefined)
@@ -156,8 +157,8 @@ export class CommandQueue {
   }
 
   /**
-   * Begins after all earlier commands, so that a subscriber reads what it is told of. Later commands wait for its
-   * beginning, not for its reply.
+   * Begins after all earlier commands, so that a subscriber can read the data that it is notified
+   * of. Later commands wait for its beginning, not for its reply.
    */
   #publish(words: readonly string[]): Promise<Reply> {
     if (this.#lanes.size === 0 && this.#barrier === undefined) return this.#now(words);
@@ -198,7 +199,7 @@ export class CommandQueue {
     return reply;
   }
 
-  /** @param keys left out where only the command's end shows them */
+  /** @param keys absent if the keys are known only when the command has ended */
   #after<Result>(
     keys: readonly string[] | undefined,
     start: () => Promise<Result>,

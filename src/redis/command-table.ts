@@ -26,7 +26,7 @@ const COMMANDS = new Map<string, Command>(
   ].flatMap((commands) => commands.map((command) => [command.name, command] as const)),
 );
 
-/** With the words behind it. @throws CommandError where their number is wrong */
+/** A command with its arguments. @throws CommandError where their number is wrong */
 export interface Parsed {
   readonly command: Command;
   readonly words: Words;

@@ -1,4 +1,4 @@
-/** What a command of the table is. */
+/** The definition of a command in the table. */
 import { CommandError, type Reply } from "./reply.ts";
 import type { Room } from "./room.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
@@ -6,7 +6,7 @@ import { SYNTAX_ERROR, type Words } from "./words.ts";
 export interface Command {
   /** In capitals. */
   readonly name: string;
-  /** Least and most words behind the name. */
+  /** The minimum and maximum number of arguments. */
   readonly words: readonly [least: number, most: number];
   /** From this word on they come in twos. */
   readonly pairsFrom?: number;

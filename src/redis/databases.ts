@@ -8,7 +8,10 @@ import type { OpenRuns } from "./open-runs.ts";
 import { CommandError } from "./reply.ts";
 import type { Words } from "./words.ts";
 
-/** The sixteen databases of Redis, where `redis-buckets` is not set. Frozen: the names are on disk. */
+/**
+ * The sixteen databases of Redis, where `redis-buckets` is not set. They must not change, because
+ * the names are on disk.
+ */
 export const DEFAULT_DATABASES: readonly string[] = Array.from({ length: 16 }, (_, database) =>
   database === 0 ? "app" : `app.db${database}`,
 );
@@ -101,7 +104,7 @@ export class Databases {
   }
 }
 
-/** A client knows numbers of databases only, so a refusal has to name the bucket. */
+/** A client knows database numbers only, so a refusal has to name the bucket. */
 function explained(refusal: string, check: () => void): void {
   try {
     check();

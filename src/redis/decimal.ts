@@ -3,7 +3,7 @@ import type { Meter } from "./meter.ts";
 import { CommandError, scoreOf } from "./reply.ts";
 
 const DECIMAL = /^([+-]?)(\d*)(?:\.(\d*))?$/;
-/** Digits behind the point that Redis keeps. */
+/** Digits after the point that Redis keeps. */
 const PLACES_MAX = 17;
 /** A sum of longer ones is made of doubles. */
 const DIGITS_MAX = 40;

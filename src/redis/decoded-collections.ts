@@ -1,8 +1,9 @@
 /**
- * Long collections that a node has decoded, so that reading one member does not parse all of them again.
+ * Long collections that a node has decoded, so that reading one member does not parse all of them
+ * again.
  *
- * Invariant: an entry is never changed. Only a room that cannot write gets it, and `run` of `command-table.ts` refuses
- * a write there before it begins.
+ * Invariant: an entry is never changed. Only a `Room` that cannot write gets it, and `run` of
+ * `command-table.ts` refuses a write there before it begins.
  */
 import { SecondChanceCache } from "../base/second-chance.ts";
 import type { Entry } from "./room.ts";
@@ -14,7 +15,7 @@ import { kindOf } from "./typed-value.ts";
 const CACHE_BYTES_MAX = 48 * 1024 * 1024;
 /** A shorter collection is decoded in microseconds. */
 const STORED_BYTES_MIN = 4096;
-/** Of the heap, for each member beside its text. */
+/** The heap bytes for each member, in addition to its text. */
 const MEMBER_BYTES = 150;
 
 interface Decoded {
@@ -38,7 +39,7 @@ export class DecodedCollections {
     return bytes.length >= STORED_BYTES_MIN && kindOf(contentType) !== "string";
   }
 
-  /** @param etag of a key whose only value is `stored` */
+  /** @param etag the ETag of a key whose only value is `stored` */
   entryOf(bucket: string, key: string, etag: string, stored: StoredEntry): Entry {
     const name = `${bucket}/${key}`;
     const known = this.#cache.get(name);

@@ -1,4 +1,4 @@
-/** When a key ends: seconds or milliseconds, from now or since 1970. */
+/** The expiry of a key: seconds or milliseconds, from now or since 1970. */
 import { type Command, reads, writes } from "./command.ts";
 import { CommandError, type Reply } from "./reply.ts";
 import type { Room } from "./room.ts";
@@ -10,7 +10,7 @@ const UNITS: readonly string[] = ["EX", "PX", "EXAT", "PXAT"] satisfies readonly
 /** The last instant that a date can have. */
 const INSTANT_MAX = 8.64e15;
 
-/** Unix milliseconds. @param command for the message, in small letters */
+/** Unix milliseconds. @param command for the message, in lower case */
 export function expiryAt(unit: ExpiryUnit, text: string, command: string, nowMs: number): number {
   const atMs = instantOf(unit, text, nowMs);
   if (integerOf(text) > 0n && atMs <= INSTANT_MAX) return atMs;
@@ -30,7 +30,7 @@ export function readExpiryOption(words: Words, at: number, command: string, nowM
   return expiryAt(unit as ExpiryUnit, words.text(at + 1), command, nowMs);
 }
 
-/** `EXPIRE key amount [NX | XX | GT | LT]` and its sisters; an instant that is over deletes the key. */
+/** `EXPIRE key amount [NX | XX | GT | LT]` and its variants. A time in the past deletes the key. */
 function expire(name: string, unit: ExpiryUnit): Command {
   return writes(name, 2, 3, (room, words) => {
     const key = words.text(0);
@@ -45,7 +45,7 @@ function expire(name: string, unit: ExpiryUnit): Command {
   });
 }
 
-/** When the key gets its new end, by that and the one that it has: Infinity for none. */
+/** Whether the key gets its new expiry, given that and its current one (Infinity for none). */
 const CONDITIONS: Readonly<Record<string, (atMs: number, endsMs: number) => boolean>> = {
   "": () => true,
   NX: (_, endsMs) => endsMs === Infinity,

@@ -1,8 +1,9 @@
 /**
- * Patterns of `KEYS`, `SCAN` and their sisters: `*`, `?`, `[a-z]`, `[^a]`, and `\` before what stands for itself.
+ * Patterns of `KEYS`, `SCAN` and their variants: `*`, `?`, `[a-z]`, `[^a]`, and `\` before a
+ * literal character.
  *
- * Matching goes back to the last star only, so its time is at most the product of both lengths. That is too
- * much for long ones, so each step pays a meter.
+ * Matching goes back to the last star only, so its time is at most the product of both lengths.
+ * That is too much for long ones, so each step pays a meter.
  */
 import type { Meter } from "./meter.ts";
 
@@ -19,7 +20,7 @@ export function matcherOf(pattern: string, meter?: Meter): (text: string) => boo
   return (text) => matches(steps, text, meter);
 }
 
-/** What every text that fits begins with. */
+/** The literal prefix of every matching string. */
 export function fixedPrefixOf(pattern: string): string {
   return /^[^*?[\\]*/.exec(pattern)![0];
 }
@@ -43,7 +44,7 @@ function stepsOf(pattern: string, meter: Meter | undefined): readonly Step[] {
   return steps;
 }
 
-/** Of the closing bracket; a class without one goes to the end. */
+/** Returns the offset of the closing bracket. A class without one extends to the end. */
 function endOfClass(pattern: string, start: number): number {
   for (let at = start + 1; at < pattern.length; at++) {
     if (pattern[at] === "\\") at++;

@@ -1,4 +1,4 @@
-/** Hashes: fields with texts. */
+/** Hashes: fields with string values. */
 import { attempt } from "../base/errors.ts";
 import { type Command, MANY, reads, writes } from "./command.ts";
 import { counts, picks, removes, scans } from "./collections.ts";
@@ -8,7 +8,7 @@ import type { Room } from "./room.ts";
 import type { ValueOf } from "./typed-value.ts";
 import { type Words, checkInteger, integerOf, plainInteger } from "./words.ts";
 
-/** New where there is none; `room.put` makes a change one. */
+/** Returns a new hash if there is none. A change takes effect with `room.put`. */
 function hashOf(room: Room, words: Words): ValueOf<"hash"> {
   return room.value(words.text(0), "hash") ?? { kind: "hash", items: new Map() };
 }

@@ -1,10 +1,10 @@
-/** What is the same for keys of every kind. */
+/** Commands that apply to keys of every type. */
 import { type Command, MANY, allWords, reads, writes } from "./command.ts";
 import { CommandError, OK, type Reply, Status } from "./reply.ts";
 import type { Entry, Room } from "./room.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
-/** Of `EXISTS` and of `TOUCH`, which does no more here. */
+/** Implements `EXISTS`, and `TOUCH`, which does no more here. */
 function countThere(room: Room, words: Words): number {
   return words.from(0).filter((key) => room.entry(key) !== undefined).length;
 }

@@ -1,12 +1,13 @@
 /**
- * Commands on one key that run together: those that came in one turn of the loop, or while earlier ones of their client
- * were under way. One read of the owners, one write, one sync of each disk carry them all.
+ * Commands on one key that run together: those that came in one turn of the loop, or while earlier
+ * ones of their client were under way. One read of the replicas, one write, one sync of each disk
+ * carry them all.
  *
  *   INCR n, INCR n, GET n   ->   one call (`minted-call.ts`)   ->   1, 2, "2"
  *
  * Invariants:
- *   - each command sees what the one before it has made of the key, as if they had run alone
- *   - nobody is answered before the state that the answer speaks of is as durable as one command alone would make it
+ *   - each command sees the result of the previous one, as if they had run alone
+ *   - no reply is sent before the state that it describes is as durable as one command alone would make it
  *   - a command that cannot run fails alone; where the write itself fails, all that it carries do
  */
 import { HutchError } from "../base/errors.ts";
@@ -17,15 +18,15 @@ import { CommandError, Failure, type Reply } from "./reply.ts";
 import { WritesElsewhere } from "./room.ts";
 import { repliesOfTurn } from "./run-words.ts";
 
-/** One more and the next run begins. */
+/** A further command begins the next run. */
 const STEPS_MAX = 1024;
-/** Of all words; a longer command runs alone. */
+/** The total size of all words. A longer command runs alone. */
 const WORDS_BYTES_MAX = 256 * 1024;
-/** What may be the fault of one command. Nothing has been written then. */
+/** Errors that a single command may have caused. Nothing has been written then. */
 const FAULTS_OF_ONE: ReadonlySet<string> = new Set(["value-too-large", "wrong-type"]);
 
 interface Step {
-  /** The key's, as its client may use it. */
+  /** The key's bucket, with its client's permissions. */
   readonly bucket: BucketCommands;
   readonly given: readonly string[];
   /** Left out for a script. */
@@ -34,14 +35,14 @@ interface Step {
 }
 
 export class KeyRun {
-  /** Settles, and never fails, when all are answered. */
+  /** Settles, and never fails, when all have their replies. */
   readonly ended: Promise<void>;
   readonly #key: string;
   readonly #steps: Step[] = [];
   #bytes = 0;
   #hasBegun = false;
 
-  /** @param before what has to end first; never fails */
+  /** @param before the work that has to end first; never fails */
   constructor(key: string, before: Promise<unknown>) {
     this.#key = key;
     this.ended = before.then(() => this.#begin());
@@ -92,7 +93,7 @@ export class KeyRun {
     }
   }
 
-  /** Answers the first of `steps`; how many. */
+  /** Runs some leading `steps`, and returns their number. */
   async #runSome(steps: readonly Step[]): Promise<number> {
     if (steps.length === 1) {
       await this.#runAlone(steps[0]!);
@@ -116,7 +117,7 @@ export class KeyRun {
     );
   }
 
-  /** Each client may do what its own commands need, so any that may write will do. */
+  /** Each client is authorised for its own commands, so any client that may write will do. */
   async #mint(steps: readonly Step[], { bucket }: Step): Promise<number> {
     const commands = steps.map(({ given }) => given);
     return settleFirst(steps, await bucket.mintTogether(this.#key, commands));

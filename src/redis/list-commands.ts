@@ -1,10 +1,10 @@
-/** Lists: texts in the order in which they were pushed. */
+/** Lists: strings in the order in which they were pushed. */
 import { type Command, MANY, popCount, rangeOf, reads, writes } from "./command.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
 import type { Room } from "./room.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
-/** New where there is none; `put` makes a change one. */
+/** Returns a new list if there is none. A change takes effect with `put`. */
 function itemsOf(room: Room, words: Words): string[] {
   return room.value(words.text(0), "list")?.items ?? [];
 }

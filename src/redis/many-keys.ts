@@ -1,7 +1,7 @@
 /**
- * Commands on several keys, or on all of them, and those that are about scripts. Of several keys each is changed by
- * itself, not all together. A client that looks meanwhile may see some done and others not yet, and so it stays where
- * the node dies in between.
+ * Commands on several keys, or on all of them, and those that are about scripts. A command on
+ * several keys is not atomic: each key is changed separately. A concurrent reader may see a partial
+ * result, which also remains if the node dies in between.
  */
 import { kindOf as bucketKindOf } from "../quorum/bucket-kind.ts";
 import { FIRST_PAGE, type ListedKey } from "../quorum/operation.ts";
@@ -24,15 +24,15 @@ type Run = (bucket: BucketCommands, words: Words) => Promise<Reply>;
 /** @param keys how many words at the start are its keys, or which are; left out where it may be about any */
 type Entry = readonly [least: number, most: number, run: Run, keys?: number | typeof scriptKeysOf];
 
-/** Of one page of a listing. */
+/** The keys in one page of a listing. */
 const PAGE_KEYS = 1000;
-/** An answer has no more keys than this; SCAN gives any number of them. */
+/** A reply has no more keys than this; SCAN gives any number of them. */
 export const KEYS_MAX = 100_000;
 /** Keys that one command changes at the same time. */
 const SIDE_BY_SIDE = 256;
 const NO_BYTES = new Uint8Array(0);
 
-/** So many at once, which share the syncs of the disk; then the next ones. Where some fail, the others are done. */
+/** Runs the keys in concurrent groups, which share disk syncs. If some fail, the others are still done. */
 async function each(keys: Iterable<string>, run: (key: string) => Promise<Reply>): Promise<number> {
   const wanted = [...new Set(keys)];
   let count = 0;
@@ -89,12 +89,12 @@ async function moveItem(
 
 interface Page {
   readonly keys: readonly string[];
-  /** The last key that was looked at; empty at the end. */
+  /** The last key that was examined; empty at the end. */
   readonly last: Uint8Array;
 }
 
 /**
- * The next keys behind `after` that fit; `count` are looked at.
+ * Returns the matching keys among the next `count` keys after `after`.
  *
  * @param type in capitals; "" for all
  */
@@ -144,7 +144,8 @@ async function allKeys(bucket: BucketCommands, pattern: string): Promise<string[
 }
 
 /**
- * `SCAN cursor [MATCH pattern] [COUNT n] [TYPE kind]`, in the order of the keys: one that stays is told once.
+ * `SCAN cursor [MATCH pattern] [COUNT n] [TYPE kind]`, in the order of the keys: a key that exists
+ * throughout is returned once.
  */
 async function scan(bucket: BucketCommands, words: Words): Promise<Reply> {
   let [pattern, type, count] = ["*", "", 10];
@@ -190,7 +191,7 @@ async function evaluateToRead(bucket: BucketCommands, words: Words): Promise<Rep
   return bucket.inRoom(scriptKeysOf(words), (room) => evaluateIn(words, room));
 }
 
-/** Where one of its keys is minted. */
+/** Runs the script on the coordinator of one of its keys. */
 async function evaluate(bucket: BucketCommands, words: Words): Promise<Reply> {
   const keys = scriptKeysOf(words);
   const sweep = maySweep(["EVAL", words.text(0)])
@@ -262,7 +263,10 @@ export function keysOfMany([name = "", ...rest]: readonly string[]): readonly st
   return keys === undefined ? undefined : rest.slice(0, keys);
 }
 
-/** What the words ask for, where that is about several keys. `DEL` of one key is a command like others. */
+/**
+ * Returns the command for the words, if it concerns several keys. `DEL` of one key is a command
+ * like others.
+ */
 export function manyKeysCommand(
   given: readonly string[],
 ): ((bucket: BucketCommands) => Promise<Reply>) | undefined {

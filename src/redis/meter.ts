@@ -15,7 +15,7 @@ export const TURN_WORK_MAX = 500_000;
 /** A bucket that takes larger values than this gets more work in proportion. */
 const USUAL_VALUE_BYTES = 1024 * 1024;
 const COPIED_BYTES_A_UNIT = 32;
-/** What one call can allocate, with the default value limit. */
+/** The most that one call can allocate, with the default value limit. */
 export const MADE_BYTES_MAX = WORK_MAX * COPIED_BYTES_A_UNIT;
 const SCANNED_BYTES_A_UNIT = 4;
 
@@ -34,7 +34,7 @@ export class Meter {
     this.workMax -= Math.min(work, Math.floor(this.workMax / 2));
   }
 
-  /** All that was done, without the payment that was refused. */
+  /** The work done so far, without the payment that was refused. */
   get spent(): number {
     return this.#reserved + (this.work <= this.workMax ? this.work : this.workMax);
   }

@@ -1,9 +1,10 @@
 /**
- * What a call (`call-message.ts`) makes of the value of its key, at the node that mints the key.
+ * Applies a call (`call-message.ts`) to the value of its key, on the key's coordinator.
  *
  *   outcome   u8 0, count u32, replies (`reply.ts`)   or   u8 1, the key that one of them wants to write instead
  *
- * There may be fewer replies than commands: the others were too much for one turn, and have not run.
+ * There may be fewer replies than commands: the others were too much for one turn, and have not
+ * run.
  */
 import { ByteReader, DecodeError } from "../base/byte-reader.ts";
 import { ByteWriter } from "../base/byte-writer.ts";
@@ -19,7 +20,7 @@ import type { TurnWork } from "./turn-work.ts";
 import { textLengthOf } from "./typed-value.ts";
 import { decodedOnDemand } from "./work.ts";
 
-/** What becomes of the key: it stays as it is, is deleted, or has a new value. */
+/** The effect on the key: it stays as it is, is deleted, or has a new value. */
 export type Change = "none" | "deleted" | StoredEntry;
 
 export interface CallOutcome {
@@ -102,7 +103,7 @@ function changeOf(room: Room, key: string, { bytesMax }: RoomSetting): Change {
   if (!room.isChanged) return "none";
   const entry = room.entry(key);
   if (entry === undefined) return "deleted";
-  // A script can put one long text into a list many times, and encoding would copy each.
+  // A script can put one long string into a list many times, and encoding would copy each.
   const length = entry.value.kind === "string" ? 0 : textLengthOf(entry.value);
   expectRoomFor(length, { valueBytesMax: bytesMax }, ", and a list, hash or set is one value");
   return storedOf(entry);

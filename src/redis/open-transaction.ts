@@ -1,4 +1,4 @@
-/** What a connection has watched, and what it has queued between `MULTI` and `EXEC`. */
+/** The keys that a connection has watched, and the commands that it has queued between `MULTI` and `EXEC`. */
 import type { CommandQueue } from "./command-queue.ts";
 import { CommandError, Failure, OK, type Reply, Status } from "./reply.ts";
 import { WORD_BYTES } from "./resp.ts";
@@ -13,9 +13,9 @@ const QUEUED = new Status("QUEUED");
 
 export type Queued = readonly string[];
 
-/** What `EXEC` needs of its connection. */
+/** The interface that `EXEC` needs from its connection. */
 export interface TransactionHost {
-  /** Of the database that is selected at this moment. */
+  /** The queue of the currently selected database. */
   queue(): CommandQueue;
   /** @throws CommandError, HutchError unless the client may empty all databases */
   allToFlush(): readonly CommandQueue[];
@@ -36,7 +36,7 @@ export class OpenTransaction {
     return this.#queued !== undefined;
   }
 
-  /** Of the commands that it keeps. */
+  /** The bytes of the queued commands. */
   get heldBytes(): number {
     return this.#isSpoilt ? 0 : this.#bytes;
   }
@@ -104,7 +104,7 @@ export class OpenTransaction {
     this.reset();
     if (isSpoilt)
       throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
-    // `SELECT` takes effect at once, before anybody knows whether the transaction will run.
+    // `SELECT` takes effect at once, before it is known whether the transaction will run.
     if (watched.length > 0 && queued.some(([name]) => name!.toUpperCase() === "SELECT"))
       throw new CommandError(
         "EXECABORT Transaction discarded: want SELECT before WATCH, not after MULTI",
@@ -127,7 +127,7 @@ function transactionOf(queued: readonly Queued[], host: TransactionHost): Transa
   const transaction = new Transaction();
   for (const words of queued) {
     const own = ownOutcome(words, host);
-    // The commands behind a `SELECT` that fails would write to the wrong database.
+    // The commands after a `SELECT` that fails would write to the wrong database.
     const isLost = own?.status === "rejected" && words[0]!.toUpperCase() === "SELECT";
     try {
       if (isLost) throw own.reason;

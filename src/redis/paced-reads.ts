@@ -6,7 +6,7 @@
  *   - The window of concurrent reads grows with each small value, and shrinks at once with a large one.
  */
 
-/** What a node offers to commands that read much. */
+/** A node's services for commands that read much data. */
 export interface ReadGuard {
   /** Before so many bytes are copied to the heap. @throws HutchError `overloaded` */
   expectRoomFor(bytes: number): void;
@@ -19,7 +19,7 @@ export interface ReadGuard {
 
 const LARGE_BYTES_MIN = 64 * 1024;
 const TURN_BYTES = 1024 * 1024;
-/** What a read counts for beside its value. */
+/** The overhead that a read counts in addition to its value. */
 const READ_BYTES = 512;
 const BYTES_PER_WRITE_MS = 1024 * 1024;
 /** A quicker write, as all of small values are, counts for nothing. */
@@ -41,7 +41,7 @@ export class PacedReads {
     this.#guard = guard;
   }
 
-  /** Without a promise where the read may begin at once and needs none. */
+  /** Returns synchronously if the read may begin at once and is itself synchronous. */
   run<Result>(read: () => Result | Promise<Result>): Result | Promise<Result> {
     if (this.#isOpen && this.#waiting.length === 0) return this.#begin(read);
     return new Promise((resolve) => {
@@ -57,7 +57,7 @@ export class PacedReads {
     this.#spend(bytes + READ_BYTES);
   }
 
-  /** A write reads the value that it replaces, and does not tell its size. So its time counts instead. */
+  /** A write reads the value that it replaces, and does not report its size. So its time counts instead. */
   write<Result>(write: () => Promise<Result>): Promise<Result> {
     const guard = this.#guard;
     if (guard === undefined) return write();

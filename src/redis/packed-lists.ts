@@ -1,5 +1,5 @@
 /**
- * The three forms in which Redis packs short collections into one text.
+ * The three forms in which Redis packs short collections into one string.
  *
  *   intset     width u32 | count u32 | integers                        all little-endian
  *   listpack   bytes u32 | count u16 | item, length of it backwards ... | 0xff
@@ -23,7 +23,7 @@ export function listpackItems(bytes: Uint8Array): string[] {
   while (bytes[at] !== END) {
     const [item, end] = listpackItem(bytes, at);
     items.push(item);
-    // The length stands behind the item too, for those who walk backwards: 7 bits a byte.
+    // The length also follows the item, for backward traversal, at 7 bits a byte.
     let length = end - at;
     for (at = end + 1; length > 127; length >>= 7) at++;
     // Redis may take one byte more for a length of all ones, such as 16,383; the first byte is 0 then.

@@ -12,19 +12,22 @@ import { EMPTY_BYTES, joinBytes } from "../base/bytes.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import { signed } from "./packed-lists.ts";
 
-/** What a string costs besides its bytes, so that many short ones count too: its quotes and comma in JSON. */
+/**
+ * The cost of a string besides its bytes, so that many short ones count too: its quotes and comma
+ * in JSON.
+ */
 const STRING_OVERHEAD_BYTES = 3;
 /** With the polynomial of Redis. Made while modules load, as in `scripts.ts`; each dump keeps a state of its own. */
 const hasher = await createCRC64("95ac9329ac4bc9b5");
-/** A sum begins with ones here and with zeros in Redis: ones in front of the file make up for it. */
+/** A sum begins with ones here and with zeros in Redis: ones in front of the file compensate for that. */
 const SUM_OF_NOTHING = hasher.init().update(new Uint8Array(8).fill(0xff)).save();
-/** What every file comes to together with its own checksum. */
+/** The checksum of any file together with its own checksum. */
 const SUM_OF_ALL = "ffffffffffffffff";
 
 /** Bytes of the file, as many as are asked for. */
 export class DumpInput {
   readonly #chunks: AsyncIterator<Uint8Array>;
-  /** Of what was read before `#held`. */
+  /** The checksum of the data before `#held`. */
   #sum = SUM_OF_NOTHING;
   #held: Uint8Array = new Uint8Array(0);
   #at = 0;
@@ -62,7 +65,7 @@ export class DumpInput {
     return EMPTY_BYTES;
   }
 
-  /** A view that the next call may take back. */
+  /** Returns a view that the next call may invalidate. */
   async raw(count: number): Promise<Uint8Array> {
     if (this.#held.length - this.#at < count) await this.#fill(count);
     const bytes = this.#held.subarray(this.#at, this.#at + count);
@@ -151,7 +154,7 @@ export class DumpInput {
     return new DataView(bytes.buffer).getFloat64(0, true);
   }
 
-  /** Before version 8: its length and digits, or a byte for what has none. */
+  /** Before version 8: its length and digits, or a single byte for a value without digits. */
   async writtenDouble(): Promise<number> {
     const length = await this.byte();
     if (length === 255) return -Infinity;
@@ -159,7 +162,7 @@ export class DumpInput {
     return length === 253 ? NaN : Number(byteText(await this.raw(length)));
   }
 
-  /** LZF: a piece of its own, or a place behind us from which to take again. */
+  /** LZF: each piece is a literal or a back reference. */
   async #unpacked(packedLength: number, length: number): Promise<Uint8Array> {
     if (!this.#keeps(Math.max(length, packedLength))) return this.skip(packedLength);
     const packed = await this.raw(packedLength);

@@ -1,6 +1,7 @@
 /**
- * The values of a Redis dump, by the code of their type. Lists, hashes and sets become what hutch's own commands make
- * of them (`typed-value.ts`). Other types are read to their end, so that the keys behind them can be imported.
+ * The values of a Redis dump, by the code of their type. Lists, hashes and sets get the
+ * representation of hutch's own commands (`typed-value.ts`). Other types are read to their end, so
+ * that the keys after them can be imported.
  *
  * From code 22 on, Redis and Valkey give the same codes to different types.
  */
@@ -19,7 +20,7 @@ export interface Unsupported {
 }
 
 export type DumpedValue = Value | Unsupported;
-/** What it returns is incomplete where `input.hasSkipped`. */
+/** Its result is incomplete if `input.hasSkipped`. */
 export type ReadValue = (input: DumpInput) => Promise<DumpedValue>;
 export type ValueReaders = Readonly<Record<number, ReadValue>>;
 
@@ -114,7 +115,7 @@ async function readScores(input: DumpInput, isBinary: boolean): Promise<Map<stri
   return scores;
 }
 
-/** Parts that are packed, and texts that were too long for that. */
+/** Packed nodes, and plain strings that were too long to be packed. */
 async function readQuicklist(input: DumpInput, hasPlain: boolean): Promise<string[]> {
   const items: string[] = [];
   for (let left = await input.length(); left > 0; left--) {
@@ -145,7 +146,7 @@ async function readExpiringHash(input: DumpInput): Promise<DumpedValue> {
   return expires ? EXPIRING_FIELDS : hashOf(items);
 }
 
-/** Each field has its expiry behind it, -1 for none. */
+/** Each field has its expiry after it, -1 for none. */
 async function readValkeyHash(input: DumpInput): Promise<DumpedValue> {
   const items: string[] = [];
   let expires = false;

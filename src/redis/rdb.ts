@@ -1,9 +1,10 @@
 /**
- * A dump of Redis or Valkey (`dump.rdb`) as it comes in pieces: its keys with their values and expiry.
+ * A dump of Redis or Valkey (`dump.rdb`) as it comes in pieces: its keys with their values and
+ * expiry.
  *
  *   "REDIS" version 4 digits, or "VALKEY" version 3 digits | entry ... | 0xff | crc64
  *   entry   0xfa 0xfe 0xfb 0xf5 ...  about the file, the database, the server
- *           0xfc ms u64 | 0xfd s u32  when the next key ends
+ *           0xfc ms u64 | 0xfd s u32  when the next key expires
  *           type u8 | key string | value, by its type (`rdb-values.ts`)
  */
 import { DecodeError } from "../base/byte-reader.ts";

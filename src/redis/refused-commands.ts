@@ -1,9 +1,12 @@
-/** Commands that there are in Redis and not here, each with the reason: better than "unknown command". */
+/**
+ * Redis commands that hutch does not support, each with a reason that is more useful than "unknown
+ * command".
+ */
 
 const ONE_KEY = "hutch changes one key at a time, wherever that lives";
 const NO_WAITING =
   "no client waits inside of a command here, want to ask again or to watch the bucket";
-/** Such as `JSON.SET`. */
+/** Matches module commands such as `JSON.SET`. */
 const OF_MODULE = /^[a-z]{1,16}\.[a-z._]{1,32}$/i;
 const NO_MODULES = "there are no modules, want a hash, or SET with the JSON as a text";
 

@@ -95,7 +95,10 @@ export class Rename {
     }
   }
 
-  /** Puts back what the copy has replaced, unless somebody has written the target since. Returns the reply. */
+  /**
+   * Restores the value that the copy replaced, unless another client has written the target since.
+   * Returns the reply.
+   */
   async #undo(before: StoredEntry | undefined, version: string): Promise<CommandError> {
     const isPlain = before?.large === undefined && (before?.traits?.form ?? "plain") === "plain";
     const isUndone = version !== ANY_VERSION && isPlain && (await this.#putBack(before, version));
@@ -104,7 +107,10 @@ export class Rename {
     );
   }
 
-  /** False where another client has written the target since, and what the copy replaced is lost. */
+  /**
+   * False where another client has written the target since, and the value that the copy replaced
+   * is lost.
+   */
   async #putBack(before: StoredEntry | undefined, version: string): Promise<boolean> {
     if (before !== undefined) return (await this.#copy(before, version, true)) !== "changed";
     await this.#bucket.step(this.#target, ["DEL", this.#target], version, []);

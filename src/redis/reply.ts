@@ -1,5 +1,6 @@
 /**
- * What a command answers, before it is written for a client: as RESP on a socket, as JSON over HTTP. Between nodes:
+ * The reply of a command, before it is written for a client: as RESP on a socket, as JSON over
+ * HTTP. Between nodes:
  *
  *   reply    kind u8 | nothing, a text as bytes, a count varint and so many replies
  *
@@ -22,7 +23,7 @@ export class Status {
   }
 }
 
-/** Begins with a code in capitals, which clients match on. */
+/** An error reply. It begins with a code in capitals, which clients match on. */
 export class Failure {
   readonly text: string;
 
@@ -49,7 +50,10 @@ export class Pairs {
   }
 }
 
-/** Members with their scores, fields with their texts: a list of lists, which older clients get as one flat list. */
+/**
+ * Members with their scores, fields with their values: a list of lists, which older clients get as
+ * one flat list.
+ */
 export class Rows {
   readonly rows: readonly (readonly Reply[])[];
 
@@ -58,7 +62,7 @@ export class Rows {
   }
 }
 
-/** Ends a command; its client is answered with a `Failure`. */
+/** Ends a command; its client gets a `Failure`. */
 export class CommandError extends Error {
   override readonly name: string = "CommandError";
 }
@@ -74,7 +78,7 @@ export function flatItems(reply: Pairs | Rows | readonly Reply[]): readonly Repl
 
 export const OK = new Status("OK");
 
-/** Of `TIME`: seconds, and microseconds besides. */
+/** The reply of `TIME`: seconds, and the remaining microseconds. */
 export function timeReply(wallMs: number): Reply {
   return [String(Math.floor(wallMs / 1000)), String(Math.floor(wallMs % 1000) * 1000)];
 }
@@ -95,10 +99,13 @@ export function scoreOf(text: string): number | undefined {
   return text.startsWith("-") ? -Infinity : Infinity;
 }
 
-/** Of what leaves together; a short command can ask for the same long text many times. */
+/**
+ * The limit for replies that are sent together. A short command can request the same long string
+ * many times.
+ */
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What answers that leave together may still have. */
+/** The remaining byte budget of replies that are sent together. */
 export class ReplyRoom {
   #left = REPLY_BYTES_MAX;
 
@@ -129,7 +136,10 @@ export function textBytesOf(reply: Reply): number {
 
 type Read = (reader: ByteReader, depth: number) => Reply;
 
-/** What a reply may be, and how each is read. Their places are frozen: they travel. */
+/**
+ * The kinds of reply, and how each is read. Their positions are part of the peer protocol and must
+ * not change.
+ */
 const KINDS = {
   null: () => null,
   integer: (reader) => integerOf(readText(reader)),

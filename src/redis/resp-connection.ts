@@ -1,6 +1,7 @@
 /**
- * One client of Redis on a socket: its commands run as soon as they come (`command-queue.ts`), its answers leave in
- * their order. The user, the bucket and the version of the protocol belong to the connection.
+ * One client of Redis on a socket: its commands run as soon as they come (`command-queue.ts`), and
+ * its replies are sent in order. The user, the bucket and the version of the protocol belong to the
+ * connection.
  */
 import { ByteWriter } from "../base/byte-writer.ts";
 import { HutchError, messageOf } from "../base/errors.ts";
@@ -27,11 +28,11 @@ import { REDIS_VERSION, SERVER_COMMANDS } from "./server-commands.ts";
 import { subscriberReply } from "./subscribe-commands.ts";
 import { Subscriber } from "./subscriber.ts";
 
-/** What all connections of a node share. */
+/** The state that all connections of a node share. */
 export interface RespNode extends DatabaseNode {
   readonly turnEnd: TurnEnd;
   readonly commandBytesMax: number;
-  /** Whether nobody may ask anything before `AUTH`. */
+  /** Whether commands require `AUTH` first. */
   readonly wantsToken: boolean;
   /** For a new connection, which closes it at its end. */
   gateOf(clientAddress: string): ClientGate;
@@ -39,33 +40,36 @@ export interface RespNode extends DatabaseNode {
 
 interface Answer {
   reply: RespReply | undefined;
-  /** That was spoken when the command came. */
+  /** The protocol version when the command arrived. */
   version: RespVersion;
   readonly places: number;
-  /** Of the command, which the memory guard counts until the answer has left. */
+  /** The command's size, which the memory guard counts until the reply is sent. */
   readonly commandBytes: number;
-  /** Of a message for a subscriber, as `Subscriber` counts it. */
+  /** The size of a message for a subscriber, as `Subscriber` counts it. */
   readonly messageBytes?: number;
 }
 
-/** Places for commands of one client that are under way; more wait. */
+/** The slots for one client's commands in flight. Further commands wait. */
 const PLACES_MAX = 1024;
-/** Of a command that is no write: its answer may be a whole value. */
+/** The slots of a command that is not a write, because its reply may be a whole value. */
 const READING_PLACES = 4;
-/** One more for so many bytes of the command, which are held until it has ended. */
+/** One more slot for each this many bytes of the command, which are held until it has ended. */
 const PLACE_BYTES = 4096;
-/** So long all their answers may be, if they are like those before: nobody else has a turn while they are made. */
+/**
+ * The limit on the pending replies, estimated from earlier ones. No other client has a turn while
+ * they are built.
+ */
 const PENDING_BYTES = 4 * 1024 * 1024;
-/** Before the first answer is known. */
+/** The estimate before the first reply is known. */
 const ANSWER_BYTES = 256 * 1024;
-/** Answers leave in pieces of about this size. */
+/** Replies are sent in pieces of about this size. */
 const PIECE_BYTES = 256 * 1024;
-/** Of one connection in each of its turns at an overloaded node. */
+/** The commands of one connection in each of its turns at an overloaded node. */
 const TURN_COMMANDS = 8;
 /** More do not fit into a value, unless the bucket takes longer ones. */
 export const WORDS_MAX = 256 * 1024;
-/** Of a client that has not shown a token yet. */
-const STRANGER_LIMITS: CommandLimits = { words: 10, bytes: 16 * 1024 };
+/** The limits for a client that has not authenticated yet. */
+const UNAUTHENTICATED_LIMITS: CommandLimits = { words: 10, bytes: 16 * 1024 };
 const NO_AUTH = new Failure("NOAUTH Authentication required.");
 const TOKEN_ENDED = new Failure("NOAUTH the token was revoked, or has expired");
 /** More than a line can have, so only a command in RESP is dropped. */
@@ -75,13 +79,16 @@ const OPEN_COMMANDS: ReadonlySet<string> = new Set(["AUTH", "HELLO", "QUIT", "RE
 /** A web page can make a browser send these, with commands behind them. */
 const HTTP_WORDS: readonly string[] = ["POST", "HOST:"];
 
-/** Where answers are written before they leave, of whichever connection: nothing comes in between. */
+/**
+ * The buffer for outgoing replies. All connections share it, because no other work runs while it is
+ * in use.
+ */
 let scratch = new ByteWriter(PIECE_BYTES);
 
 type OwnCommand = (client: RespConnection, words: Words) => Reply;
 
 export class RespConnection implements SocketClient {
-  /** What is about the connection. */
+  /** The commands that concern the connection itself. */
   static readonly #ownCommands: Readonly<Record<string, OwnCommand>> = {
     HELLO: (client, words) => client.#hello(words),
     AUTH: (client, words) => client.#admit(words.text(words.length - 1)),
@@ -118,9 +125,9 @@ export class RespConnection implements SocketClient {
   readonly #transaction = new OpenTransaction();
   #isPaused = false;
   #isAdvancing = false;
-  /** For its turn at an overloaded node. */
+  /** Whether it waits for its turn at an overloaded node. */
   #isWaiting = false;
-  /** Of `#answers`. */
+  /** The slots that `#answers` occupy. */
   #places = 0;
   #commandBytes = 0;
   #placesMax = (READING_PLACES * PENDING_BYTES) / ANSWER_BYTES;
@@ -132,7 +139,7 @@ export class RespConnection implements SocketClient {
   constructor(node: RespNode, outlet: SocketOutlet) {
     this.#node = node;
     this.#outlet = outlet;
-    this.#reader = new CommandReader(STRANGER_LIMITS);
+    this.#reader = new CommandReader(UNAUTHENTICATED_LIMITS);
     this.#setAdmitted(!node.wantsToken);
     this.#gate = node.gateOf(outlet.address ?? "");
     this.#databases = new Databases(node, this.#gate);
@@ -157,7 +164,7 @@ export class RespConnection implements SocketClient {
     });
   }
 
-  /** The connection ends after the answer to the last complete command. */
+  /** The connection ends after the reply to the last complete command. */
   ended(): void {
     this.#hasInputEnded = true;
     this.#advanceSoon();
@@ -181,7 +188,7 @@ export class RespConnection implements SocketClient {
     this.#advance();
   }
 
-  /** With all that comes in the same turn of the loop. */
+  /** Advances once for all input that arrives in the same turn of the loop. */
   #advanceSoon(): void {
     if (this.#isAdvancing) return;
     this.#isAdvancing = true;
@@ -191,7 +198,7 @@ export class RespConnection implements SocketClient {
     });
   }
 
-  /** Answers that leave make room for commands, and some of those are answered at once. */
+  /** Sent replies free slots for commands, and some of those complete at once. */
   #advance(admitted = 0): void {
     const isMore = this.#takeCommands(admitted);
     let hasSent = false;
@@ -212,7 +219,10 @@ export class RespConnection implements SocketClient {
     else this.#outlet.resume();
   }
 
-  /** Tells the memory guard what the connection keeps. A long command without room is dropped while it arrives. */
+  /**
+   * Tells the memory guard how much the connection holds. A long command without enough memory is
+   * dropped while it arrives.
+   */
   #holdUnanswered(arrivedBytes: number): void {
     try {
       this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + arrivedBytes);
@@ -227,7 +237,7 @@ export class RespConnection implements SocketClient {
   }
 
   /**
-   * Whether it ended for want of room.
+   * Returns whether it stopped for lack of capacity.
    *
    * @param admitted so many may begin although the node is overloaded
    */
@@ -254,7 +264,7 @@ export class RespConnection implements SocketClient {
     return !this.#isEnding;
   }
 
-  /** Whether there is anything to wait with. The socket is not read on meanwhile, beyond `PIECE_BYTES`. */
+  /** Returns whether any command is waiting. The socket is not read meanwhile, beyond `PIECE_BYTES`. */
   #waitForTurn(): boolean {
     if (this.#reader.heldBytes === 0) return false;
     if (this.#isWaiting) return true;
@@ -303,8 +313,8 @@ export class RespConnection implements SocketClient {
   }
 
   /**
-   * Token, rate and memory, once for each command. A client that does not wait for replies relies on the command, so a
-   * refusal also stops what depends on it.
+   * Token, rate and memory, once for each command. A client that does not wait for replies relies
+   * on the command, so a refusal also stops the commands that depend on it.
    *
    * @param bytes left out for a command that was dropped
    */
@@ -431,10 +441,10 @@ export class RespConnection implements SocketClient {
   #setAdmitted(isAdmitted: boolean): void {
     this.#isAdmitted = isAdmitted;
     const ownLimits = { words: WORDS_MAX, bytes: this.#node.commandBytesMax };
-    this.#reader.limits = isAdmitted ? ownLimits : STRANGER_LIMITS;
+    this.#reader.limits = isAdmitted ? ownLimits : UNAUTHENTICATED_LIMITS;
   }
 
-  /** Sends what is complete, from the first answer on that has not left. Whether anything was. */
+  /** Sends the completed replies in order, from the first unsent one. Returns whether it sent any. */
   #flush(): boolean {
     if (this.#outlet.isFull) return false;
     if (scratch.buffer.length > 4 * PIECE_BYTES) scratch = new ByteWriter(PIECE_BYTES);

@@ -1,4 +1,7 @@
-/** What RESP says of a reply besides its content. It follows from the command, so it does not travel between nodes. */
+/**
+ * The RESP type of a reply, apart from its content. It follows from the command, so it does not
+ * travel between nodes.
+ */
 import type { Reply } from "./reply.ts";
 
 /** A set in RESP3, a list in RESP2. */

@@ -1,7 +1,8 @@
 /**
- * RESP, the protocol of Redis: commands as they come in pieces from a socket, and replies in version 2 or 3.
+ * RESP, the protocol of Redis: commands as they come in pieces from a socket, and replies in
+ * version 2 or 3.
  *
- *   *2\r\n$3\r\nGET\r\n$1\r\nk\r\n      a list of texts, each with its length
+ *   *2\r\n$3\r\nGET\r\n$1\r\nk\r\n      a list of strings, each with its length
  *   GET k\r\n                          the same, typed by hand
  */
 import type { ByteWriter } from "../base/byte-writer.ts";
@@ -12,7 +13,7 @@ import { Members, NO_LIST, Pushes, type RespReply } from "./resp-shapes.ts";
 
 export type RespVersion = 2 | 3;
 
-/** Of one command. */
+/** The limits of one command. */
 export interface CommandLimits {
   readonly words: number;
   readonly bytes: number;
@@ -37,11 +38,11 @@ export class CommandReader {
   limits: CommandLimits;
   #held: Uint8Array = NO_BYTES;
   #at = 0;
-  /** Pieces that are not looked at yet, and how many bytes there must be before that is worth it. */
+  /** Unparsed pieces, and the number of bytes that makes parsing worthwhile. */
   #pieces: Uint8Array[] = [];
   #piecesBytes = 0;
   #wantedBytes = 1;
-  /** Of the command that is being read. */
+  /** The words of the command that is being read. */
   #words: string[] = [];
   #wordsLeft = 0;
   #wordsBytes = 0;
@@ -55,7 +56,7 @@ export class CommandReader {
     this.limits = limits;
   }
 
-  /** `chunk` is this object's from then on. */
+  /** Takes ownership of `chunk`. */
   add(chunk: Uint8Array): void {
     this.#pieces.push(chunk);
     this.#piecesBytes += chunk.length;
@@ -173,7 +174,7 @@ export class CommandReader {
     throw new ProtocolError(`ERR Protocol error: invalid ${name} length, want ${least} to ${most}`);
   }
 
-  /** What nearly every number is: digits only, in its range, with the end of its line. */
+  /** The fast path for nearly every number: digits only, in range, followed by the line end. */
   #plainNumber(least: number, most: number): number | undefined {
     const held = this.#held;
     const start = this.#at + 1;
@@ -199,7 +200,7 @@ export class CommandReader {
   }
 }
 
-/** A word, or one in quotes, and the space behind it. */
+/** A word, or one in quotes, and the space after it. */
 const TYPED_WORD = /([^\s"']*)(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)')?(?:\s+|$)/y;
 const TYPED_ESCAPE = /\\(x[0-9a-f]{2}|.)/gi;
 const CONTROLS: ReadonlyMap<string, string> = new Map([

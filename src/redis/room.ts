@@ -1,8 +1,10 @@
 /**
- * The keys of one call, as commands see them: those that were read before it began, and one of them to write.
+ * The keys of one call, as commands see them: those that were read before it began, and one of them
+ * to write.
  *
- * A command runs where its key is minted (`minted-call.ts`), in one turn of the loop. Only one key is minted there, so
- * a call that wants to write another one ends with `WritesElsewhere` and is taken there.
+ * A command runs on the coordinator of its key (`minted-call.ts`), in one turn of the loop. Only
+ * that key can be written there, so a call that wants to write another one ends with
+ * `WritesElsewhere` and moves to that key's coordinator.
  */
 import { Prng } from "../base/prng.ts";
 import type { Metadata } from "../quorum/operation.ts";
@@ -10,10 +12,13 @@ import { Meter, TURN_WORK_MAX } from "./meter.ts";
 import { CommandError, Refused } from "./reply.ts";
 import type { Kind, Value, ValueOf } from "./typed-value.ts";
 
-/** Frozen: positions travel. Only a plain value can be copied without loss. */
+/**
+ * The positions are part of the peer protocol and must not change. Only a plain value can be copied
+ * without loss.
+ */
 export const FORMS = ["plain", "crdt", "siblings"] as const;
 
-/** What a value has besides its bytes, its content type and its expiry. */
+/** The attributes of a value besides its bytes, its content type and its expiry. */
 export interface Traits {
   readonly contentEncoding: string;
   readonly meta: Metadata;
@@ -24,23 +29,23 @@ export interface Entry {
   readonly value: Value;
   /** Unix milliseconds; 0 for never. */
   readonly expiresAtMs: number;
-  /** Of a value that was stored before. A command that replaces the value leaves both out. */
+  /** Set for a value that was stored before. A command that replaces the value leaves both out. */
   readonly contentType?: string | undefined;
   readonly traits?: Traits | undefined;
   /** The value is in chunks, and reading its text throws `value-too-large`. */
   readonly isLarge?: boolean;
 }
 
-/** What commands find besides the keys: they read no clock of their own. */
+/** The environment of commands apart from the keys. They read no clock of their own. */
 export interface RoomSetting {
   readonly nowMs: number;
-  /** Of all that is left to chance. */
+  /** The seed of all random choices. */
   readonly seed: number | string;
-  /** Of a value. */
+  /** The size limit of a value. */
   readonly bytesMax: number;
-  /** How long a value lives that is given no expiry; 0 for as long as nobody deletes it. */
+  /** The TTL of a value that is given no expiry; 0 for none. */
   readonly ttlMs: number;
-  /** Of the key that may be written, before the call (`atomic-step.ts`). */
+  /** The version of the key that may be written, before the call (`atomic-step.ts`). */
   readonly version?: () => string;
 }
 
@@ -100,12 +105,15 @@ export class Room {
     return this.meter.work > TURN_WORK_MAX;
   }
 
-  /** Of the key that may be written. An earlier command of the same call may have changed it. */
+  /** Checks the version of the writable key. An earlier command of the same call may have changed it. */
   hasVersion(version: string): boolean {
     return !this.#isChanged && this.#setting.version?.() === version;
   }
 
-  /** Before a command that writes begins: the values of a room that cannot write are shared with other clients. */
+  /**
+   * Before a command that writes begins: the values of a `Room` that cannot write are shared with
+   * other clients.
+   */
   expectWrites(key: string): void {
     if (this.#writable !== undefined) return;
     this.entry(key);
@@ -118,7 +126,7 @@ export class Room {
     return entry?.isLarge === true ? undefined : entry?.value;
   }
 
-  /** Before a text of that length is made: a few words can ask for a very long one. */
+  /** Call this before building a string of that length, because a few words can request a very long one. */
   expectRoomFor(bytes: number): void {
     const { bytesMax } = this.#setting;
     if (bytes > bytesMax)
@@ -140,7 +148,7 @@ export class Room {
     return this.#entries.get(key);
   }
 
-  /** Throws `WRONGTYPE` for what is there and of another kind. */
+  /** Throws `WRONGTYPE` if the key holds another type. */
   value<K extends Kind>(key: string, kind: K): ValueOf<K> | undefined {
     const value = this.entry(key)?.value;
     if (value !== undefined && value.kind !== kind) throw new CommandError(WRONG_TYPE);
@@ -174,7 +182,7 @@ export class Room {
     this.#isChanged = true;
   }
 
-  /** In the place of what is there, and of its expiry; a collection without members leaves nothing. Its size. */
+  /** Replaces the value and its expiry, and returns the new size. An empty collection deletes the key. */
   replace(key: string, value: Value): number {
     if (sizeOf(value) === 0) this.remove(key);
     else this.put(key, value, 0);

@@ -1,4 +1,4 @@
-/** Runs commands, scripts and atomic steps on the keys of a room. */
+/** Runs commands, scripts and atomic steps on the keys of a `Room`. */
 import { ANY_VERSION, STEP, type Step, TAKE, stepIn } from "./atomic-step.ts";
 import { knownCommand, parseCommand } from "./command-table.ts";
 import { countedKeys } from "./command.ts";
@@ -16,10 +16,10 @@ import { runForClient, runPaid } from "./work.ts";
 const FAILURE_WORK = 200;
 
 /**
- * Runs the first of `commands`, as many as one turn of the loop takes. The next one may change the collection
- * that a reply shows, so a caller that keeps the reply copies it before.
+ * Runs the first of `commands`, as many as one turn of the loop takes. The next one may change the
+ * collection that a reply shows, so a caller that keeps the reply copies it before.
  *
- * @throws Abandoned; the room may hold a part of that command's changes
+ * @throws Abandoned; the `Room` may hold a part of that command's changes
  */
 export function* repliesOfTurn(
   commands: readonly (readonly string[])[],
@@ -31,7 +31,7 @@ export function* repliesOfTurn(
   }
 }
 
-/** A mistake of the client's is a reply, and what a script had changed before it stays. @throws Abandoned */
+/** A mistake of the client's is a reply, and a script's earlier changes stay. @throws Abandoned */
 export function runWords(given: readonly string[], room: Room): Reply {
   try {
     if (given[0] === STEP) return runStep(stepIn(given), room);

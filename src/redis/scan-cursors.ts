@@ -1,12 +1,13 @@
 /**
- * Where `SCAN` goes on, as a number. Over HTTP it is the last key itself, however long. On a socket some clients read
- * no more than 64 bits: there it is a place in a short memory. Any node may be asked next, as each connection of a
- * client may lead to another one (`cluster/listing/shared-cursors.ts`).
+ * The position at which `SCAN` resumes, as a number. Over HTTP it is the last key itself, however
+ * long. On a socket some clients read no more than 64 bits: there it is an id in a small table of
+ * cursors. Any node may be asked next, as each connection of a client may lead to another one
+ * (`cluster/listing/shared-cursors.ts`).
  */
 import { CommandError } from "./reply.ts";
 
 export interface ScanCursors {
-  /** @param key the last that was looked at; empty at the end, which is 0 */
+  /** @param key the last key that was examined; empty at the end, which is 0 */
   cursorOf(key: Uint8Array): string;
   /** Throws `CommandError`. */
   keyOf(cursor: string): Uint8Array | Promise<Uint8Array>;
@@ -14,7 +15,10 @@ export interface ScanCursors {
 
 const START = new Uint8Array(0);
 export const INVALID_CURSOR = "ERR invalid cursor";
-/** Scans under way; with one more the one that has waited longest has to begin again. */
+/**
+ * The limit on scans in progress. One more evicts the one that has been idle longest, which has to
+ * start over.
+ */
 export const CURSORS_MAX = 10_000;
 /** A key has at most 1,024 bytes, and each three digits at most. */
 const DIGITS = /^[1-9]\d{0,3100}$/;

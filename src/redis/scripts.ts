@@ -1,14 +1,14 @@
 /**
- * `EVAL`, `EVALSHA` and `SCRIPT`: the scripts that this node has seen, by the SHA-1 of their text. Those that are
- * loaded are told to the other nodes (`cluster/coordinator/shared-scripts.ts`). One that has just started may not know
- * them; clients send the text when they hear `NOSCRIPT`.
+ * `EVAL`, `EVALSHA` and `SCRIPT`: the scripts that this node has seen, by the SHA-1 of their text.
+ * Loaded scripts are sent to the other nodes (`cluster/coordinator/shared-scripts.ts`). A node that
+ * has just started may not know them; clients send the text when they get `NOSCRIPT`.
  */
 import { compiledScript } from "./lua/script.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
 import { sha1Hex } from "./sha1.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
 
-/** With one more the oldest is forgotten, as if the node had been started again. */
+/** With one more the oldest is evicted, as if the node had been started again. */
 export const SCRIPTS_MAX = 1000;
 
 export class Scripts {
@@ -30,7 +30,7 @@ export class Scripts {
     }
   }
 
-  /** Its SHA-1. @throws CommandError where it is no script */
+  /** Returns the script's SHA-1. @throws CommandError if the script is invalid */
   remember(source: string): string {
     compiledScript(source);
     const hash = sha1Hex(source);
@@ -40,7 +40,7 @@ export class Scripts {
     return hash;
   }
 
-  /** For clients who will name it by its SHA-1, which is the answer. */
+  /** Loads a script for clients that will call it by its SHA-1, and returns that hash. */
   protected async load(source: string): Promise<string> {
     return this.remember(source);
   }

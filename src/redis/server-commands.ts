@@ -3,7 +3,7 @@ import { VERSION } from "../base/version.ts";
 import { CommandError, OK, Pairs, type Reply } from "./reply.ts";
 import type { Words } from "./words.ts";
 
-/** Whose commands we speak; clients look here for what they may send. */
+/** The Redis version whose commands hutch implements. Clients use it to decide what they may send. */
 export const REDIS_VERSION = "7.0.15";
 const INFO = [
   "# Server",

@@ -8,7 +8,7 @@ import { SYNTAX_ERROR, type Words } from "./words.ts";
 /** May change `a`. Its work grows with `b` only, so that many small sets do not each copy a large one. */
 type Combine = (a: Set<string>, b: Set<string>) => Set<string>;
 
-/** New where there is none; `room.put` makes a change one. */
+/** Returns a new set if there is none. A change takes effect with `room.put`. */
 function membersOf(room: Room, key: string): Set<string> {
   return room.value(key, "set")?.items ?? new Set();
 }

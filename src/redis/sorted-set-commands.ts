@@ -16,7 +16,7 @@ import { SYNTAX_ERROR, type Words } from "./words.ts";
 
 const ALL: Limit = { offset: 0, count: -1 };
 
-/** New where there is none; `put` makes a change one. */
+/** Returns a new sorted set if there is none. A change takes effect with `put`. */
 function scoresOf(room: Room, words: Words, at = 0): Map<string, number> {
   return room.value(words.text(at), "zset")?.items ?? new Map();
 }
@@ -108,7 +108,7 @@ function rangeOptions(words: Words, at: number, fixed: Partial<Range>): Range {
   return { kind, isReversed, limit, withScores };
 }
 
-/** `ZRANGE` and those from before it could do all. */
+/** `ZRANGE`, and the older commands that it subsumes. */
 function range(name: string, fixed: Partial<Range>): Command {
   return reads(name, 3, MANY, (room, words) => {
     const { kind, isReversed, limit, withScores } = rangeOptions(words, 3, fixed);
@@ -196,7 +196,7 @@ export const SORTED_SET_COMMANDS: readonly Command[] = [
   pop("ZPOPMIN", false),
   pop("ZPOPMAX", true),
   picks("ZRANDMEMBER", (room, words) => rowsOf([...scoresOf(room, words)]), "WITHSCORES"),
-  // The scores of a scan are texts in RESP3, too.
+  // The scores of a scan are strings in RESP3, too.
   scans("ZSCAN", (room, words) =>
     inOrder(scoresOf(room, words)).map(([member, score]) => [member, scoreText(score)]),
   ),

@@ -22,7 +22,7 @@ interface Options {
   readonly withScores: boolean;
 }
 
-/** @param at of the first word behind the keys, of which there are `count` */
+/** @param at the index of the first word after the keys, of which there are `count` */
 function optionsOf(words: Words, at: number, count: number): Options {
   let weights = Array.from({ length: count }, () => 1);
   let aggregate = AGGREGATES["SUM"]!;

@@ -6,7 +6,7 @@ import { integerOf } from "./words.ts";
 export type Scored = readonly [member: string, score: number];
 export type Scores = ReadonlyMap<string, number>;
 
-/** Of sets that never change; `undefined` until somebody asks. */
+/** The sort order of sets that never change; `undefined` until it is first needed. */
 const KEPT_ORDERS = new WeakMap<Scores, readonly Scored[] | undefined>();
 
 /** The set will not change any more, so it is sorted at most once. */
@@ -46,7 +46,10 @@ export interface Limit {
 
 export type RangeKind = "rank" | "score" | "lex";
 
-/** What lies between two ends. Reversed the greatest come first, and `start` is the upper end, unless it is a rank. */
+/**
+ * Returns the members between two bounds. In reverse the greatest come first, and `start` is the
+ * upper end, unless it is a rank.
+ */
 export function between(
   scores: Scores,
   kind: RangeKind,
@@ -76,7 +79,7 @@ export function limited(items: readonly Scored[], { offset, count }: Limit): rea
 
 type Bound = (item: Scored) => boolean;
 
-/** `5`, `(5` for without 5, `-inf`, `+inf`. @param side -1 for the lower end, 1 for the upper one */
+/** `5`, `(5` to exclude 5, `-inf`, `+inf`. @param side -1 for the lower end, 1 for the upper one */
 function scoreBound(text: string, side: -1 | 1): Bound {
   const isOpen = text.startsWith("(");
   const end = scoreOf(isOpen ? text.slice(1) : text);
@@ -84,7 +87,7 @@ function scoreBound(text: string, side: -1 | 1): Bound {
   return ([, score]) => (score === end ? !isOpen : score < end === side > 0);
 }
 
-/** `[text`, `(text` for without it, `-` and `+` for the ends of all. */
+/** `[text`, `(text` to exclude it, `-` and `+` for the open ends. */
 function lexBound(text: string, side: -1 | 1): Bound {
   if (text === "-" || text === "+") return () => (text === "+") === side > 0;
   const isOpen = text.startsWith("(");

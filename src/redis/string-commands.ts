@@ -90,12 +90,15 @@ function getRange(room: Room, words: Words): Reply {
   return isTurned(words) || range === undefined ? "" : text.slice(...range);
 }
 
-/** Unlike elsewhere, an end before the first place is the first place ... */
+/** Unlike elsewhere, an end before the first position is the first position ... */
 function partOf(start: number, stop: number, length: number): ReturnType<typeof rangeOf> {
   return rangeOf(start, Math.max(stop, -length), length);
 }
 
-/** ... but for two places from the end, the later one first: nothing is between them, however short the text is. */
+/**
+ * ... but for two positions from the end, the later one first: nothing is between them, however
+ * short the string is.
+ */
 function isTurned(words: Words): boolean {
   return words.length > 2 && words.integer(1) < 0 && words.integer(2) < words.integer(1);
 }
@@ -130,7 +133,7 @@ function setBit(room: Room, words: Words): Reply {
   return (byte & mask) === 0 ? 0 : 1;
 }
 
-/** The bits between two places, which are counted in bytes unless the last word is BIT. */
+/** The bits between two positions, which are counted in bytes unless the last word is BIT. */
 function bitsBetween(text: string, words: Words, at: number): readonly [number, number] {
   const unit = words.upper(at + 2);
   if (unit !== "" && unit !== "BYTE" && unit !== "BIT") throw new CommandError(SYNTAX_ERROR);
@@ -168,7 +171,7 @@ function bitPosition(room: Room, words: Words): Reply {
     if (!isWithout && bitAt(text, at) === wanted) return at;
     at += isWithout ? 8 : 1;
   }
-  // Behind the end there are zeros, for those who did not say where the end is.
+  // Zeros follow the end of the string, if the client gave no end position.
   return wanted === 0 && words.length < 4 && from < to ? to : -1;
 }
 

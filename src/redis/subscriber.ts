@@ -1,27 +1,30 @@
 /**
- * The subscriptions of one client, on the port or over HTTP. A publisher never waits for it: messages queue up in its
- * sink, and a client that does not read them is cut off.
+ * The subscriptions of one client, on the port or over HTTP. A publisher never waits for it:
+ * messages queue up in its sink, and a client that does not read them is disconnected.
  */
 import { attempt, HutchError } from "../base/errors.ts";
 import { type ChannelScope, expectChannel } from "./channel-commands.ts";
 import type { Listener, Publication, SubscriptionKind } from "./channels.ts";
 import { fixedPrefixOf } from "./glob.ts";
 
-/** Of messages that wait for one client whose connection is full, and for all clients of a node. */
+/**
+ * The limits on messages that wait for one client whose connection is full, and for all clients of
+ * a node.
+ */
 export const PENDING_BYTES_MAX = 8 * 1024 * 1024;
 export const NODE_PENDING_BYTES_MAX = 64 * 1024 * 1024;
-/** Of those that wait for another reason, such as a slow reply before them. */
+/** The limit on messages that wait for another reason, such as a slow reply before them. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
-/** What a message takes beside its text. */
+/** The overhead of a message, in addition to its text. */
 const MESSAGE_BYTES = 128;
-/** A token that is revoked or has expired hears nothing after this time. */
+/** A token that is revoked or has expired receives nothing after this time. */
 const RECHECK_MS = 1000;
 
 /** The words of a message or of a confirmation, as RESP has them. */
 export type Frame = readonly (string | number | null)[];
 
 export interface MessageSink {
-  /** The client does not take what was written. */
+  /** The client is not reading the written data. */
   readonly isFull: boolean;
   /** Calls `Subscriber.sent` with `bytes` once the message has left. */
   push(message: Frame, bytes: number): void;

@@ -1,13 +1,13 @@
 /**
- * Scripts that list keys and delete some of those, such as the reset of `@upstash/ratelimit`. A script cannot wait for
- * other nodes, so such a script runs where the client is, by replay:
+ * Scripts that list keys and delete some of those, such as the reset of `@upstash/ratelimit`. A
+ * script cannot wait for other nodes, so such a script runs on the client's node, by replay:
  *
  *   1. it runs with the replies to `SCAN` and `KEYS` that are known so far
  *   2. at a listing without a reply it is stopped; the reply is fetched, and the script runs again from its start
  *   3. when it has come to its end, the keys that it has deleted are deleted, each by itself
  *
- * Nothing changes before step 3, so a script that turns out to do anything else is refused whole. It may not read
- * values: a deletion that depends on a value would have to be atomic with that read.
+ * Nothing changes before step 3, so a script that turns out to do anything else is refused whole.
+ * It may not read values: a delete that depends on a value would have to be atomic with that read.
  */
 import { Prng } from "../base/prng.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
@@ -24,7 +24,7 @@ const LISTING_CALL = /call\s*\(\s*["'](?:scan|keys)["']/i;
 const LISTINGS_MAX = 100;
 const LISTED_KEY_WORK = 8;
 
-/** Only tells which scripts are worth a trial; what they are shows when they run. */
+/** Only selects the scripts that are worth a trial. Their real behaviour shows when they run. */
 export function maySweep([name, source = ""]: readonly string[]): boolean {
   return name === "EVAL" && LISTING_CALL.test(source);
 }
@@ -86,7 +86,7 @@ function isListing([name]: readonly string[]): boolean {
   return name === "SCAN" || name === "KEYS";
 }
 
-/** One run. It takes the same course as the one before, because time, chance and replies are the same. */
+/** One run. It takes the same course as the one before, because time, randomness and replies are the same. */
 class Replay {
   readonly deleted = new Set<string>();
   readonly #listed = new Set<Reply>();
@@ -112,7 +112,7 @@ class Replay {
 
   /** Without the keys that this run has deleted. */
   #listing(name: string): Reply {
-    // `SCAN` answers a cursor and a list of keys, `KEYS` the list.
+    // `SCAN` returns a cursor and a list of keys, `KEYS` the list.
     const reply = this.#listings[this.#used++] as readonly Reply[];
     const found = (name === "SCAN" ? reply[1] : reply) as readonly string[];
     this.#meter.pay(LISTED_KEY_WORK * found.length);

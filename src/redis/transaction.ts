@@ -7,7 +7,7 @@
  *     side, so that a hundred `SET`s share their syncs.
  *   - Any other command on several keys runs alone, and divides the transaction into the steps before and after it.
  *   - Commands without a key, such as `PUBLISH`, run after the steps.
- *   - When a step or a divider cannot be stored, or the replies have no more room, nothing later runs.
+ *   - When a step or a divider cannot be stored, or the replies exceed their budget, nothing later runs.
  *   - The step of a watched key runs first, and only if the key has the version that `WATCH` read.
  */
 import { ANY_VERSION } from "./atomic-step.ts";
@@ -35,7 +35,7 @@ interface Unit {
   readonly queue: CommandQueue;
   readonly key: string | undefined;
   readonly parts: Part[];
-  /** Of the whole transaction. */
+  /** The reply budget of the whole transaction. */
   readonly replies: ReplyRoom;
 }
 
@@ -208,7 +208,7 @@ async function runInStages(
   }
 }
 
-/** Steps that run side by side; the next ones follow. */
+/** Steps that run concurrently; the next ones follow. */
 const STAGE_MAX = 256;
 /** A stage is full with so many bytes of commands: they are all written in one turn of the loop. */
 const STAGE_BYTES = 4 * 1024 * 1024;
@@ -217,7 +217,7 @@ function bytesOf({ parts }: Unit): number {
   return parts.reduce((sum, { placed }) => sum + textBytesOf(placed.words), 0);
 }
 
-/** Equal for steps that may run side by side. */
+/** Equal for steps that may run concurrently. */
 function shapeOf({ key, parts }: Unit): string | undefined {
   if (key === undefined) return undefined;
   if (parts.every(({ placed }) => !placed.mayWrite)) return "";

@@ -1,6 +1,7 @@
 /**
- * What waits until the loop has dealt with all that has come. The answers of all clients leave there, one behind the
- * other: those of one pipeline in one piece, and the client's process is not woken anew for each.
+ * Work that waits until the event loop has handled all pending input. The replies of all clients
+ * are sent then, one after the other. Those of one pipeline go in one write, so the client's
+ * process is not woken for each.
  */
 import type { Clock } from "../ports/clock.ts";
 

@@ -47,8 +47,8 @@ export class TurnWork {
   }
 
   /**
-   * Requires `isOver`. Another caller may use up the next turn, so the caller asks `isOver` again. A
-   * `call` that waits again keeps its place.
+   * Requires `isOver`. Another caller may use up the next turn, so the caller checks `isOver`
+   * again. A `call` that waits again keeps its place.
    */
   next(call: object): Promise<void> {
     const arrival = this.#arrivals.get(call) ?? this.#arrived++;
@@ -67,8 +67,8 @@ export class TurnWork {
   }
 
   #begin(): void {
-    // Heavy calls make garbage faster than the runtime collects it. The question makes the guard collect where room
-    // is short; to refuse commands is left to those who admit them.
+    // Heavy calls make garbage faster than the runtime collects it. The query makes the guard
+    // collect if memory is short. Refusing commands is left to admission control.
     if (this.#work > HEAVY_WORK) this.memory?.hasRoomFor?.(MADE_BYTES_MAX);
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -1,12 +1,14 @@
 /**
- * What a key holds for a command: a string, which is any value with its bytes as they are, or one of four collections.
+ * The value of a key as commands see it: a string, which is any value with its bytes as they are,
+ * or one of four collections.
  *
  *   string   the bytes that `GET /v1/kv/...` shows, however they were written
  *   others   JSON with a content type of its own, so that `curl` shows them, too:
  *
  *     hash   {"name":"Ann"}      list, set   ["tea","milk"]      zset   {"ann":12.5}
  *
- * A value that only calls itself one is a string. Strings in them are written as `byte-text.ts` says.
+ * A value that only calls itself one is a string. Strings in them are written as `byte-text.ts`
+ * says.
  */
 import { utf8, utf8Text } from "../base/bytes.ts";
 import { byteText, byteTextOfJson, bytesOfText, jsonTextOf } from "./byte-text.ts";
@@ -27,7 +29,7 @@ export interface StoredValue {
   readonly contentType: string;
 }
 
-/** Frozen: they are on disk. */
+/** These strings are on disk and must not change. */
 const contentTypeOf = (kind: Exclude<Kind, "string">): string =>
   `application/vnd.hutch.${kind}+json`;
 
@@ -66,7 +68,7 @@ function objectOf<Member>(
   return `{${written.join(",")}}`;
 }
 
-/** Of all its texts; its encoding has at least as many bytes. */
+/** The total length of its strings. Its encoding has at least as many bytes. */
 export function textLengthOf(value: Value): number {
   if (value.kind === "string") return value.text.length;
   let length = 0;
@@ -76,7 +78,7 @@ export function textLengthOf(value: Value): number {
   return length;
 }
 
-/** What the key may hold, where only that is asked. */
+/** The type that the key may hold, judged from the content type alone. */
 export function kindOf(contentType: string): Kind {
   return contentType === "" ? "string" : (KIND_OF_TYPE.get(contentType) ?? "string");
 }

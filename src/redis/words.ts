@@ -1,4 +1,4 @@
-/** The arguments of one command, behind its name. How many there are was checked before (`Command.words`). */
+/** The arguments of one command, after its name. How many there are was checked before (`Command.words`). */
 import { CommandError, scoreOf } from "./reply.ts";
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
@@ -25,13 +25,13 @@ export class Words {
     return word;
   }
 
-  /** For the words of the language, which may have any case; "" behind the last one. */
+  /** For keywords, which may have any case; "" after the last word. */
   upper(at: number): string {
     const word = this.#words[at] ?? "";
     return word.length > KEYWORD_LENGTH_MAX ? word : word.toUpperCase();
   }
 
-  /** For places and counts: what lies beyond all of them stays there, rounded. */
+  /** For positions and counts. A value beyond any of them is rounded, and stays out of range. */
   integer(at: number): number {
     return Number(integerOf(this.text(at)));
   }
@@ -46,7 +46,7 @@ export class Words {
     return this.#words.slice(at);
   }
 
-  /** Two and two, from `at` on. */
+  /** Returns pairs, from `at` on. */
   pairsFrom(at: number): [string, string][] {
     if ((this.length - at) % 2 !== 0) throw new CommandError(SYNTAX_ERROR);
     return pairsOf(this.from(at));
@@ -67,7 +67,7 @@ export function pairsOf(texts: readonly string[]): [string, string][] {
   return pairs;
 }
 
-/** What 64 bits hold, exactly. */
+/** Parses a 64-bit integer exactly. */
 export function integerOf(text: string): bigint {
   if (!INTEGER.test(text)) throw new CommandError(NO_INTEGER);
   return checkInteger(BigInt(text));

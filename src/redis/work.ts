@@ -1,6 +1,7 @@
 /**
- * What a command costs (`meter.ts`), estimated before it runs from its words and from what its keys hold. A command
- * whose work follows from neither, such as a pattern match, pays the rest itself.
+ * The cost of a command (`meter.ts`), estimated before it runs from its words and from what its
+ * keys hold. A command whose work follows from neither, such as a pattern match, pays the rest
+ * itself.
  */
 import { type Parsed, keysOf, run } from "./command-table.ts";
 import type { Meter } from "./meter.ts";

@@ -6,7 +6,7 @@ import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
 import { timeoutOf } from "./headers.ts";
 
-/** The routes of keys. Those of buckets, of the cluster and of its health are always answered. */
+/** The routes of keys. Those of buckets, of the cluster and of its health are always admitted. */
 const LIMITED = /^\/(?:v1\/(?:kv|kv64|batch|import|export|backup|watch)|redis|unstorage)(?:\/|$)/;
 /** The runtime holds the body of a waiting request in memory. Longer bodies have limits of their own. */
 const WAITING_BODY_BYTES_MAX = 1024 * 1024;
@@ -27,7 +27,7 @@ export function admissionOffsetOf(routePath: string): number {
   return LIMITED.test(routePath) ? Math.max(0, routePath.indexOf("{bucket}")) : -1;
 }
 
-/** For a node that has no room at this moment. `run` is called when the request's turn has come. */
+/** Queues a request while the node is at its limit. `run` is called when the request's turn has come. */
 export function whenAdmitted(
   exchange: Exchange,
   bucketOffset: number,
@@ -77,7 +77,7 @@ function refusal(exchange: Exchange): Response | Promise<Response> {
   const { path, id, services } = exchange;
   exchange.problem = "overloaded";
   services.counters.problem("overloaded");
-  // Where a client of Redis looks for the message.
+  // A Redis client looks for the message in this member.
   const error = path.startsWith("/redis/") ? `,"error":"${DETAIL}"` : "";
   const body = `${DOCUMENT},"instance":${JSON.stringify(path)},"requestId":"${id}"${error}}\n`;
   const headers = baseHeaders(exchange);

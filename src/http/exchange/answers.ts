@@ -1,4 +1,7 @@
-/** Answers that every route may give: JSON, nothing, a problem. All carry `X-Request-Id` and `X-Node`. */
+/**
+ * The responses that every route may give: JSON, empty, or a problem. All carry `X-Request-Id` and
+ * `X-Node`.
+ */
 import { utf8 } from "../../base/bytes.ts";
 import { ClientAborted } from "../request/body-reader.ts";
 import type { Exchange } from "./exchange.ts";
@@ -16,7 +19,10 @@ import { kindOf } from "../../quorum/bucket-kind.ts";
 /** A header block in the making; names in their own case, each once. */
 export type HeaderBlock = Record<string, string>;
 
-/** The headers of every answer. Unless told, a browser keeps it for a tenth of its age (RFC 9111, 4.2.2). */
+/**
+ * The headers of every response. Without a directive, a browser caches it for a tenth of its age
+ * (RFC 9111, 4.2.2).
+ */
 export function baseHeaders(exchange: Exchange): HeaderBlock {
   return {
     "Cache-Control": "no-store",
@@ -27,9 +33,9 @@ export function baseHeaders(exchange: Exchange): HeaderBlock {
 }
 
 /**
- * A body with its length. The length stands there for `HEAD` too, whose body the framework drops.
+ * A body with its length. The length is set for `HEAD` too, whose body the framework drops.
  *
- * @param scratch of answers that are much alike
+ * @param scratch a header block that similar responses share
  */
 export function bytesAnswer(
   exchange: Exchange,
@@ -62,7 +68,7 @@ export function jsonAnswer(
   });
 }
 
-/** Of an answer whose type no browser is to guess. */
+/** The headers of a response whose type browsers must not sniff. */
 export function typedHeaders(exchange: Exchange, type: string): HeaderBlock {
   return {
     "Content-Type": type,
@@ -71,9 +77,9 @@ export function typedHeaders(exchange: Exchange, type: string): HeaderBlock {
   };
 }
 
-/** Of events that are told for as long as somebody listens. */
+/** The headers of an event stream. */
 export function eventHeaders(exchange: Exchange, type: string): HeaderBlock {
-  // Said to proxies that would gather the events first.
+  // Tells proxies not to buffer the events.
   return { ...typedHeaders(exchange, type), "X-Accel-Buffering": "no" };
 }
 
@@ -85,7 +91,10 @@ export function emptyAnswer(
   return new Response(null, { status, headers: { ...baseHeaders(exchange), ...headers } });
 }
 
-/** The document for what was thrown, which is counted, and logged where the client is told nothing. */
+/**
+ * Returns the problem document for an exception. It counts the error, and logs it if the client
+ * gets no details.
+ */
 export function notedProblem(exchange: Exchange, thrown: unknown): ProblemDocument {
   const document = problemDocument(thrown, exchange);
   const { logger, counters } = exchange.services;
@@ -100,10 +109,10 @@ export function notedProblem(exchange: Exchange, thrown: unknown): ProblemDocume
 
 /** The problem document of anything that was thrown. */
 export function problemAnswer(exchange: Exchange, thrown: unknown): Response {
-  // Counted where it happened; nobody is left to read an answer.
+  // The abort was counted where it happened, and no client is left to read a response.
   if (thrown instanceof ClientAborted) return emptyAnswer(exchange, 400);
   const document = notedProblem(exchange, thrown);
-  // Where a client of Redis looks for the message.
+  // A Redis client looks for the message in this member.
   const shown = exchange.path.startsWith("/redis/") ? { error: document.detail } : {};
   const headers: HeaderBlock = {
     ...problemHeaders(thrown, document.status),
@@ -121,7 +130,10 @@ export function problemAnswer(exchange: Exchange, thrown: unknown): Response {
   );
 }
 
-/** What every read says of how it was made. A session needs it most of all: a 404 was seen like any other answer. */
+/**
+ * The headers that describe how a read was served. A session needs them most, because a 404 is an
+ * observation like any other.
+ */
 const READ_HEADERS = [
   "X-Session",
   "X-Replies",
@@ -132,7 +144,10 @@ const READ_HEADERS = [
   "X-Read-Repair",
 ] as const;
 
-/** Of a read that got through and found nothing to show: absent, deleted, another version, another type. */
+/**
+ * The headers of a successful read with nothing to return: absent, deleted, another version,
+ * another type.
+ */
 function headersOfRead({ readHeaders }: Exchange): HeaderBlock {
   const headers: HeaderBlock = {};
   if (readHeaders === undefined) return headers;
@@ -144,10 +159,10 @@ function headersOfRead({ readHeaders }: Exchange): HeaderBlock {
 }
 
 /**
- * Many clients read the answer when they have sent their body, and never where the connection ends before that: what is
- * on its way then takes the answer with it. So the runtime takes the rest and drops it (RFC 9112, section 9.6), however
- * long a film is; a client that listens meanwhile stops sending. But not what comes too slowly, or was not begun and
- * does not say how long it is.
+ * Many clients read the response only after sending their body. If the connection closes earlier,
+ * the data in flight makes them lose the response. So the runtime reads and discards the rest (RFC
+ * 9112, section 9.6), however large it is; a client that reads meanwhile stops sending. The
+ * exceptions are a body that is too slow, and an unstarted one of unknown length.
  */
 function endsConnection({ request, head, pathStart }: Exchange, status: number): boolean {
   const { contentLength, isChunked } = head;
@@ -155,7 +170,10 @@ function endsConnection({ request, head, pathStart }: Exchange, status: number):
   return isChunked && !request.bodyUsed;
 }
 
-/** Whether a refused body has to be taken before the answer, because the connection ends with that. */
+/**
+ * Whether a refused body has to be read before the response, because the connection closes with the
+ * response.
+ */
 export function comesFirst({ request, head, pathStart }: Exchange): boolean {
   const { headers, method, bodyUsed } = request;
   if (bodyUsed || pathStart < 0 || !TAKES_BODY.has(method)) return false;

@@ -1,8 +1,8 @@
 /**
- * One request on its way through the REST face: where its path and query are in the URL, its id, and what is known of
- * its subject.
+ * One request on its way through the REST API: where its path and query are in the URL, its id, and
+ * what is known of its subject.
  *
- * Everything that most requests do not need (query, options) is looked at only when asked for.
+ * Everything that most requests do not need (query, options) is parsed only on demand.
  */
 import type { WaitObserver, WaitPhase } from "../../quorum/operation.ts";
 import type { Span } from "../../ports/tracer.ts";
@@ -11,24 +11,24 @@ import { type HttpServer, RequestContext, Waits } from "../request/request-conte
 import { Query } from "../text/query.ts";
 import type { HttpServices } from "./services.ts";
 
-/** For so long nobody asks again whether a token still stands. */
+/** A token is not revalidated within this time. */
 const ALLOWED_MS = 250;
 
 export class Exchange extends RequestContext implements WaitObserver {
   readonly services: HttpServices;
-  /** The header block of a read that got through, for the problem that its answer may still become. */
+  /** The header block of a successful read, in case its response still becomes a problem. */
   readHeaders: Readonly<Record<string, string>> | undefined = undefined;
-  /** Of a write, where it takes a look at the stored version to judge them. */
+  /** Set for a write whose preconditions need a read of the stored version. */
   preconditions: Preconditions | undefined = undefined;
   /** When the single-key operation that is under way began, monotonic; -1 before and after. */
   startMs = -1;
   /** How long it has waited for admission. That counts against its timeout. */
   queuedMs = 0;
   span: Span | undefined = undefined;
-  /** Code of the problem that the answer is; "" for none. */
+  /** The problem code of the response; "" for none. */
   problem = "";
   #query: Query | undefined = undefined;
-  /** When the token was asked about last. */
+  /** When the token was last revalidated. */
   #allowedMs = -Infinity;
 
   constructor(services: HttpServices, request: Request, server: Partial<HttpServer> | undefined) {
@@ -68,7 +68,7 @@ export class Exchange extends RequestContext implements WaitObserver {
     this.#allowedMs = nowMs;
   }
 
-  /** The same for a stream, which then ends like any other: nothing is said of the token. */
+  /** The same check for a stream, which then ends normally without mentioning the token. */
   mayGoOn(prefix?: Uint8Array): boolean {
     try {
       this.requireAllowed();

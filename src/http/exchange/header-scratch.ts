@@ -1,16 +1,19 @@
 /**
- * Header blocks in the form that the runtime takes quickest: it copies a `Headers` into an answer in half of the time
- * that a literal needs. Answers of one kind are much alike, so they share one in which only what differs from the
- * answer before is set.
+ * Header blocks in the form that the runtime takes quickest: it copies a `Headers` into a response
+ * in half of the time that a literal needs. Responses of one kind are similar, so they share one
+ * object, in which only the headers that differ from the previous response are set.
  */
 type Block = Readonly<Record<string, string>>;
 
 export class HeaderScratch {
   #headers = new Headers();
-  /** What is in it. */
+  /** The current contents of the shared object. */
   #block: Block = {};
 
-  /** For one answer, which is to be made at once: the next call changes it. Throws for what can be no header. */
+  /**
+   * Returns the headers for one response, which must be built at once because the next call changes
+   * them. Throws for an invalid header.
+   */
   of(block: Block): Headers {
     const headers = this.#headers;
     const before = this.#block;
@@ -18,7 +21,7 @@ export class HeaderScratch {
       for (const name in before) if (block[name] === undefined) headers.delete(name);
       for (const name in block) if (block[name] !== before[name]) headers.set(name, block[name]!);
     } catch (thrown) {
-      // Nobody knows what of both is in it now.
+      // After a failure the shared object holds an unknown mix of both blocks.
       this.#headers = new Headers();
       this.#block = {};
       throw thrown;

@@ -56,7 +56,7 @@ export function readRequestOf(exchange: Exchange, bucket: string): ReadRequest {
   return observed(exchange, optionsOf(exchange, bucket));
 }
 
-/** What a read and a write say alike. */
+/** The options that reads and writes share. */
 function optionsOf(exchange: Exchange, bucket: string): ReadRequest {
   const { kv, limits } = exchange.services;
   if (exchange.head.isPlainRead && !exchange.hasQuery)
@@ -72,7 +72,7 @@ function optionsOf(exchange: Exchange, bucket: string): ReadRequest {
   };
 }
 
-/** Where the node looks at slow requests, or traces, it wants to know what the operation waits for. */
+/** If slow requests are logged or traced, the operation's waits are recorded. */
 export function observed<Request extends ReadRequest>(
   exchange: Exchange,
   request: Request,
@@ -96,7 +96,7 @@ export function writeRequestOf(
   return observed(exchange, request);
 }
 
-/** What only a write says, and few of them do. */
+/** Adds the write-only options, which few writes have. */
 function addOptions(exchange: Exchange, request: WriteDraft): void {
   const { kind } = request;
   if (kind !== "delete") {
@@ -132,7 +132,10 @@ export function timeoutOf(exchange: Exchange): number {
   return leftOf(exchange, timeoutMs);
 }
 
-/** What waiting for admission has left of it. The server must not cut the connection meanwhile. */
+/**
+ * The timeout that remains after waiting for admission. The server must not close the connection
+ * meanwhile.
+ */
 function leftOf(exchange: Exchange, timeoutMs: number): number {
   if (timeoutMs > SILENCE_MS) exchange.allowSilence(Math.ceil(timeoutMs / 1000) + 5);
   return exchange.queuedMs === 0
@@ -140,7 +143,7 @@ function leftOf(exchange: Exchange, timeoutMs: number): number {
     : Math.max(1, Math.ceil(timeoutMs - exchange.queuedMs));
 }
 
-/** `undefined` where the request wants nothing of the stored version. */
+/** `undefined` if the request has no preconditions. */
 export function preconditionsOf(exchange: Exchange): Preconditions | undefined {
   if (exchange.head.isPlainRead && !exchange.hasQuery) return undefined;
   const ifMatch = exchange.option("if-match", "if-match");
@@ -161,7 +164,7 @@ function dateOf(exchange: Exchange, header: string): number | undefined {
   return text === null ? undefined : parseHttpDate(text, exchange.services.clock.wallMs());
 }
 
-/** Of a write. One that takes a look at the stored version is left with the exchange. */
+/** The condition of a write. One that needs a read of the stored version is left on the exchange. */
 function conditionOf(exchange: Exchange): Condition {
   const wanted = preconditionsOf(exchange);
   const condition = wanted === undefined ? NO_CONDITION : singleCondition(wanted);
@@ -179,9 +182,7 @@ function refusePart(exchange: Exchange): void {
   );
 }
 
-/**
- * Throws where something is to be changed under a condition on its version, and it has none; or by a part of a body.
- */
+/** Throws for a precondition on something that has no version, and for a partial body. */
 export function refuseConditions(exchange: Exchange): void {
   refusePart(exchange);
   for (const name of ["If-Match", "If-None-Match"])
@@ -235,7 +236,7 @@ export function idempotencyKeyOf(exchange: Exchange): string {
   return text === undefined ? "" : checkIdempotencyKey(text);
 }
 
-/** Many write a merged value: metadata would be nobody's. */
+/** A CRDT has many writers, so metadata would belong to none of them. */
 function refuseMetadata(exchange: Exchange): void {
   if (metadataOf(exchange).length > 0)
     throw new HutchError(
@@ -265,7 +266,7 @@ function withTwins(
   for (const parameter of exchange.query.names()) {
     if (!parameter.startsWith(META_TWIN_PREFIX)) continue;
     const name = parameter.slice(META_TWIN_PREFIX.length).toLowerCase();
-    // One that cannot be a header's is refused below, with all names.
+    // An invalid header name is refused below, together with all names.
     if (isMetadataName(name) && exchange.header(META_PREFIX + name) !== null) continue;
     meta ??= [];
     meta.push([name, exchange.query.text(parameter)!]);

@@ -11,7 +11,7 @@ import { schemaError } from "../text/schema-error.ts";
 export const BODY_BOUNDS: JsonBounds = { listLengthMax: 1024, valuesMax: 16 * 1024 };
 
 /**
- * @param code what a wrong shape is called; an unknown field is always `unknown-field`
+ * @param code the error code for a wrong shape; an unknown field is always `unknown-field`
  * @param nothing the text that an empty body stands for
  * @throws HutchError 400, 408, 413, 415
  */
@@ -28,7 +28,7 @@ export async function readJson<Schema extends z.ZodType>(
   return result.data;
 }
 
-/** The same, as far as its text. */
+/** Like `readJson`, but returns the unparsed text. */
 export async function readJsonText(exchange: Exchange, bytesMax: number): Promise<string> {
   checkBodyType(exchange, ["application/json"]);
   return textOfJson(await exchange.services.bodies.read(exchange, bytesMax));

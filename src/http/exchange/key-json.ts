@@ -20,9 +20,9 @@ function siblingJson(sibling: Sibling): SiblingJson {
 }
 
 /**
- * A value with all that belongs to it, wherever it is told as JSON.
+ * A value with its metadata, in the JSON form that all routes use.
  *
- * @param hasMeta false leaves metadata out that there is none of
+ * @param hasMeta false omits the metadata member when it is empty
  */
 export function valueMembers(sibling: Sibling, hasMeta = sibling.meta.length > 0): SiblingJson {
   return {

@@ -19,7 +19,7 @@ export function checkBucket(name: string): string {
   return name;
 }
 
-/** Of every key that there can be. New ones may have less (`keys/new-key.ts`). */
+/** The upper limit for any key. New keys may have a lower one (`keys/new-key.ts`). */
 export const KEY_BYTES_MAX = 1024;
 
 /** Throws unless `key` is 1 to `KEY_BYTES_MAX` bytes. */
@@ -34,7 +34,10 @@ export function checkKey(key: Uint8Array): Uint8Array {
   return key;
 }
 
-/** Decodes the path segment behind `prefix` (`/v1/kv/`), which is the whole rest of the path up to the next slash. */
+/**
+ * Decodes the path segment after `prefix` (`/v1/kv/`), which is the whole rest of the path up to
+ * the next slash.
+ */
 export function bucketOf(exchange: Exchange, prefix: string): string {
   const start = exchange.pathStart + prefix.length;
   const slash = exchange.url.indexOf("/", start);
@@ -46,7 +49,7 @@ export function bucketOf(exchange: Exchange, prefix: string): string {
   return exchange.bucket;
 }
 
-/** What stands in the path behind the bucket, which `bucketOf` has found. */
+/** The part of the path after the bucket that `bucketOf` has found. */
 function rawKeyOf({ url, keyStart, pathEnd }: Exchange): string {
   if (url.charAt(pathEnd) === "#") {
     throw new HutchError("bad-key-encoding", 'Cannot read the key: "#" is not percent-encoded');
@@ -80,7 +83,7 @@ export function base64KeyOf(exchange: Exchange): Uint8Array {
   return allowedKey(exchange, key);
 }
 
-/** Throws unless the token of the request is good for the key; `exchange.bucket` is known already. */
+/** Throws unless the token of the request is valid for the key; `exchange.bucket` is known already. */
 export function allowedKey(exchange: Exchange, key: Uint8Array): Uint8Array {
   exchange.key = key;
   checkKey(key);

@@ -1,4 +1,7 @@
-/** The answer with a value that lies in chunks: as fast as it is taken, and no more of it in memory than that. */
+/**
+ * The response with a large value. Its chunks are read only as fast as the client consumes them,
+ * which bounds the memory.
+ */
 import type { LargeValue } from "../../causality/large-value.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import { type HeaderBlock, bytesAnswer } from "./answers.ts";
@@ -6,11 +9,11 @@ import type { Exchange } from "./exchange.ts";
 import { takeRange } from "./ranges.ts";
 import { streamedAnswer } from "./streams.ts";
 
-/** A part up to this goes out at once, with its length. */
+/** A byte range up to this size is sent at once, with its length. */
 const SHORT_BYTES_MAX = 1024 * 1024;
 
 /**
- * What is long comes in HTTP chunks: the length is told to HEAD, and beside every range.
+ * A long body uses chunked encoding. Its length is reported for HEAD and with every range.
  *
  * @param headers complete
  */

@@ -1,10 +1,10 @@
 /**
- * Routes that are about one node (`NODE_HEADERS`), reached through any other: that passes the request on to the node
- * that it names, and gives back the answer.
+ * Routes that are about one node (`NODE_HEADERS`), reached through any other: that node forwards
+ * the request to the named one, and returns the response.
  *
  *   client -> guard, token, audit -> atNamedNode() -> peers -> answerPassed() -> handler
  *
- * What is told for as long as somebody listens does not fit into a message: there each event is asked for.
+ * An event stream does not fit into one message, so each event is requested separately.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -17,14 +17,14 @@ import type { HttpServices } from "./services.ts";
 import { streamedAnswer } from "./streams.ts";
 
 const EVENTS = "text/event-stream";
-/** What handlers of these routes read. */
+/** The headers that the handlers of these routes read. */
 const REQUEST_HEADERS = ["accept", "content-type", "content-encoding", "x-node"];
 
 export function isOfOneNode({ headers }: Pick<Route, "headers">): boolean {
   return headers?.shape["x-node"] !== undefined;
 }
 
-/** `handle`, or what the node that the request names says. */
+/** Runs `handle` locally, or forwards the request to the node that it names. */
 export function atNamedNode(handle: Handler): Handler {
   return async (exchange, context) => {
     const name = exchange.option("x-node", "node");
@@ -39,7 +39,7 @@ export function atNamedNode(handle: Handler): Handler {
   };
 }
 
-/** What another node answers to the request; `undefined` where none has that name. */
+/** Forwards the request and returns the response; `undefined` if no node has that name. */
 export async function passOn(exchange: Exchange, name: string): Promise<Response | undefined> {
   const { request, grant, services, url, pathStart } = exchange;
   const { others, bodies, limits } = services;
@@ -83,7 +83,7 @@ async function* eventsOf(
   }
 }
 
-/** What this node answers to another one, which has let the client in. */
+/** Serves a request that another node has forwarded after authorising the client. */
 export async function answerPassed(
   services: HttpServices,
   routes: readonly Route[],
@@ -119,7 +119,7 @@ async function answerHere(exchange: Exchange, routes: readonly Route[]): Promise
   }
 }
 
-/** The second one, as the first covers no time yet; nothing where the stream ends before. */
+/** Returns the second event, because the first covers no time yet; nothing if the stream ends earlier. */
 async function eventIn(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> {
   const reader = stream.getReader();
   try {

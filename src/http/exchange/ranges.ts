@@ -1,13 +1,14 @@
 /**
- * Which part of a value a GET asks for (RFC 9110, section 14).
+ * The byte range that a GET requests (RFC 9110, section 14).
  *
- *   Range: bytes=0-999     from the first place to the last, both included
+ *   Range: bytes=0-999     from the first offset to the last, both included
  *   Range: bytes=500-      from there to the end
  *   Range: bytes=-500      so many at the end
  *   If-Range: "etag"       only of this very version; of any other the whole
  *
- * A server may always answer with the whole. It does where the header is malformed, counts in another unit, or asks for
- * several parts: those would come as one text with marks in it, which few clients can read.
+ * A server may always return the whole value. It does where the header is malformed, counts in
+ * another unit, or asks for several ranges, which would need a multipart body that few clients can
+ * read.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { HeaderBlock } from "./answers.ts";
@@ -15,7 +16,7 @@ import type { Exchange } from "./exchange.ts";
 
 export interface ByteRange {
   readonly start: number;
-  /** The first place behind it. */
+  /** The offset after the range. */
   readonly end: number;
 }
 
@@ -25,8 +26,8 @@ const ONE_RANGE = /^bytes=[ \t,]*(?:(\d+)-(\d*)|-(\d+))[ \t,]*$/i;
 /**
  * @param range the header `Range`; `null` where there is none, as for the next
  * @param ifRange the header `If-Range`
- * @param etag of what is stored, as the answer has it, in quotes
- * @param length of the whole, as it is stored
+ * @param etag the stored version's tag as in the response, in quotes
+ * @param length the stored length of the whole value
  */
 export function rangeOf(
   range: string | null,
@@ -48,13 +49,13 @@ export function rangeOf(
 
 function lastBytes(count: number, length: number): "whole" | "unsatisfiable" | ByteRange {
   if (count === 0) return "unsatisfiable";
-  // Of nothing there is no part that `Content-Range` could name.
+  // An empty value has no range that `Content-Range` could name.
   return length === 0 ? "whole" : { start: Math.max(0, length - count), end: length };
 }
 
 /**
- * The part that is to be answered with 206, and is written into `headers`, which are otherwise complete; `undefined`
- * for the whole.
+ * Returns the byte range for an HTTP 206 response, and writes it into `headers`, which are
+ * otherwise complete; `undefined` for the whole value.
  *
  * @throws HutchError `range-not-satisfiable`
  */

@@ -1,12 +1,12 @@
 /**
- * The answer of a read, and of a write that asks for the representation.
+ * The response to a read, and to a write that asks for the representation.
  *
- *   nothing, or deletions only      404, with the context of the tombstone
+ *   nothing, or tombstones only     404, with the context of the tombstone
  *   one value                       200, raw; 206 the part of it that `Range` names
  *   several siblings                300, JSON envelope or multipart
  *   Accept: vnd.hutch.siblings      200, envelope, whatever there is
  *   ?resolve=lww, ?dot=             200, one of them, raw
- *   ?tombstones=drop                deletions beside values are not shown
+ *   ?tombstones=drop                tombstones beside values are not shown
  */
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
@@ -36,13 +36,13 @@ const JSON_TYPE = "application/json";
 const ENVELOPE_TYPES = [JSON_TYPE, SIBLINGS_TYPE, MULTIPART_TYPE];
 const UNTYPED = "application/octet-stream";
 /**
- * What a browser only plays. It asks for that once more from the page that it makes for it, which a sandbox forbids. Of
- * several types behind each other it takes the last one, so there may be no comma.
+ * Types that a browser only plays. It requests such a value again from a page that it generates,
+ * which a sandbox forbids. Of several listed types it uses the last, so no comma is allowed.
  */
 const PLAYED = /^(?:audio|video)\/[\w.+-]+(?:;[^,]*)?$/;
 const VALUE_HEADERS = new HeaderScratch();
 
-/** Answers `GET` and `HEAD`; throws what becomes 406 and 412. */
+/** Serves `GET` and `HEAD`. Throws the errors for HTTP 406 and 412. */
 export function answerRead(
   exchange: Exchange,
   bucketN: number,
@@ -89,7 +89,7 @@ function repliesText({ n, ok, primary }: ReplyCounts): string {
   return n === 1 && ok === 1 && primary === 1 ? ONE_REPLY : `n=${n}, ok=${ok}, primary=${primary}`;
 }
 
-/** What a read and a write say of the state alike. */
+/** Adds the state headers that reads and writes share. */
 export function addStateHeaders(headers: HeaderBlock, state: KeyState): void {
   if (state.siblings.length > 1) headers["X-Siblings"] = String(state.siblings.length);
   if (state.conflictDropped > 0) headers["X-Conflict-Dropped"] = String(state.conflictDropped);
@@ -98,7 +98,8 @@ export function addStateHeaders(headers: HeaderBlock, state: KeyState): void {
 }
 
 /**
- * 304, or throws 412. Of a key that is not there nothing can be wanted but that: it is 404 (RFC 9110, section 13.2.1).
+ * Returns HTTP 304, or throws 412. Preconditions do not apply to an absent key, which is 404 (RFC
+ * 9110, section 13.2.1).
  */
 function checkConditions(
   exchange: Exchange,
@@ -109,7 +110,7 @@ function checkConditions(
   if (wanted === undefined) return undefined;
   const stored = storedVersionOf(state);
   if (stored.etag === "") return undefined;
-  // One of several may have come here lately and be older than the newest.
+  // One of several siblings may have arrived recently and still be older than the newest.
   const isDated = state.siblings.length === 1;
   const failed = failedStep(isDated ? wanted : { ...wanted, ifModifiedSince: undefined }, stored);
   if (failed === "none") return undefined;
@@ -150,7 +151,7 @@ export function answerState(
   return answerEnvelope(exchange, state, siblings, type, headers);
 }
 
-/** None where the key is absent; else deletions fall away where the reader says so. */
+/** Empty if the key is absent. Tombstones are dropped if the reader requests that. */
 function visibleSiblings(exchange: Exchange, state: KeyState): readonly Sibling[] {
   const { siblings } = state;
   if (siblings.length === 1 && !siblings[0]!.isDeleted) return siblings;
@@ -160,7 +161,10 @@ function visibleSiblings(exchange: Exchange, state: KeyState): readonly Sibling[
   return isDropping ? live : siblings;
 }
 
-/** `?dot=` and `?resolve=lww`. The newest version of all decides; when it is a deletion, the key is deleted. */
+/**
+ * `?dot=` and `?resolve=lww`. The newest version of all decides; when it is a tombstone, the key is
+ * deleted.
+ */
 function chosenSibling(exchange: Exchange, state: KeyState): Sibling | undefined {
   const { query } = exchange;
   const dot = query.text("dot");
@@ -182,7 +186,7 @@ function chosenSibling(exchange: Exchange, state: KeyState): Sibling | undefined
   return newest;
 }
 
-/** @param isDeletion of a sibling; `X-Siblings` says that there are others */
+/** @param isDeletion whether the chosen sibling is a tombstone; `X-Siblings` says that there are others */
 function notFound(state: KeyState, detail: string, isDeletion = false): HutchError {
   const data = { ...dataOf(state), ...(isDeletion && { tombstone: true }) };
   return new HutchError("key-not-found", detail, { data });
@@ -200,7 +204,7 @@ function dataOf(state: KeyState): Record<string, unknown> {
   };
 }
 
-/** "" where the client wants the `only` value as it is; several can come in an envelope alone. */
+/** "" where the client wants the `only` value as it is; several values need an envelope. */
 function envelopeTypeOf(
   exchange: Exchange,
   only: Sibling | undefined,
@@ -242,7 +246,7 @@ function answerEnvelope(
   return longAnswer(exchange, status, headers, jsonLinePieces(envelope), held);
 }
 
-/** A value as it was stored. A browser must not run it in our name, whatever type it claims. */
+/** A value as it was stored. A browser must not run it under our origin, whatever type it claims. */
 function answerRaw(
   exchange: Exchange,
   sibling: Sibling,
@@ -255,7 +259,8 @@ function answerRaw(
       requireType(accept, [mediaTypeOf(sibling.contentType)]);
     headers["Content-Type"] = sibling.contentType;
     if (!PLAYED.test(sibling.contentType)) headers["Content-Security-Policy"] = "sandbox";
-    // What a browser would run or show is not even for a neighbour on the same site.
+    // Content that a browser would run or show is withheld even from other origins of the same
+    // site.
     headers["Cross-Origin-Resource-Policy"] = "same-origin";
   }
   headers["Last-Modified"] = lastModified(sibling);

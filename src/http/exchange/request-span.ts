@@ -1,9 +1,9 @@
 /**
- * The span of a request, from before the guard to the head of its answer, by OpenTelemetry's conventions for HTTP
- * servers (https://opentelemetry.io/docs/specs/semconv/http/http-spans/): named by method and route; an error is what
- * is this node's fault, so no 4xx.
+ * The span of a request, from before the guard to the head of its response, by OpenTelemetry's
+ * conventions for HTTP servers (https://opentelemetry.io/docs/specs/semconv/http/http-spans/):
+ * named by method and route; only this node's own faults count as errors, so 4xx does not.
  *
- * Keys are nobody else's business: a span has their hash, and `REDACTED` stands in their place in the path.
+ * Keys are private: a span has their hash, and `REDACTED` replaces them in the path.
  */
 import type { Span } from "../../ports/tracer.ts";
 import type { Exchange } from "./exchange.ts";
@@ -15,7 +15,7 @@ const METHODS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Answers within a span, where the request is sampled.
+ * Serves the request within a span, if the request is sampled.
  *
  * @param route its path in the table of routes; "" for none
  */
@@ -51,7 +51,7 @@ function beginSpan(exchange: Exchange, route: string): Span | undefined {
   return span;
 }
 
-/** Of a path that is no route nobody knows where in it a key may be. */
+/** In a path without a route, a key may be anywhere. */
 function pathWithoutKey(path: string, route: string): string {
   const shown = route === "" ? 0 : route.split("/").indexOf("{key}");
   return shown < 0 ? path : `${path.split("/", shown).join("/")}/REDACTED`;

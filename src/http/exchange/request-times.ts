@@ -1,7 +1,7 @@
 /**
  * When a single-key operation began and ended, for the histograms and the log of slow requests.
  *
- * Costs two looks at the clock and an addition; what is slow pays for itself.
+ * It costs two clock reads and an addition. Only slow requests cost more.
  */
 import type { Exchange } from "./exchange.ts";
 import { type Operation, outcomeOf } from "../request/http-counters.ts";
@@ -11,14 +11,14 @@ export function beginOperation(exchange: Exchange, operation: Operation): void {
   exchange.startMs = exchange.services.clock.monoMs();
 }
 
-/** The body is here: what a slow client takes to send it is not the node's time. */
+/** Restarts the timer once the body has arrived, because a slow client's upload is not the node's latency. */
 export function restartOperation(exchange: Exchange): void {
   exchange.startMs = exchange.services.clock.monoMs();
 }
 
 /**
- * Answered with what was asked for, or with a problem document; nothing to do for a request that is no single-key
- * operation, or has ended.
+ * Records the end of an operation, successful or not. Does nothing for a request that is no
+ * single-key operation, or has ended.
  *
  * @param code of the problem, "" for none
  */

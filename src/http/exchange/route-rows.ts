@@ -5,7 +5,7 @@ import { jsonAnswer } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import type { BodyKind, Handler, Route } from "./route.ts";
 
-/** Of every route that takes JSON. */
+/** The problems of every route that takes JSON. */
 export const JSON_PROBLEMS = [
   "bad-json",
   "unknown-field",
@@ -25,7 +25,7 @@ export function get(path: string, summary: string, handle: Handler): Route {
   return { method: "GET", path, role: "read", summary, answers, problems, handle };
 }
 
-/** Shows as JSON what `look` gives. */
+/** A route that returns the result of `look` as JSON. */
 export function view(path: string, summary: string, look: (exchange: Exchange) => unknown): Route {
   return get(path, summary, async (exchange) => {
     requireType(exchange.header("accept"), ["application/json"]);
@@ -33,7 +33,7 @@ export function view(path: string, summary: string, look: (exchange: Exchange) =
   });
 }
 
-/** Of every route with a key in its path. */
+/** The problems of every route with a key in its path. */
 export const KEY_PROBLEMS = [
   "bad-key",
   "bad-key-encoding",
@@ -46,7 +46,7 @@ export const KEY_PROBLEMS = [
   "unavailable",
 ] as const;
 
-/** Of those that write it. */
+/** The problems of the routes that write a key. */
 export const WRITE_PROBLEMS = [
   ...KEY_PROBLEMS,
   "bad-ttl",

@@ -1,4 +1,7 @@
-/** What a route is. The table (`routes.ts`) is the one source of router, `405`, OpenAPI document and roles. */
+/**
+ * The definition of a route. The table (`routes.ts`) is the one source of router, `405`, OpenAPI
+ * document and roles.
+ */
 import type { Context } from "hono";
 import type { z } from "zod";
 import type { RestCode } from "../../base/errors.ts";
@@ -8,7 +11,7 @@ import type { ResponseHeader } from "./response-headers.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 
-/** Answers, or throws what becomes a problem document. */
+/** Returns the response, or throws an error that becomes a problem document. */
 export type Handler = (exchange: Exchange, context: Context) => Response | Promise<Response>;
 
 export interface BodyKind {
@@ -26,9 +29,8 @@ export interface Route {
   readonly path: string;
   readonly role: Role;
   /**
-   * Whether tokens that are good for some places only are let in, because the handler looks at what they may touch, or
-   * shows nothing of anybody's data. Where it is left out: routes with `{bucket}` in their path, which `key-path.ts`
-   * checks.
+   * Whether tokens with scopes are admitted, because the handler checks the scopes or shows no user
+   * data. The default is true for routes with `{bucket}` in their path, which `key-path.ts` checks.
    */
   readonly checksScopes?: boolean;
   /** Whether it is audited although it changes nothing, because it shows secrets. */
@@ -41,7 +43,7 @@ export interface Route {
   /** Parameters that the handler reads itself; only shown. */
   readonly parameters?: z.ZodObject;
   readonly body?: BodyKind;
-  /** Status and what it means, for answers that are no problem. */
+  /** The successful statuses, with their meanings. */
   readonly answers: Readonly<Record<number, string>>;
   /** Headers that these responses can carry, for the OpenAPI document. */
   readonly responseHeaders?: readonly ResponseHeader[];
@@ -51,8 +53,8 @@ export interface Route {
 }
 
 /**
- * The router's patterns for a path: `/v1/kv/{bucket}/{key}` is `/v1/kv/:bucket/:key{.+}`, and `/v1/kv/:bucket/` for the
- * empty key, which is refused with a better answer than 404.
+ * The router's patterns for a path: `/v1/kv/{bucket}/{key}` is `/v1/kv/:bucket/:key{.+}`, and
+ * `/v1/kv/:bucket/` for the empty key, which is refused with a better error than 404.
  */
 export function routerPaths(path: string): readonly string[] {
   const pattern = path.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
@@ -61,7 +63,7 @@ export function routerPaths(path: string): readonly string[] {
   return path.endsWith("{key}") ? [pattern, pattern.replace(":key{.+}", "")] : [pattern];
 }
 
-/** What a raw path must look like to be of this route, with whatever method. */
+/** The pattern of the raw paths that belong to this route, for any method. */
 export function pathPattern(path: string): RegExp {
   const escaped = path.replaceAll(".", "\\.");
   const source = escaped.replaceAll(/\{(\w+)\}/g, (_, name: string) =>

@@ -1,4 +1,7 @@
-/** What all requests share: the node and its limits, and what the REST face itself counts, keeps and bounds. */
+/**
+ * The state that all requests share: the node and its limits, and the REST API's own counters,
+ * caches and limits.
+ */
 import type { LastMinute } from "../../base/last-minute.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import { Semaphore } from "../../base/semaphore.ts";
@@ -32,13 +35,13 @@ import { Admission } from "../gate/admission.ts";
 export interface AppOptions {
   readonly kv: KvApi;
   readonly admin: AdminApi;
-  /** Where it is left out nothing can be linked. */
+  /** Without it, no bucket can be linked. */
   readonly links?: LinkApi;
-  /** Where it is left out there are none. */
+  /** Without it, there are no other nodes. */
   readonly others?: OtherNodesApi | undefined;
-  /** Names of the other nodes that answer the same address as this one; where it is left out there are none. */
+  /** The names of the other nodes that serve the same address; none by default. */
   readonly neighbours?: () => readonly string[];
-  /** Of commands, by their SHA-1; where it is left out only those that came here. */
+  /** Redis scripts by their SHA-1. By default only those that this node has received. */
   readonly scripts?: Scripts;
   readonly channels?: Channels;
   readonly random: Random;
@@ -52,25 +55,25 @@ export interface AppOptions {
   readonly hosts?: readonly string[];
   /** Origins whose pages may change things, besides the node's own. */
   readonly origins?: readonly string[];
-  /** Where the REST face counts; `admin.metrics()` is expected to print it. */
+  /** The registry for the metrics of the REST API; `admin.metrics()` is expected to print it. */
   readonly metrics?: Metrics;
   /** Where admission control counts its refusals for the list of nodes. */
   readonly refusals?: LastMinute;
-  /** The tokens that are let in. Where it is left out: everybody, for everything. */
+  /** The accepted tokens. Without it, access is unrestricted. */
   readonly access?: Access;
   /** Milliseconds from which on a single-key operation is logged; 0 or left out: none is. */
   readonly slowRequestMs?: number;
-  /** What stands for a key in logs and traces; left out: nothing that tells keys apart. */
+  /** Replaces a key in logs and traces. By default, keys are indistinguishable there. */
   readonly keyHash?: (bucket: string, key: Uint8Array) => string;
   /** Where it is left out nothing is traced. */
   readonly tracer?: Tracer;
-  /** Keeps what was done by administrators, and who was refused, besides the log. */
+  /** Stores the actions of administrators and the refused requests, in addition to the log. */
   readonly auditSink?: AuditSink;
 }
 
-/** Each has some keys in memory, and costs the other nodes a question every two seconds. */
+/** Each has some keys in memory, and costs the other nodes a request every two seconds. */
 export const WATCHERS_MAX = 256;
-/** Of large values on their way to clients, each with some MiB in memory; one that comes in counts as four. */
+/** The limit on downloads of large values, each with some MiB in memory. An upload counts as four. */
 export const TRANSFERS_MAX = 64;
 /** Pages with values that are read at once: each takes 16 MiB, and in a cluster twice as much besides. */
 const VALUE_PAGES_MAX = 2;
@@ -109,15 +112,15 @@ export function httpServices(options: AppOptions) {
     hotAnswers: new HotAnswers(kv, counters, requestIds, access),
     hotKeys,
     live: new LiveFeed(kv, admin, counters, hotKeys, clock, logger),
-    /** For those who look at the node. */
+    /** For listeners to the live feed. */
     listeners: new AnswerPlaces(undefined, LISTENERS_MAX),
-    /** For answers that go on and on. */
+    /** For streaming responses. */
     streams: new AnswerPlaces(memory),
-    /** For those who are told of changes. */
+    /** For watches. */
     watchers: new AnswerPlaces(memory, WATCHERS_MAX),
-    /** For values that are held until an answer with them is sent. */
+    /** For values that are held until a response with them is sent. */
     values: new AnswerPlaces(memory),
-    /** Of values that come and go in chunks. */
+    /** For transfers of large values. */
     transfers: new AnswerPlaces(memory, TRANSFERS_MAX),
     turns,
     readGuard: readGuardOf(room, turns, clock),

@@ -1,10 +1,10 @@
 /**
- * Answers of many MB: made only as fast as they are read, in slices, and so many at once that what they hold fits into
- * memory.
+ * Responses of many MB. They are produced in slices, only as fast as they are read, and their
+ * number is limited so that their data fits into memory.
  *
- * What goes on and on (an export, a listing as lines) has a place of `HttpServices.streams`. What answers with values
- * that are in memory until it is sent (a page, siblings, a batch) has one of `HttpServices.values` for every 4 MiB of
- * them, and none for the first MiB.
+ * A streaming response (an export, a listing as lines) takes a slot of `HttpServices.streams`. A
+ * response that holds values in memory until it is sent (a page, siblings, a batch) takes a slot of
+ * `HttpServices.values` for every 4 MiB of them, and none for the first MiB.
  */
 import { utf8 } from "../../base/bytes.ts";
 import type { KeyState } from "../../quorum/operation.ts";
@@ -16,14 +16,17 @@ import { type AnswerPlaces, STREAMS_OF_TOKEN_MAX } from "../request/answer-place
 export const NDJSON_TYPE = "application/x-ndjson";
 export const PLACE_BYTES = 4 * 1024 * 1024;
 const SMALL_BYTES_MAX = 1024 * 1024;
-/** A text up to this goes out at once. */
+/** A body up to this size is sent at once. */
 const WHOLE_BYTES_MAX = 128 * 1024;
-/** Of a stream so much is gathered before it is handed to the connection. */
+/** A stream buffers this much before it writes to the connection. */
 const STREAM_CHUNK_BYTES = 64 * 1024;
-/** A client that takes nothing for so long is let go: its snapshot keeps old tables on the disk. */
+/**
+ * A client that reads nothing for this long is disconnected, because its snapshot keeps old
+ * SSTables on the disk.
+ */
 const SILENCE_SECONDS = 120;
 
-/** The values that one answer holds in memory until it is sent, and the places that it has for them. */
+/** The values that one response holds in memory until it is sent, and the slots that it has for them. */
 export class HeldValues {
   readonly #all: AnswerPlaces;
   readonly #token: string | undefined;
@@ -36,7 +39,7 @@ export class HeldValues {
     this.#token = grant?.id;
   }
 
-  /** Throws `overloaded` where there is no place for so many more. */
+  /** Throws `overloaded` if there is no slot for this many more bytes. */
   add(bytes: number): void {
     const places = placesFor(this.#bytes + bytes);
     if (places > this.#places)
@@ -45,7 +48,7 @@ export class HeldValues {
     this.#places = places;
   }
 
-  /** Once more does no harm. */
+  /** Idempotent. */
   release(): void {
     for (const release of this.#releases.splice(0)) release();
   }
@@ -57,7 +60,7 @@ export function valueBytesOf(state: KeyState | undefined): number {
   return bytes;
 }
 
-/** No more than there are: what is larger than all places together may still go out alone. */
+/** Capped at the number of slots, so that a response larger than all of them can still be sent alone. */
 function placesFor(bytes: number): number {
   if (bytes <= SMALL_BYTES_MAX) return 0;
   return Math.min(STREAMS_OF_TOKEN_MAX, Math.ceil(bytes / PLACE_BYTES));
@@ -67,7 +70,7 @@ type Piece = string | Uint8Array;
 type Pieces = Iterable<Piece> | AsyncIterable<Piece>;
 type Chunks = AsyncGenerator<Uint8Array, void, undefined>;
 
-/** An answer of one line per value. */
+/** A response of one line per value. */
 export async function ndjsonAnswer(
   exchange: Exchange,
   values: AsyncIterable<unknown>,
@@ -79,9 +82,9 @@ export async function ndjsonAnswer(
 }
 
 /**
- * An answer as a stream, which has one of the places for as long as it lasts. Its beginning is made first, so that what
- * fails at once is a problem document; what fails later breaks the connection, because half an answer must not look
- * whole.
+ * A streamed response, which holds one slot while it lasts. Its beginning is produced first, so
+ * that an immediate failure becomes a problem document. A later failure breaks the connection,
+ * because a partial response must not look complete.
  */
 export async function streamedAnswer(
   exchange: Exchange,
@@ -110,7 +113,10 @@ async function* linesFor(
   }
 }
 
-/** An answer whose values are in memory already: a text of up to a MiB goes out at once, and with its length. */
+/**
+ * A response whose values are in memory already: a body of up to a MiB is sent at once, and with
+ * its length.
+ */
 export async function longAnswer(
   exchange: Exchange,
   status: number,
@@ -148,16 +154,16 @@ async function* chunksOf({ services }: Exchange, pieces: Pieces, chunkBytes: num
   if (chunk !== "") yield utf8(chunk);
 }
 
-/** Of an answer that is no text. */
+/** Splits a binary response into pieces. */
 export function* piecesOf(bytes: Uint8Array): Generator<Uint8Array, void, undefined> {
   for (let start = 0; start < bytes.length; start += WHOLE_BYTES_MAX)
     yield bytes.subarray(start, start + WHOLE_BYTES_MAX);
 }
 
 /**
- * What is `ready`, then the other chunks.
+ * Streams the `ready` part, then the other chunks.
  *
- * @param onEnd told once, however it ends
+ * @param onEnd called once, however it ends
  */
 export function streamOf(
   exchange: Exchange,
@@ -174,7 +180,7 @@ export function streamOf(
     async pull(controller) {
       try {
         const next = ready.shift() ?? (await chunks.next());
-        // Nobody reads any more.
+        // The client has stopped reading.
         if (!isOpen) return;
         if (next.done !== true) return controller.enqueue(next.value);
         end();
@@ -191,7 +197,7 @@ export function streamOf(
     },
     cancel() {
       end();
-      // It may wait for a chunk that comes late, and nobody is left to be told.
+      // It may be waiting for a late chunk, and no client is left to receive an error.
       chunks.return().catch(() => undefined);
     },
   });

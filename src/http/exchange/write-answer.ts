@@ -1,4 +1,4 @@
-/** What a write is answered with: who has it, and what the key is now. */
+/** The response to a write: its acknowledgements, and the key's new state. */
 import {
   type AckCounts,
   type BucketProperties,
@@ -16,7 +16,7 @@ import { kindOf } from "../../quorum/bucket-kind.ts";
 
 const WRITE_HEADERS = new HeaderScratch();
 
-/** The answer to a write that is not shown what it has made. */
+/** The response to a write that does not return the new value. */
 export function emptyWriteAnswer(headers: HeaderBlock): Response {
   return new Response(null, { status: 204, headers: WRITE_HEADERS.of(headers) });
 }
@@ -39,7 +39,7 @@ export function writeHeaders(
     "X-Request-Id": exchange.id,
     "X-Node": exchange.services.kv.nodeId,
   };
-  // A cache forgets its deletions at once.
+  // A cache keeps no tombstones.
   if (result.context === "") for (const name of ["ETag", "X-Causal-Context"]) delete headers[name];
   if (acks.n < properties.n) headers["X-Effective-N"] = String(acks.n);
   if (result.session !== "") headers["X-Session"] = result.session;
@@ -69,7 +69,7 @@ export function prefers(exchange: Exchange, wanted: "representation" | "minimal"
   });
 }
 
-/** A token that may not read is not shown what others wrote beside it. */
+/** A token without read permission is not shown the siblings that others wrote. */
 export function mayRead({ grant }: Exchange): boolean {
   return grant?.has("read") !== false;
 }

@@ -1,13 +1,14 @@
 /**
- * Tokens are let in, or not: `Authorization: Bearer <token>` against the table of tokens.
+ * Authenticates and authorises requests: checks `Authorization: Bearer <token>` against the table
+ * of tokens.
  *
- *   no token, a malformed, unknown or expired one      401, the same answer after the same work
- *   one without the role, or for another place         403
+ *   no token, a malformed, unknown or expired one      401, the same response after the same work
+ *   one without the role, or for another scope         403
  *   one that asks too often                            429
  *
- * A token is hashed and compared once; then its header is known by its text. The lookup by text leaks nothing useful:
- * it compares only headers whose hashes are equal already, and what is behind is 256 random bits. `replace` forgets all
- * of them, so a revoked token is gone with the next request.
+ * A token is hashed and compared once; then its header is cached by its text. The lookup by text
+ * leaks nothing useful: it compares only headers whose hashes are equal already, and the token is
+ * 256 random bits. `replace` clears the cache, so a revoked token is gone with the next request.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -16,7 +17,7 @@ import type { RequestHead } from "../request/request-head.ts";
 import { type AccessRule, type Grant, type Role, forbidden } from "../tokens/grant.ts";
 import type { TokenTable } from "../tokens/token-table.ts";
 
-/** Headers that are known by their text; with one more all are forgotten. */
+/** The limit on cached headers. One more clears the cache. */
 const KNOWN_MAX = 1024;
 /** A longer header is no token of ours. */
 const HEADER_CHARACTERS_MAX = 512;
@@ -34,14 +35,15 @@ export class Access {
     this.#clock = clock;
   }
 
-  /** From the next request on. */
+  /** Takes effect with the next request. */
   replace(table: TokenTable): void {
     this.#table = table;
     this.#known.clear();
   }
 
   /**
-   * Whether an answer that is kept for everybody may be given: to tokens that read everywhere as often as they like.
+   * Whether the shared response cache may be used: only for tokens that may read everything without
+   * a rate limit.
    */
   readsFreely({ authorization }: RequestHead): boolean {
     const grant = authorization === null ? undefined : this.#known.get(authorization);
@@ -50,7 +52,7 @@ export class Access {
   }
 
   /**
-   * Sets the grant of the exchange; nothing on a route that is open to everybody.
+   * Sets the grant of the exchange; does nothing on a public route.
    *
    * @throws HutchError `unauthenticated`, `forbidden`, `rate-limited`
    */
@@ -70,7 +72,7 @@ export class Access {
   }
 
   /**
-   * For a request that was let in and goes on and on: what its token allows by now. It does not count as another one.
+   * Revalidates the token of a long-running request. This does not count as another request.
    *
    * @throws HutchError `unauthenticated`, `forbidden`
    */
@@ -92,7 +94,10 @@ export class Access {
     return grant;
   }
 
-  /** What is no token is looked for like one and never found: a table with the digest of "" must not let all in. */
+  /**
+   * A malformed token is looked up like any other and never found, so that a table with the digest
+   * of "" does not admit all.
+   */
   #find(token: string): Grant | undefined {
     const grant = this.#table.find(this.digest(token));
     return token === "" ? undefined : grant;
@@ -124,7 +129,7 @@ export function accessRuleOf(route: {
   return { role, checksScopes };
 }
 
-/** "" for a header that is none of ours; it is hashed and looked for all the same. */
+/** Returns "" for a malformed header, which is still hashed and looked up. */
 function tokenOf(header: string): string {
   if (header.length > HEADER_CHARACTERS_MAX) return "";
   return /^bearer +([!-~]+)$/i.exec(header)?.[1] ?? "";

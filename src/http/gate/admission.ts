@@ -15,7 +15,10 @@ import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { FairQueue, type Lane } from "./fair-queue.ts";
 
 const WAIT_MS = 500;
-/** Of all lanes. Beyond them only a lane with fewer than `ROOM_MIN` takes more, up to twice as much. */
+/**
+ * The limit over all lanes. Beyond it only a lane with fewer than `ROOM_MIN` takes more, up to
+ * twice as much.
+ */
 export const WAITING_MAX = 4096;
 export const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 const ROOM_MIN = 16;
@@ -23,14 +26,17 @@ const ROOM_MIN = 16;
 const STANDING_MS = 100;
 
 export interface Applicant {
-  /** "" without tokens, and for a request that has no one bucket. */
+  /** "" without tokens, and for a request that has no single bucket. */
   readonly token: string;
   readonly bucket: string;
-  /** That the runtime may hold for it meanwhile. */
+  /** The bytes that the runtime may hold for it meanwhile. */
   readonly bytes: number;
   /** `Infinity` for a client that is held back instead of being refused. */
   readonly patienceMs: number;
-  /** Its turn has come. It calls `load.begin` before it returns, unless it is answered at once. Does not throw. */
+  /**
+   * Its turn has come. It calls `load.begin` before it returns, unless it responds at once. Does
+   * not throw.
+   */
   begin(waitedMs: number): void;
   /** It has waited for `patienceMs`. */
   refuse(): void;
@@ -82,7 +88,7 @@ export class Admission {
     return this.load.inFlight < this.load.limit && this.#queue.size === 0;
   }
 
-  /** To be asked where `isOpen` is false; counts the refusal. */
+  /** Call this when `isOpen` is false; counts the refusal. */
   refuses(token: string, bucket: string): boolean {
     const lane = this.#queue.find(token, bucket);
     const waiting = lane?.waiters.size ?? 0;

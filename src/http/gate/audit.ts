@@ -1,8 +1,9 @@
 /**
- * Acts of administrators, and refusals: one line each, in the log and where the operator wants them kept.
+ * Administrative actions and refusals: one line each, in the log and in the operator's audit sink.
  *
- * A line has the token's id, never the token; the route, never a key or a value. Requests without a token could
- * fill a disk: of refusals at most `REFUSALS_PER_SECOND` are written, and the next one says how many were not.
+ * A line has the token's id, never the token; the route, never a key or a value. Requests without a
+ * token could fill a disk: of refusals at most `REFUSALS_PER_SECOND` are written, and the next one
+ * says how many were not.
  */
 import { HutchError, PROBLEM_KINDS } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -13,7 +14,7 @@ import { restCodeOf } from "../text/problem.ts";
 
 const REFUSALS_PER_SECOND = 10;
 const PATH_CHARACTERS = 256;
-/** The name in a line where nobody has to have one. */
+/** The name in a line when authentication is off. */
 const ANYBODY = "anybody";
 
 /** Keeps a line besides the log. */
@@ -35,7 +36,7 @@ export class Audit {
     this.#sink = sink;
   }
 
-  /** `handle`, with a line about each request that it answered. */
+  /** Wraps `handle`, and writes a line for each request that it has served. */
   around<Exchange extends RequestContext, Context>(
     handle: (exchange: Exchange, context: Context) => Response | Promise<Response>,
   ): (exchange: Exchange, context: Context) => Promise<Response> {
@@ -51,7 +52,7 @@ export class Audit {
     };
   }
 
-  /** Whatever was thrown; only what kept somebody out is written. */
+  /** Takes any exception, but records only those that denied access. */
   refused(exchange: Requester, route: string, thrown: unknown): void {
     if (!(thrown instanceof HutchError)) return;
     if (thrown.code !== "unauthenticated" && thrown.code !== "forbidden") return;
@@ -85,7 +86,7 @@ export class Audit {
   }
 }
 
-/** Acts of administration: what only an admin may do and what does more than show. */
+/** Administrative actions: routes that need the admin role and are not read-only. */
 export function isAct({ role, method }: { readonly role: Role; readonly method: string }): boolean {
   return role === "admin" && method !== "GET";
 }

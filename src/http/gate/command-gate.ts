@@ -29,14 +29,14 @@ interface Guards {
 }
 
 export class CommandGate implements ClientGate, Requester {
-  /** Of the connection. */
+  /** The id of the connection. */
   readonly id: string;
   readonly clientAddress: string;
   /** The last one that the client had, for the audit log. */
   grant: Grant | undefined = undefined;
   readonly #guards: Guards;
   #authorization = "";
-  /** Of commands, for which `room` has given `#takenBytes`. */
+  /** The bytes of commands for which `room` has reserved `#takenBytes`. */
   #heldBytes = 0;
   #takenBytes = 0;
   #isClosed = false;

@@ -82,7 +82,7 @@ export class CommandMonitor {
       this.#counters.kv[operation][outcome].record(this.#clock.monoMs() - startMs);
   }
 
-  /** Caches swallow errors, so the operator may hear of a refusal nowhere else. */
+  /** Caches swallow errors, so the operator may learn of a refusal nowhere else. */
   #logFirst(kind: string, command: string, reason: string): void {
     if (this.#loggedKinds.has(kind) || this.#loggedKinds.size >= KINDS_MAX) return;
     this.#loggedKinds.add(kind);
@@ -96,7 +96,7 @@ class Observed implements ObservedCommand {
   readonly #name: string;
   readonly #operation: KeyOperation | undefined;
   readonly #startMs: number;
-  /** Of the worst error. */
+  /** The status of the worst error. */
   #status = 200;
 
   constructor(

@@ -1,9 +1,9 @@
 /**
- * How many operations a node has in flight at most (docs/decisions/admission.md).
- * By Little's law an operation takes (operations in flight) / (operations that end in a millisecond). That
- * is known before the slow ones have ended, and it needs no tuning for a machine:
+ * The limit on a node's operations in flight (docs/decisions/admission.md). By Little's law an
+ * operation takes (operations in flight) / (operations that end in a millisecond). That is known
+ * before the slow ones have ended, and it needs no tuning for a machine:
  *
- *   longer than `TARGET_MS`, and timers are late       the processor is the queue: the limit falls, to `LIMIT_MIN`
+ *   longer than `TARGET_MS`, and timers are late       the CPU is the queue: the limit falls, to `LIMIT_MIN`
  *   longer than that, and timers are on time           disks or peers are: it falls, but only to `WAITING_LIMIT_MIN`
  *   shorter                                            it rises; when half of it is unused it is `OPEN_LIMIT` again
  *
@@ -12,7 +12,7 @@
 import type { Clock } from "../../ports/clock.ts";
 
 const MEASURED_FROM = 16;
-/** Of a node that keeps up. It bounds the burst that comes before the first measurement. */
+/** The limit of a node that keeps up. It bounds the burst that comes before the first measurement. */
 const OPEN_LIMIT = 1024;
 const LIMIT_MIN = 4;
 /** Slow disks and long links need many operations in flight. */
@@ -23,14 +23,20 @@ const PROBE_MS = 10;
 const WINDOW_MS = 50;
 /** The weight of the last window in the rate at which operations end. */
 const SMOOTHING = 0.25;
-/** Of a window, spent on waiting for timers that were due. The node counts as busy for `BUSY_MS` after that. */
+/**
+ * The share of a window spent on waiting for timers that were due. The node counts as busy for
+ * `BUSY_MS` after that.
+ */
 const BUSY_SHARE = 0.3;
 const BUSY_MS = 1000;
 const INCREASE = 2;
-/** An operation counts for one to two times this long. A slow upload or an import then takes nobody's place. */
+/**
+ * An operation counts for one to two times this long. A slow upload or an import therefore does not
+ * occupy a slot for long.
+ */
 const GENERATION_MS = 1000;
 
-/** The operations that began in one stretch of time, and have not ended. */
+/** The operations that began in one interval, and have not ended. */
 export class Generation {
   count = 0;
 }
@@ -51,7 +57,7 @@ export class ConcurrencyLimit {
   #rate: number | undefined;
   #busyUntilMs = -Infinity;
 
-  /** @param onRoom is called when there may be room for an operation that had to wait */
+  /** @param onRoom is called when a waiting operation may be able to start */
   constructor(clock: Clock, onRoom: () => void) {
     this.#clock = clock;
     this.#onRoom = onRoom;
@@ -61,7 +67,7 @@ export class ConcurrencyLimit {
     return this.#young.count + this.#old.count;
   }
 
-  /** Returns what `end` wants to be told. */
+  /** Returns the argument for `end`. */
   begin(operations: number): Generation {
     this.#young.count += operations;
     const { inFlight } = this;

@@ -1,17 +1,20 @@
 /**
- * Pages of other origins, where the operator allows them (Fetch standard, "CORS protocol"): the browser's question
- * before a request is answered, and every answer says that the page may read it, and that it would be another one for
- * another page. Without such origins none of this runs.
+ * CORS for the origins that the operator allows (Fetch standard, "CORS protocol"). Preflight
+ * requests are served, and every response says that the page may read it and that it varies by
+ * origin. Without such origins none of this runs.
  *
  * No cookies are used, so credentials are never allowed: a page has to bring its token itself.
  */
 
-/** No page of another site may have an answer as its script, style or picture, which browsers load unasked. */
+/**
+ * No page of another site may embed a response as a script, style or image, which browsers load
+ * without a preflight.
+ */
 export const RESOURCE_POLICY = "same-site";
 
 const POLICY = "Cross-Origin-Resource-Policy";
 const METHODS = "GET, HEAD, PUT, POST, PATCH, DELETE";
-/** Browsers may keep what they were told for this long. */
+/** Browsers may cache a preflight response for this long. */
 const KEPT_SECONDS = 600;
 
 export class Cors {
@@ -21,7 +24,7 @@ export class Cors {
     this.#origins = new Set(origins);
   }
 
-  /** The answer to `request`, which `answer` makes, as a page of an allowed origin may read it. */
+  /** Returns the response from `answer`, with the headers that let an allowed origin read it. */
   around(
     request: Request,
     answer: () => Response | Promise<Response>,
@@ -43,7 +46,7 @@ function mayAsk(request: Request, origin: string): Response {
     headers: {
       "Access-Control-Allow-Origin": origin,
       "Access-Control-Allow-Methods": METHODS,
-      // Any header may be sent: what a header does is decided where it is read.
+      // Any header may be sent: each header is checked where it is read.
       ...(wanted === null ? {} : { "Access-Control-Allow-Headers": wanted }),
       "Access-Control-Max-Age": String(KEPT_SECONDS),
       "Cache-Control": "no-store",
@@ -52,7 +55,7 @@ function mayAsk(request: Request, origin: string): Response {
   });
 }
 
-/** @param origin of a page that may read the answer */
+/** @param origin the origin that may read the response */
 function dependent(response: Response, origin: string | undefined): Response {
   const { headers } = response;
   if (origin !== undefined) {
@@ -61,8 +64,8 @@ function dependent(response: Response, origin: string | undefined): Response {
     headers.set("Access-Control-Expose-Headers", names.join(", "));
   }
   headers.append("Vary", "Origin");
-  // What is kept to its own origin stays there: the dashboard, and what a browser would run or show. An allowed page
-  // asks for that with its Origin.
+  // Same-origin content stays restricted: the dashboard, and content that a browser would run or
+  // show. An allowed page requests that with its Origin.
   if (headers.get(POLICY) === RESOURCE_POLICY) headers.set(POLICY, "cross-origin");
   return response;
 }

@@ -1,12 +1,14 @@
 /**
- * What stands before every handler. Cheap, because every request passes.
+ * The checks before every handler. They are cheap, because every request passes them.
  *
  * 1. A URL that is not absolute had no usable Host: 400; so is a request with several.
- * 2. The host must be one that this node answers to: 421, but for health checks, which come under any name and none.
- *    Without this a page of a foreign site could rebind its own name to a loopback address and talk to us from a
- *    browser.
- * 3. A request that changes something and says which page sent it (`Origin`) must come from a page of ours: 403.
- * 4. `GET` and `DELETE` with a chunked body: 400, because nobody means it and parsers disagree about it.
+ * 2. The host must be one that this node serves: 421, but for health checks, which come under any
+ *    name and none. Without this a page of a foreign site could rebind its own name to a loopback
+ *    address and talk to us from a browser.
+ * 3. A request that changes something and says which page sent it (`Origin`) must come from a page
+ *    of ours: 403.
+ * 4. `GET` and `DELETE` with a chunked body: 400, because it is never intended and parsers disagree
+ *    about it.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
@@ -22,7 +24,7 @@ export class Guard {
   readonly #origins: ReadonlySet<string>;
   readonly #allowsAddresses: boolean;
   readonly #memory: MemoryPressure | undefined;
-  /** What the last URL that was let in had before its path; most often the next one has the same. */
+  /** The origin of the last admitted URL. Usually the next one has the same. */
   #lastAllowed = "";
 
   /**
@@ -36,13 +38,13 @@ export class Guard {
     this.#allowsAddresses = hosts.some((host) => WILDCARD_HOSTS.includes(host));
   }
 
-  /** Throws what keeps the request out. */
+  /** Throws if the request is refused. */
   admit(exchange: RequestContext): void {
     if (exchange.pathStart < 0) {
       if (isHealthCheck(exchange)) return;
       throw new HutchError("bad-request", "Cannot read the request: it has no usable Host header");
     }
-    // The runtime joins what is given twice.
+    // The runtime joins repeated headers.
     if (exchange.head.host.includes(","))
       throw new HutchError("bad-request", "Cannot read the request: it has several Host headers");
     const isKnown =
@@ -86,14 +88,14 @@ export class Guard {
 }
 
 /**
- * What asks for a node's health knows its address: a load balancer, a container's neighbour. HTTP/1.0 has no Host,
- * and then the URL is the path.
+ * A health checker knows the node's address: a load balancer, a container's neighbour. HTTP/1.0 has
+ * no Host, and then the URL is the path.
  */
 function isHealthCheck({ url, request: { method } }: RequestContext): boolean {
   return (method === "GET" || method === "HEAD") && HEALTH.test(url);
 }
 
-/** As it stands in a URL: IPv6 in brackets and in its one shortest form. */
+/** Formats a host as in a URL: IPv6 in brackets and in its canonical form. */
 function asInUrl(host: string): string {
   const bare = host.toLowerCase().replace(/^\[(.*)\]$/, "$1");
   if (!bare.includes(":")) return bare;

@@ -1,14 +1,15 @@
 /**
- * Answers of plain GETs that are asked for again and again, ready but for the request's id.
+ * A cache of the responses to hot plain GETs, complete except for the request id.
  *
- *   a URL is asked for twice with the same freshness -> its answer is kept -> given again while `KvApi.isFresh`
+ *   a URL is requested twice with the same freshness -> its response is cached -> reused while `KvApi.isFresh`
  *
- * A plain request has no query and no header that changes what is answered; all others go the long way. Nothing here
- * can be stale: the node moves a key's stamp in the turn in which a write becomes visible
- * (`cluster/replica/write-stamps.ts`), and an answer is only kept when it was given without waiting. Measured with
- * 100-byte values and 64 connections: 0.59x of a bare handler without; 0.89x with it on 100 keys, 0.74x on 10,000.
+ * A plain request has no query and no header that changes the response; all others take the normal
+ * path. Nothing here can be stale: the node moves a key's stamp in the turn in which a write
+ * becomes visible (`cluster/replica/write-stamps.ts`), and a response is cached only if it was
+ * produced without waiting. Measured with 100-byte values and 64 connections: 0.59x of a bare
+ * handler without; 0.89x with it on 100 keys, 0.74x on 10,000.
  *
- * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; what is not asked for goes first.
+ * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; unused entries are evicted first.
  */
 import { SecondChanceCache } from "../../base/second-chance.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
@@ -23,16 +24,16 @@ const ENTRIES_MAX = 16_384;
 const BYTES_MAX = 16 * 1024 * 1024;
 /** Larger values cost more to send than to find. */
 const VALUE_BYTES_MAX = 4096;
-/** What a header block and a map entry take, roughly. */
+/** The approximate size of a header block and a map entry. */
 const ENTRY_BYTES = 1024;
 const CANDIDATES = 16_384;
 
 interface HotAnswer {
   readonly freshness: number;
-  /** `X-Request-Id` is set anew each time; the runtime copies them into the answer. */
+  /** `X-Request-Id` is set anew each time; the runtime copies them into the response. */
   readonly headers: Headers;
   readonly body: Uint8Array<ArrayBuffer>;
-  /** Where such an answer is counted: by one owner, with one value. */
+  /** The counters for such a response, which counts as one replica with one value. */
   readonly level: LevelCounters;
 }
 
@@ -42,10 +43,13 @@ export class HotAnswers {
   readonly #counters: HttpCounters;
   readonly #requestIds: RequestIds;
   readonly #answers = new SecondChanceCache<string, HotAnswer>(BYTES_MAX, ENTRIES_MAX);
-  /** The freshness of the last answer in each place: only what comes twice is kept, so a scan leaves nothing. */
+  /**
+   * The freshness of the last response in each slot. Only a repeated one is cached, so a scan
+   * leaves nothing.
+   */
   readonly #candidates = new Float64Array(CANDIDATES).fill(-1);
 
-  /** @param access left out where everybody may read everything */
+  /** @param access absent if reads are unrestricted */
   constructor(
     kv: KvApi,
     counters: HttpCounters,
@@ -59,8 +63,8 @@ export class HotAnswers {
   }
 
   /**
-   * The kept answer for this request, if it is a plain GET and the answer still holds. The URL, host included, is the
-   * one that the guard let in when the answer was kept.
+   * The cached response for this request, if it is a plain GET and the response is still fresh. The
+   * URL, host included, is the one that the guard admitted when the response was cached.
    */
   find(request: Request, url: string): Response | undefined {
     const answer = request.method === "GET" ? this.#answers.get(url) : undefined;
@@ -71,7 +75,8 @@ export class HotAnswers {
     }
     const head = RequestHead.of(request.headers);
     if (!isPlain(head)) return undefined;
-    // What is kept for everybody is for those only who may read everything; the others are asked the long way.
+    // The shared cache serves only tokens that may read everything. The others take the normal
+    // path.
     if (this.#access?.readsFreely(head) === false) return undefined;
     const counters = this.#counters;
     counters.kv.read.ok.record(0); // well below the first bucket's bound
@@ -108,7 +113,7 @@ export class HotAnswers {
   }
 }
 
-/** Any other GET asks for something else, or must be refused (several hosts are), or is answered with a condition. */
+/** Any other GET requests something else, must be refused (as with several hosts), or is conditional. */
 function isPlain({ isPlainRead, isChunked, accept, host }: RequestHead): boolean {
   return isPlainRead && !isChunked && (accept === null || accept === "*/*") && !host.includes(",");
 }

@@ -1,13 +1,13 @@
 /**
- * `POST /v1/batch`: many operations in one request. Not atomic; operations on one key run in the order
- * given, others side by side.
+ * `POST /v1/batch`: many operations in one request. Not atomic; operations on one key run in the
+ * order given, others concurrently.
  *
- * All operations are looked at before the first one runs: one that can never work refuses the batch and nothing is
- * written. One that fails when it runs fails alone.
+ * All operations are validated before the first one runs: one that can never work refuses the batch
+ * and nothing is written. One that fails when it runs fails alone.
  *
- * An `Idempotency-Key` of the batch holds for each write as `<key>#<index>`: a retry repeats the answer of
- * what was written before and writes the rest; another value for the key of an operation is 422 for that operation
- * alone.
+ * An `Idempotency-Key` of the batch holds for each write as `<key>#<index>`: a retry returns the
+ * results of the earlier writes and writes the rest; another value for the key of an operation is
+ * 422 for that operation alone.
  */
 import { z } from "zod";
 import { EMPTY_BYTES, base64url, fromBase64, fromBase64url, utf8 } from "../../base/bytes.ts";
@@ -78,7 +78,7 @@ const operation = z.compile(OPERATION);
 
 type OperationInput = z.output<typeof OPERATION>;
 
-/** An operation that can work. */
+/** A validated operation. */
 interface Operation {
   readonly bucket: string;
   readonly key: Uint8Array;
@@ -106,7 +106,7 @@ async function answerBatch(exchange: Exchange): Promise<Response> {
   return longAnswer(exchange, 200, headers, listPieces("results", results), held);
 }
 
-/** Each as it stands in the body. They are looked at one by one, up to the first mistake. */
+/** Returns each operation verbatim. They are validated one by one, up to the first error. */
 async function readOperations(exchange: Exchange): Promise<readonly string[]> {
   const { limits, turns } = exchange.services;
   const json = await readJsonText(exchange, limits.batchBytesMax);
@@ -148,8 +148,9 @@ function refusalOf(reason: HutchError, index: number): HutchError {
 }
 
 /**
- * What an operation says. A value that is no text becomes one, as in an import; nothing else is a list or an object.
- * `null` is what was not given; only of a value nobody knows what it means.
+ * Parses an operation. A value that is not a string becomes one, as in an import; no other member
+ * is a list or an object. `null` means that a member was not given, except for a value, where it is
+ * ambiguous.
  */
 function* operationSteps(json: string): Steps<unknown> {
   if (!json.startsWith("{"))
@@ -161,7 +162,7 @@ function* operationSteps(json: string): Steps<unknown> {
       members.push([name, shortString(text) ?? (yield* longString(text))]);
     else if (name === "value") {
       if (text === "null") throw valueIsNull();
-      // A type that is given stands behind this one, and wins.
+      // An explicit type comes after this one, and wins.
       members.unshift([name, text], ["contentType", "application/json"]);
     } else if (text !== "null") members.push([name, /^[{[]/.test(text) ? {} : JSON.parse(text)]);
   }
@@ -210,7 +211,7 @@ function operationOf(exchange: Exchange, unchecked: unknown, idempotencyKey: str
 
 function valueOf(input: OperationInput): Uint8Array {
   if (input.op === "put") return bytesOf(input, "value", "bad-request");
-  // As it stands in the body, so that a large one is read once.
+  // Verbatim from the body, so that a large one is parsed once.
   return input.op === "patch" ? changeOf(input.patch as string) : EMPTY_BYTES;
 }
 
@@ -258,13 +259,13 @@ async function runAll(
   return results;
 }
 
-/** What the values that were read may still take: all are in memory until the batch is answered. */
+/** The remaining budget for read values, all of which stay in memory until the response is sent. */
 interface AnswerRoom {
   leftBytes: number;
   readonly held: HeldValues;
 }
 
-/** Never throws: what goes wrong is the operation's result. */
+/** Never throws: a failure becomes the operation's result. */
 async function run(exchange: Exchange, operation: Operation, room: AnswerRoom): Promise<unknown> {
   const { bucket, key, write } = operation;
   try {
@@ -331,7 +332,7 @@ async function runWrite(
   const valueBytes = only?.value.length ?? 0;
   const isShown = write.kind === "patch" && mayRead(exchange);
   if (!isShown || only === undefined || second !== undefined || only.isDeleted) return done;
-  // It is done: where there is no room for the value, that is left out.
+  // The write is done, so a value that exceeds the budget is only omitted.
   if (room.leftBytes < valueBytes) return done;
   const shown = (): Record<string, unknown> => {
     room.held.add(valueBytes);

@@ -1,4 +1,4 @@
-/** The body of a PATCH of a key: a change of a value that merges by itself (`causality/change.ts`). */
+/** The body of a PATCH of a key: an update of a CRDT (`causality/change.ts`). */
 import { z } from "zod";
 import { utf8 } from "../../base/bytes.ts";
 import { CHANGES_MAX, readChange } from "../../causality/change.ts";
@@ -6,7 +6,7 @@ import type { Exchange } from "../exchange/exchange.ts";
 import { readJsonText } from "../exchange/json-body.ts";
 import { type JsonBounds, parseJsonSteps, parseJsonText } from "../text/json-text.ts";
 
-/** For the contract; what refuses a wrong one is `readChange`, which also nodes use among each other. */
+/** For the OpenAPI document. `readChange` does the validation, and nodes also use it among themselves. */
 export const CHANGE_BODY = z.strictObject({
   increment: z.unknown().optional().describe("a number, or one for each of some fields"),
   add: z.unknown().optional().describe("members of a set, or of the sets in some fields"),
@@ -22,13 +22,13 @@ const CHANGE_BOUNDS: JsonBounds = {
   refusesRounding: true,
 };
 
-/** As it is stored and sent on. @throws HutchError what `readJson` throws, and `readChange` */
+/** Returns the update as it is stored and replicated. @throws HutchError as `readJson` and `readChange` do */
 export async function receivedChange(exchange: Exchange, bytesMax: number): Promise<Uint8Array> {
   const text = await readJsonText(exchange, bytesMax);
   return changeBytes(await exchange.services.turns.run(parseJsonSteps(text, CHANGE_BOUNDS)));
 }
 
-/** The same of a text that stands in something larger. */
+/** The same for an update that is embedded in a larger text. */
 export function changeOf(text: string): Uint8Array {
   return changeBytes(parseJsonText(text, CHANGE_BOUNDS));
 }

@@ -1,7 +1,8 @@
 /**
- * Runs tasks side by side, at most so many at once, but those of one key one after the other and in the order given.
+ * Runs tasks concurrently, at most so many at once, but those of one key one after the other and in
+ * the order given.
  *
- *   a1 b1 a2 c1   with room for 2:   a1 ----> a2 -->
+ *   a1 b1 a2 c1   two at a time:     a1 ----> a2 -->
  *                                    b1 -> c1 ---->
  */
 import { Semaphore } from "../../base/semaphore.ts";
@@ -17,7 +18,7 @@ export class KeyLanes {
   }
 
   /**
-   * Settles when the task has a place, not when it is done.
+   * Settles when the task has a slot, not when it is done.
    *
    * @param task must not reject
    */

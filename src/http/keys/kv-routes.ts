@@ -1,8 +1,9 @@
 /**
- * One key: `GET`, `HEAD`, `PUT`, `PATCH`, `DELETE` under `/v1/kv` and `/v1/kv64`, and `POST` with a key of ours.
+ * One key: `GET`, `HEAD`, `PUT`, `PATCH`, `DELETE` under `/v1/kv` and `/v1/kv64`, and `POST` with a
+ * generated key.
  *
- * The hot path. A read that the node can answer from memory passes here without a promise; options are parsed only
- * where the request has them; the header block of an answer is one literal.
+ * The hot path. A read that the node can serve from memory passes here without a promise; options
+ * are parsed only where the request has them; the header block of a response is one literal.
  */
 import { HutchError } from "../../base/errors.ts";
 import { base64url, utf8 } from "../../base/bytes.ts";
@@ -35,10 +36,10 @@ import type { Random } from "../../ports/random.ts";
 const KV = "/v1/kv/";
 const KV64 = "/v1/kv64/";
 
-/** Answers for the key of the request; its bucket is with the exchange. */
+/** Handles the request's key. Its bucket is in the exchange. */
 type KeyHandler = (exchange: Exchange, key: Uint8Array) => Response | Promise<Response>;
 
-/** With the key as a text in the path. A caller who may not touch a key does not make it a hot one either. */
+/** With the key as text in the path. A caller who may not touch a key does not make it a hot one either. */
 export function onKey(method: Method, handle: KeyHandler): Handler {
   return (exchange) => {
     bucketOf(exchange, KV);
@@ -108,7 +109,10 @@ export async function writeKey(exchange: Exchange, key: Uint8Array): Promise<Res
   return answerWritten(exchange, result.state, headers, applied);
 }
 
-/** With what the write has made of the key. It is done: what cannot be shown is left out, and no error. */
+/**
+ * Responds with the key's state after the write. The write is done, so anything that cannot be
+ * shown is omitted without an error.
+ */
 async function answerWritten(
   exchange: Exchange,
   state: KeyState,
@@ -146,7 +150,7 @@ async function writeWholeBody(
   }
 }
 
-/** Answers with the value that the change has made, unless that is nothing, or not for the client. */
+/** Responds with the updated value, unless it is empty or the client is not to get it. */
 export async function patchKey(exchange: Exchange, key: Uint8Array): Promise<Response> {
   const { bucket, services } = exchange;
   const { kv, room, counters, limits } = services;
@@ -184,7 +188,10 @@ export async function removeKey(exchange: Exchange, key: Uint8Array): Promise<Re
   return emptyWriteAnswer(writeHeaders(exchange, properties, result, request));
 }
 
-/** Dates, and two tags at once, are judged on what is stored now; the write then wants that to be there still. */
+/**
+ * Dates, and two tags at once, are evaluated against the stored version. The write then requires
+ * that version to be unchanged.
+ */
 async function pinCondition(
   exchange: Exchange,
   key: Uint8Array,
@@ -216,7 +223,7 @@ export async function postKey(exchange: Exchange): Promise<Response> {
   });
 }
 
-/** Clients take dots between slashes out of a path: a key with such dots has another one. */
+/** Clients remove dot segments from a path, so a key with such segments gets another location. */
 function locationOf(bucket: string, key: string): string {
   const hasDots = key.split("/").some((part) => part === "." || part === "..");
   if (hasDots) return `/v1/kv64/${bucket}/${base64url(utf8(key))}`;
@@ -231,9 +238,9 @@ async function writeNewKey(exchange: Exchange, request: WriteRequest): Promise<W
 }
 
 /**
- * The retry of a write is known under its key and answered as the first one was, whatever the condition says. A key
- * that is taken though its record has run out belongs to an earlier use, which the condition keeps from being
- * overwritten.
+ * A retried write is recognised by its idempotency key and gets the first response, whatever the
+ * condition says. If the key exists although its idempotency record has expired, it belongs to an
+ * earlier use, and the condition protects it from being overwritten.
  */
 async function writeIdempotentKey(exchange: Exchange, request: WriteRequest): Promise<WrittenKey> {
   const onlyNew: WriteRequest = { ...request, condition: { kind: "if-none-match", etags: "*" } };
@@ -261,15 +268,16 @@ async function writeServerKey(
   return [key, await exchange.services.kv.write(exchange.bucket, allowed, request)];
 }
 
-// Keys that the server makes for `POST /v1/kv/{bucket}`. Without `Idempotency-Key`: 48 bits of time, then 80 random
-// ones, in Crockford's base 32, so that keys sort by time.
+// Keys that the server makes for `POST /v1/kv/{bucket}`. Without `Idempotency-Key`: 48 bits of
+// time, then 80 random ones, in Crockford's base 32, so that keys sort by time.
 //
 //   01jd7t3v9k  x2m8q4r6t0w1y3z5
-//   time        chance
+//   time        random
 //
-// With it the key is a function of it, so a retry, on whichever node, writes the same key and meets its first attempt
-// there: `idem-{generation}-{Idempotency-Key}`. The generation goes up when the record of that attempt has run out and
-// somebody uses the same text for a new write; the old value stays.
+// With it the key is a function of it, so a retry, on whichever node, writes the same key and meets
+// its first attempt there: `idem-{generation}-{Idempotency-Key}`. The generation goes up when the
+// record of that attempt has expired and a client uses the same string for a new write; the old
+// value stays.
 const DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
 const TIME_DIGITS = 10;
 const RANDOM_DIGITS = 16;

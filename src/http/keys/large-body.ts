@@ -1,6 +1,6 @@
 /**
- * A PUT into a bucket that takes values larger than a node should hold in memory. What is short is written as in every
- * bucket; the rest goes on to its owners as it comes in.
+ * A PUT into a bucket that takes values larger than a node should hold in memory. A small value is
+ * written as in every bucket, and a large one is streamed to its replicas.
  */
 import { HutchError } from "../../base/errors.ts";
 import { concatBytes } from "../../base/bytes.ts";
@@ -19,10 +19,13 @@ import { tooLarge } from "../request/body-reader.ts";
 import { raisesValues } from "../request/limits.ts";
 import { preconditionFailed } from "../../quorum/failed-condition.ts";
 
-/** Of a value that is written whole. */
+/** The largest value that is written whole. */
 export const SHORT_BYTES_MAX = 1024 * 1024;
 
-/** Of `HttpServices.transfers`: it holds what its owners have not stored yet. */
+/**
+ * The slots of `HttpServices.transfers` for an upload, which holds the data that its replicas have
+ * not stored yet.
+ */
 const PLACES = 4;
 
 type Arriving = AsyncGenerator<Uint8Array, void, undefined>;
@@ -53,7 +56,7 @@ export async function writeLongBody(
       all(exchange, pieces, arriving, valueBytesMax),
     );
   } catch (thrown) {
-    // Many clients hear why only when they have sent what they have.
+    // Many clients read the error only after they have sent their whole body.
     if (thrown instanceof HutchError) await bodies.dropRest(arriving);
     throw thrown;
   } finally {
@@ -61,7 +64,10 @@ export async function writeLongBody(
   }
 }
 
-/** It is looked at again when the value is written; this spares the client the way. */
+/**
+ * The condition is checked again when the value is written. This early check saves the client a
+ * useless upload.
+ */
 async function expectCondition(
   exchange: Exchange,
   key: Uint8Array,
@@ -74,7 +80,7 @@ async function expectCondition(
   throw preconditionFailed(state);
 }
 
-/** As much as shows whether there is more than `SHORT_BYTES_MAX`. */
+/** Reads enough to show whether the body exceeds `SHORT_BYTES_MAX`. */
 async function beginningOf(
   arriving: Arriving,
 ): Promise<{ readonly pieces: readonly Uint8Array[]; readonly isWhole: boolean }> {
@@ -88,7 +94,7 @@ async function beginningOf(
   return { pieces, isWhole: false };
 }
 
-/** A reader that stops leaves `arriving` open. The operation's time is that of what comes after the last byte. */
+/** A reader that stops leaves `arriving` open. The operation is timed from the last byte. */
 async function* all(
   exchange: Exchange,
   pieces: readonly Uint8Array[],

@@ -1,7 +1,7 @@
 /**
  * `GET /v1/kv/{bucket}`: keys in byte order, a page as JSON, or as lines page after page.
  *
- * Lines: one per key, `{"prefix"}` per group, and at the end one with what the page has around its lists
+ * Lines: one per key, `{"prefix"}` per group, and at the end one with the page's metadata
  * (`{"cursor","complete","partial"}`). Without a `limit` the lines go on to the end of the bucket.
  */
 import { z } from "zod";
@@ -32,12 +32,15 @@ import { listPieces } from "../text/json-pieces.ts";
 import { keyMember } from "../text/problem.ts";
 import { WHOLE_VALUE_BYTES_MAX } from "../../quorum/whole-value.ts";
 
-/** Pages with values; with more the last would wait longer than clients do. */
+/** The limit on waiting pages with values. With more, the last would wait longer than clients do. */
 const PAGES_WAITING_MAX = 256;
 /** The largest `limit`; the pattern in `LIST_QUERY` accepts the numbers up to it. */
 export const LIST_LIMIT_MAX = 10_000;
 
-/** What can be said of the parameters without their bytes; `prefix`, `start`, `end`, `delimiter` may be any bytes. */
+/**
+ * The part of the parameters that a schema can check; `prefix`, `start`, `end`, `delimiter` may be
+ * any bytes.
+ */
 export const LIST_QUERY = z.object({
   prefix: z.string().optional().describe("only keys that start with these bytes"),
   start: z.string().optional().describe("first key, inclusive"),
@@ -63,7 +66,10 @@ export async function listKeys(exchange: Exchange): Promise<Response> {
   return answerPage(exchange, await pageOf(exchange, request));
 }
 
-/** Pages with values may be large, so few are read at once, and where places are few, none that would not get one. */
+/**
+ * Pages with values may be large, so few are read at once, and when slots are scarce, none that
+ * would not get a slot.
+ */
 function pageOf(exchange: Exchange, request: ListRequest): Promise<ListPage> {
   const { bucket, services } = exchange;
   const { kv, values, valuePages } = services;
@@ -80,7 +86,7 @@ function pageOf(exchange: Exchange, request: ListRequest): Promise<ListPage> {
   });
 }
 
-/** Sizes can be had without values, and say that what is larger than a whole value is not in memory. */
+/** Sizes are available without values. A value above the limit for whole values is not held in memory. */
 async function requirePlace(exchange: Exchange, request: ListRequest): Promise<void> {
   const { kv } = exchange.services;
   const { keys } = await kv.list(exchange.bucket, { ...request, withValues: false });
@@ -90,7 +96,7 @@ async function requirePlace(exchange: Exchange, request: ListRequest): Promise<v
   held.release();
 }
 
-/** What was read is given up again where there is no place for it. */
+/** The page is discarded if there is no slot for it. */
 function answerPage(exchange: Exchange, page: ListPage): Promise<Response> {
   const held = new HeldValues(exchange);
   held.add(page.keys.reduce((bytes, { state }) => bytes + valueBytesOf(state), 0));
@@ -138,7 +144,7 @@ function endOf(cursor: string, isPartial: boolean): Record<string, unknown> {
   return { cursor, complete: cursor === "", partial: isPartial };
 }
 
-/** A prefix that is not UTF-8 cannot be a JSON text; it is marked by its form. */
+/** A prefix that is not UTF-8 cannot be a JSON string; it is marked by its form. */
 function prefixText(prefix: Uint8Array): string | { readonly prefixB64: string } {
   return utf8Text(prefix) ?? { prefixB64: base64url(prefix) };
 }

@@ -1,4 +1,4 @@
-/** Replies as the clients of Upstash read them. A long answer is made in slices, and needs room in memory. */
+/** Replies as the clients of Upstash read them. A long response is built in slices, and reserves memory. */
 import { joinBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { bytesOfText } from "../../redis/byte-text.ts";
 import {
@@ -15,7 +15,7 @@ import {
 import { bytesAnswer, typedHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 
-/** What one command has come to. */
+/** The outcome of one command. */
 export type Settled = { readonly status: number } & (
   { readonly reply: Reply } | { readonly error: string }
 );
@@ -38,7 +38,7 @@ export async function answerOf(
     for (const part of answerTexts(settled, isBase64)) {
       text += part;
       if (text.length <= PIECE_CHARACTERS) continue;
-      // Escapes make a text up to six times as long, so its room is taken by what it has become.
+      // Escapes make a string up to six times as long, so memory is reserved by its escaped length.
       takenBytes += room.takeBytes(
         text.length,
         "the answer of commands that have run",
@@ -49,7 +49,8 @@ export async function answerOf(
       if (slice.isOver) await slice.next();
     }
     const body = pieces.length === 0 ? `${text}\n` : joinBytes([...pieces, utf8(`${text}\n`)]);
-    // Clients send the token back to read what they wrote. A quorum always shows that, so any new text will do.
+    // Clients send the token back to read what they wrote. A quorum always shows that, so any new
+    // string will do.
     const headers = {
       ...typedHeaders(exchange, "application/json"),
       "Upstash-Sync-Token": exchange.id,

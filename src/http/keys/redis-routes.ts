@@ -5,7 +5,8 @@
  *   POST /redis/{bucket}/pipeline             [["INCR","n"],["GET","n"]]         [{"result":1},{"result":"1"}]
  *   GET  /redis/{bucket}/set/key/value?EX=60                                     {"result":"OK"}
  *
- * A mistake of the client's is 400 `{"error":"ERR ..."}`. With `Upstash-Encoding: base64` stored texts come in base64.
+ * A mistake of the client's is 400 `{"error":"ERR ..."}`. With `Upstash-Encoding: base64` stored
+ * strings come in base64.
  */
 import { HutchError } from "../../base/errors.ts";
 import { BucketCommands } from "../../redis/bucket-commands.ts";
@@ -39,7 +40,10 @@ const SUBSCRIPTIONS = new Map<string, SubscriptionKind>([
   ["subscribe", "channel"],
   ["psubscribe", "pattern"],
 ]);
-/** Clients of Upstash may say their token in the query, too. It is no word of the command, and lets nobody in here. */
+/**
+ * Clients of Upstash may send their token in the query, too. It is not an argument of the command,
+ * and does not authenticate here.
+ */
 const TOKEN_PARAMETER = "_token";
 
 const COMMAND = {
@@ -89,7 +93,7 @@ async function postCommand(exchange: Exchange): Promise<Response> {
   return withBody(exchange, (body) => runOne(exchange, queue, wordsOf(body)));
 }
 
-/** The command in the path; a body is its last word, and the query stands behind that. */
+/** The command in the path; a body is its last word, and the query follows that. */
 async function runPath(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PREFIX);
   const path = exchange.url.slice(exchange.keyStart, exchange.pathEnd).split("/").map(decoded);
@@ -183,7 +187,7 @@ function replyOf(outcome: Outcome): Reply {
   return outcome.value;
 }
 
-/** A picture on any web page makes a browser send a GET, though never with this header. */
+/** An image on any web page makes a browser send a GET, though never with this header. */
 class ReadingCaller extends TokenCaller {
   protected override grantFor(isWrite: boolean): Grant | undefined {
     if (isWrite)
@@ -216,7 +220,7 @@ function queueOf(exchange: Exchange): CommandQueue {
   return new CommandQueue(new BucketCommands(world, bucket, caller));
 }
 
-/** The body has its room in memory until `run` has ended. */
+/** The body's memory stays reserved until `run` has ended. */
 function withBody(
   exchange: Exchange,
   run: (body: unknown) => Promise<Response>,

@@ -40,7 +40,7 @@ class EventSink implements MessageSink {
   }
 }
 
-/** It has one of the node's places for watchers. @throws CommandError, HutchError */
+/** Takes one of the node's slots for watchers. @throws CommandError, HutchError */
 export function subscribeAnswer(
   exchange: Exchange,
   scope: ChannelScope,

@@ -1,14 +1,14 @@
 /**
  * `GET /v1/export/{bucket}` and `POST /v1/import/{bucket}`: a bucket as lines of JSON.
  *
- * Exported lines are `{"key","record"}` in byte order from one snapshot, deleted keys included; an export that broke
- * off goes on with `?after=` the last key. An import takes them and plain records in any form that `records/` reads.
- * The state of an exported one is merged, which mints nothing, so twice is once; the others are written, and with
- * `mode=write` exported ones are too.
+ * Exported lines are `{"key","record"}` in byte order from one snapshot, deleted keys included; an
+ * export that broke off resumes with `?after=` the last key. An import takes them and plain records
+ * in any form that `records/` reads. The state of an exported one is merged, which assigns no
+ * version and is idempotent; the others are written, and with `mode=write` exported ones are too.
  *
- * Memory: the records of one piece of the body, plus at most `concurrentWritesMax` writes under way, each of which
- * waits for a disk sync: that many go into one sync. Records of one key keep their order. When all places are taken the
- * body is not read on.
+ * Memory: the records of one piece of the body, plus at most `concurrentWritesMax` writes under
+ * way, each of which waits for a disk sync: that many go into one sync. Records of one key keep
+ * their order. When all slots are taken the body is not read on.
  */
 import { z } from "zod";
 import { DecodeError } from "../../base/byte-reader.ts";
@@ -85,7 +85,7 @@ export const IMPORT_QUERY = z.object({
   "skip-columns": z.string().optional().describe("CSV columns to leave out, with commas"),
 });
 
-/** Of an exported state: it has those of all its siblings, and of their metadata. */
+/** The limits for an exported state, which includes all its siblings and their metadata. */
 export const RECORD_BOUNDS: JsonBounds = {
   valuesMax: 64 * 1024,
   // A field of a map may be as deep as a PATCH, and lies seven levels down.
@@ -151,18 +151,18 @@ export async function importBucket(exchange: Exchange): Promise<Response> {
   return jsonAnswer(exchange, report, 200, headers);
 }
 
-/** One record, decoded: its key, and what writes it. */
+/** One record, decoded: its key, and the function that writes it. */
 interface ImportStep {
   readonly key: Uint8Array;
-  /** Answers how many concurrent values were dropped for it. */
+  /** Returns how many concurrent values were dropped for it. */
   readonly run: () => Promise<number>;
 }
 
-/** What is imported from one body, and how far that is. */
+/** The import of one body, and its progress. */
 class Import {
   imported = 0;
   failed = 0;
-  /** Concurrent values that a lww bucket gave up for what was merged; told in a header. */
+  /** Concurrent values that an lww bucket dropped in the merge. They are reported in a header. */
   dropped = 0;
   /** The first `importErrorsMax`. */
   readonly errors: ImportError[] = [];
@@ -215,7 +215,7 @@ class Import {
         }
       }
     } finally {
-      // Also where the body broke off: what was taken is written before anything is said.
+      // Even after a truncated body, the accepted records are written before the response.
       await lanes.drained();
     }
   }
@@ -304,7 +304,7 @@ class Import {
   }
 }
 
-/** An import that cannot go on says how far it came. */
+/** An import that cannot continue reports its progress. */
 function withReport(thrown: unknown, { imported, failed }: Import): unknown {
   if (thrown instanceof ClientAborted || !(thrown instanceof HutchError)) return thrown;
   return new HutchError(thrown.code, thrown.message, {

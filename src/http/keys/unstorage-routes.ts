@@ -22,9 +22,9 @@ import { removeKey, writeKey } from "./kv-routes.ts";
 import { largeAnswer } from "../exchange/large-answer.ts";
 
 const PREFIX = "/unstorage/";
-/** What the driver puts behind a base. */
+/** The suffix that the driver appends to a base. */
 const ALL_BELOW = ":";
-/** Of one answer; a cache with more is listed by `/v1/kv`. */
+/** The most keys in one response; a cache with more is listed by `/v1/kv`. */
 export const KEYS_MAX = 100_000;
 
 const ITEM = { path: `${PREFIX}{bucket}/{key}` } as const;
@@ -78,7 +78,8 @@ function itemHeaders(exchange: Exchange, sibling: Sibling): Record<string, strin
   const leftMs = expiresAtMs - exchange.services.clock.wallMs();
   return {
     ...baseHeaders(exchange),
-    // The driver makes a text of this, as of all that its clients wrote, and a Blob of other bytes.
+    // The driver makes a string of this, as of all that its clients wrote, and a Blob of other
+    // bytes.
     "Content-Type": contentType || "text/plain; charset=utf-8",
     "Content-Security-Policy": "sandbox",
     "X-Content-Type-Options": "nosniff",
@@ -107,7 +108,7 @@ async function deleteItem(exchange: Exchange): Promise<Response> {
   return emptyAnswer(exchange, 204);
 }
 
-/** What stands before `:`, where the key ends with that; `undefined` for the key of one value. */
+/** The part before `:`, where the key ends with that; `undefined` for the key of one value. */
 function baseOf(key: Uint8Array): string | undefined {
   const name = utf8Text(key)!; // `textKeyOf` has seen to it
   return name === ALL_BELOW || name.endsWith(`/${ALL_BELOW}`) ? name.slice(0, -1) : undefined;
@@ -121,7 +122,7 @@ async function keysBelow(exchange: Exchange, base: string): Promise<string[]> {
   let cursor = "";
   do {
     const page = await wholePage(services.kv, bucket, { ...FIRST_PAGE, prefix, cursor });
-    // A key that is no text cannot have come from here.
+    // A key that is not text cannot have come from here.
     names.push(...page.keys.flatMap(({ key }) => utf8Text(key) ?? []));
     cursor = page.cursor;
     if (names.length > KEYS_MAX)

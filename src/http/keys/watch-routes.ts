@@ -1,12 +1,13 @@
 /**
- * `GET /v1/watch/{bucket}`: what changes, for as long as somebody listens, as server-sent events or as lines of JSON.
+ * `GET /v1/watch/{bucket}`: a stream of changes, as server-sent events or as lines of JSON.
  *
  *   event: change     a key as a listing shows it, or {"key","deleted":true}       {"key",...}
- *   event: ready      what had changed before is told                              {"ready":true}
- *   id: ...           once a second: where to go on, at any node                   {"id":"..."}
+ *   event: ready      the backlog has been delivered                               {"ready":true}
+ *   id: ...           once a second: where to resume, on any node                  {"id":"..."}
  *
- * An `id` stands alone in its frame: browsers keep it, and show it to nobody. It keeps the connection alive, too. While
- * a bucket with many deleted keys is looked through there is none yet, and empty lines do that.
+ * An `id` stands alone in its frame: browsers keep it, and raise no event for it. It keeps the
+ * connection alive, too. While a bucket with many deleted keys is scanned there is none yet, and
+ * empty lines do that.
  */
 import { z } from "zod";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
@@ -45,7 +46,7 @@ export const WATCH_HEADERS = z.object({
     ),
 });
 
-/** Clients wait some seconds for the beginning of an answer, and then for each piece of it. */
+/** Clients wait some seconds for the beginning of a response, and then for each piece of it. */
 const SILENT_MS = 2000;
 const EMPTY_LINE = utf8("\n");
 
@@ -82,7 +83,7 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   return new Response(body, { headers });
 }
 
-/** As the node takes it: "" for now, "0" for all, else Unix ms or an id. */
+/** The position in the node's format: "" for now, "0" for all, else Unix ms or an id. */
 function sinceOf(exchange: Exchange): string {
   const { query, services } = exchange;
   const text = (exchange.header("last-event-id") || query.text("since") || "").trim();
@@ -97,7 +98,7 @@ function sinceOf(exchange: Exchange): string {
   );
 }
 
-/** As fast as it is read. */
+/** Produces the text only as fast as it is read. */
 async function* textOf(
   exchange: Exchange,
   events: WatchEvents,

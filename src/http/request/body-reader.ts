@@ -4,15 +4,12 @@
  * 1. A `Content-Length` above the limit is refused before a byte is read; a chunked body when it
  *    crosses.
  * 2. A small body of known length is read in one call. It has `bodyGraceMs`, or the time that the
- *    minimum rate gives it
- *    where that is longer.
+ *    minimum rate gives it where that is longer.
  * 3. Any other body is read chunk by chunk. Only time spent *waiting for the client* counts, so a
- *    server that is slow
- *    to take the body never blames the client for it.
+ *    server that is slow to take the body never blames the client for it.
  *
  * 4. Each slow body holds a connection and memory, so their number is limited per address and in
- *    total; the
- *    younger ones are refused.
+ *    total; the younger ones are refused.
  *
  * One timer watches all waiting bodies once a second and is off while none waits.
  */

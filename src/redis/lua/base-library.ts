@@ -17,7 +17,7 @@ import {
 export const ERROR_WORK = 1000;
 const UNWINDING_WORK = 100;
 
-/** Catches the errors of the script, and not what ends the whole run, such as `Abandoned`. */
+/** Catches the errors of the script, and not errors that end the whole run, such as `Abandoned`. */
 function protectedCall(callee: LuaValue, args: readonly LuaValue[], run: Run): readonly LuaValue[] {
   const { depth } = run;
   try {

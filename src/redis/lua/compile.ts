@@ -28,7 +28,7 @@ interface Scope {
 
 type Evaluate = (scope: Scope) => LuaValue;
 type EvaluateAll = (scope: Scope) => readonly LuaValue[];
-/** What a statement ends with: nothing, a break, or the values that are returned. */
+/** The outcome of a statement: nothing, a break, or the values that are returned. */
 type Signal = undefined | typeof BREAK | readonly LuaValue[];
 type Execute = (scope: Scope) => Signal;
 
@@ -129,7 +129,7 @@ function statement(given: Statement, names: Names): Execute {
     case "LocalStatement":
     case "AssignmentStatement": {
       const values = all(given.init, names);
-      // Their values do not see them yet.
+      // The initialisers cannot see the new locals yet.
       if (given.type === "LocalStatement")
         for (const { name } of given.variables) names.declare(name);
       const targets = given.variables.map((variable) => assignment(variable, names));

@@ -70,7 +70,7 @@ function packedNumber(value: number): string {
   return tagged((value < 0 ? 0xd0 : 0xcc) + power, value, 1 << power);
 }
 
-/** The offset behind the values, or -1 at the end of the input; then the values. */
+/** The offset after the values, or -1 at the end of the input; then the values. */
 function unpack(args: Arguments, countMax: number, offset: number): readonly LuaValue[] {
   const text = args.unreadText(0);
   if (offset < 0 || countMax < 0 || offset > text.length)

@@ -49,7 +49,7 @@ function signed(write: Write): Write {
   };
 }
 
-/** The digits without their last one, where that is a 5 behind an even digit. */
+/** The digits without their last one, where that is a 5 after an even digit. */
 function roundedDown(digits: string): string | undefined {
   if (!digits.endsWith("5")) return undefined;
   const shorter = digits.slice(0, digits.at(-2) === "." ? -2 : -1);

@@ -15,9 +15,9 @@ import {
   typeOf,
 } from "./values.ts";
 
-/** Of calls within calls. Each takes several frames of the node's own stack. */
+/** The limit on nested calls. Each takes several frames of the node's own stack. */
 export const DEPTH_MAX = 200;
-/** Of tables that `__index` or `__newindex` lead through, as in Lua. */
+/** The limit on the chain of tables that `__index` or `__newindex` lead through, as in Lua. */
 const CHAIN_MAX = 100;
 const CALL_WORK = 3;
 

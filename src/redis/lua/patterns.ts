@@ -1,7 +1,8 @@
 /**
- * The patterns of Lua: `%d+`, `[^,]*`, `(%a+)=(%w+)`, `-` for as few as possible, `%b()`, `%f[set]`.
+ * The patterns of Lua: `%d+`, `[^,]*`, `(%a+)=(%w+)`, `-` for as few as possible, `%b()`,
+ * `%f[set]`.
  *
- * Going back may take exponentially long, so each step is paid to the run's `Meter`.
+ * Backtracking may take exponentially long, so each step is paid to the run's `Meter`.
  */
 import type { Meter } from "../meter.ts";
 import { LuaError, type LuaValue } from "./values.ts";
@@ -50,7 +51,7 @@ const CLASS_BYTES: ReadonlyMap<string, readonly boolean[]> = new Map(
   }),
 );
 
-/** The first match at or behind `from`. */
+/** The first match at or after `from`. */
 export function findMatch(
   text: string,
   pattern: string,
@@ -163,7 +164,7 @@ class Matcher {
     return this.#text.startsWith(text, at) ? this.#go(at + text.length, step + 2) : -1;
   }
 
-  /** One item with what may stand behind it: `*`, `+`, `-`, `?`. */
+  /** One item with its optional quantifier: `*`, `+`, `-`, `?`. */
   #repeated(at: number, step: number): number {
     const end = this.#endOfItem(step);
     const suffix = this.#pattern[end];

@@ -32,7 +32,7 @@ function call({ all, run }: Arguments): Reply | Members {
   }
 }
 
-/** With all digits of a number, unlike a text that a script makes of it. */
+/** Keeps all digits of a number, unlike a script's own conversion to a string. */
 function wordOf(value: LuaValue): string {
   if (typeof value === "string") return value;
   if (typeof value === "number") return scoreText(value);

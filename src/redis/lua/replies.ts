@@ -80,7 +80,7 @@ export function replyOf(value: LuaValue, run: Run, depth = 0): Reply {
   return items;
 }
 
-/** Redis answers the least integer for a number that 64 bits do not hold. */
+/** Redis returns the least integer for a number that 64 bits do not hold. */
 function integerOf(value: number): number | bigint {
   if (Math.abs(value) <= Number.MAX_SAFE_INTEGER) return Math.trunc(value);
   return Math.abs(value) < 2 ** 63 ? BigInt(value) : INT64_MIN;

@@ -16,7 +16,7 @@ import { type Host, LuaError, type LuaValue, type Run } from "./values.ts";
 
 type Compiled = (run: Run) => readonly LuaValue[];
 
-/** Beyond either, the oldest script is compiled again when it is asked for. Closures take much memory. */
+/** Beyond either, the oldest script is compiled again on demand. Closures take much memory. */
 const COMPILED_MAX = 256;
 const COMPILED_LENGTH_MAX = 256 * 1024;
 export const SCRIPT_LENGTH_MAX = 64 * 1024;
@@ -28,7 +28,7 @@ const NO_WRITES = /^#!lua [^\n]*\bno-writes\b/;
 const compiled = new Map<string, Compiled>();
 let compiledLength = 0;
 
-/** @throws CommandError for a script that is none */
+/** @throws CommandError for an invalid script */
 export function compiledScript(source: string): Compiled {
   if (source.length > SCRIPT_LENGTH_MAX)
     throw new CommandError(`ERR Cannot run a script of more than ${SCRIPT_LENGTH_MAX} bytes`);

@@ -19,7 +19,7 @@ import {
 /** Units of work for a buffer of bytes, and for one directive of a format. */
 const BUFFER_WORK = 24;
 const DIRECTIVE_WORK = 30;
-/** What a character stands for itself in a pattern without. */
+/** Without these characters, a pattern is a literal string. */
 const SPECIAL = /[\^$*+?.([%-]/;
 
 /** From 1, or from the end where negative. */
@@ -27,7 +27,7 @@ function placeOf(index: number, length: number): number {
   return index < 0 ? Math.max(1, length + index + 1) : Math.max(1, index);
 }
 
-/** From the first place to the last one, both included. */
+/** From the first position to the last one, both included. */
 function partOf(text: string, first: number, last: number): string {
   const end = last < 0 ? text.length + last + 1 : last;
   return text.slice(placeOf(first, text.length) - 1, Math.max(0, end));
@@ -90,7 +90,7 @@ function gsub(args: Arguments): readonly LuaValue[] {
     if (found === undefined) break;
     count++;
     result += text.slice(at, found.start) + replacement(args, found);
-    // Behind an empty match the next character stays as it is.
+    // After an empty match the next character stays as it is.
     at = found.end;
     if (found.end === found.start) result += text[at++] ?? "";
     if (pattern.startsWith("^")) break;

@@ -13,7 +13,7 @@ export const NULL: symbol = Symbol("null");
 export type LuaValue = undefined | boolean | number | string | symbol | LuaTable | LuaFunction;
 export type LuaFunction = (args: readonly LuaValue[], run: Run) => readonly LuaValue[];
 
-/** What a script runs on. */
+/** The environment in which a script runs. */
 export interface Host {
   readonly meter: Meter;
   readonly nowMs: number;
@@ -26,7 +26,7 @@ export interface Host {
 export interface Run {
   readonly host: Host;
   readonly meter: Meter;
-  /** Of calls that have not returned. */
+  /** The number of calls that have not returned. */
   depth: number;
   /** How replies look in the script (`redis.setresp`). */
   protocol: 2 | 3;
@@ -40,7 +40,7 @@ export interface Run {
   addressOf(value: LuaValue): number;
 }
 
-/** What `error` throws and `pcall` catches; the client sees it as a message. */
+/** The error that `error` throws and `pcall` catches; the client sees it as a message. */
 export class LuaError extends Error {
   override readonly name = "LuaError";
   readonly value: LuaValue;
@@ -61,7 +61,7 @@ export const ENTRY_WORK = 16;
  */
 export class LuaTable {
   metatable: LuaTable | undefined = undefined;
-  /** Never ends with nil, and the key behind its end has no value. */
+  /** Never ends with nil, and the key after its end has no value. */
   readonly #list: LuaValue[];
   #slots: Map<LuaValue, number> | undefined = undefined;
   /** Key and value of each slot. */
@@ -155,7 +155,7 @@ export class LuaTable {
     return this.#list;
   }
 
-  /** The entry behind that of `key`, or the first one for nil; `undefined` at the end. */
+  /** The entry after that of `key`, or the first one for nil; `undefined` at the end. */
   next(key: LuaValue, meter: Meter): readonly [key: LuaValue, value: LuaValue] | undefined {
     payForKey(key, meter);
     const slot = this.#slots?.get(key);
@@ -219,7 +219,7 @@ export function textOf(value: string | number, meter: Meter): string {
   return typeof value === "string" ? value : numberText(value, meter);
 }
 
-/** `undefined` for what is no number, and no text of one. */
+/** `undefined` unless the value is a number or a numeric string. */
 export function numberOf(value: LuaValue, meter: Meter): number | undefined {
   if (typeof value === "number") return value;
   if (typeof value !== "string") return undefined;

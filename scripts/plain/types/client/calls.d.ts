@@ -1,4 +1,7 @@
-/** How a handle's requests reach the cluster: level, owners and session are added, the transport does the rest. */
+/**
+* How a handle's requests reach the cluster: consistency level, replicas and session are added, the
+* transport does the rest.
+*/
 import { type Incoming } from "./download.js";
 import type { Platform } from "./platform.js";
 import type { RingView } from "./ring-view.js";
@@ -9,7 +12,7 @@ import { type WatchLine } from "./watching.js";
 import { type WireRequest } from "./wire.js";
 export interface CallsOptions {
 	readonly transport: Transport;
-	/** Left out: any node. */
+	/** Without it, requests go to any node. */
 	readonly ring?: RingView | undefined;
 	readonly session?: Session | undefined;
 	readonly consistency?: ConsistencyLevel | undefined;
@@ -22,13 +25,16 @@ export type Read<Answer> = (response: Response) => Promise<Answer>;
 export declare class Calls {
 	#private;
 	constructor(options: CallsOptions);
-	/** The same nodes and options, but for these. */
+	/** Returns a copy with the same nodes, and with these options overridden. */
 	with(others: Partial<CallsOptions>): Calls;
 	get sessionToken(): string;
 	get platform(): Platform;
-	/** Every write has one, also where we send it once: runtimes and proxies may repeat PUT and DELETE by themselves. */
+	/**
+	* Every write has an idempotency key, even if it is sent once, because runtimes and proxies may
+	* retry PUT and DELETE by themselves.
+	*/
 	idempotencyKey(given?: string): string;
-	/** A value of this key on its way, or an answer that is something else. */
+	/** Returns a streaming download of the key's value, or another kind of response. */
 	download(bucket: string, key: string | Uint8Array, options: DownloadOptions): Promise<Incoming | Response>;
 	/** The lines of a watch, from whatever node has them. */
 	watch(bucket: string, { prefix, since, withValues, signal }: WatchedLines): AsyncGenerator<WatchLine, void, undefined>;

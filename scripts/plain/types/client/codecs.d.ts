@@ -14,7 +14,7 @@ export declare function encodedBy<
 >(codec: Codec<Value, Input>, value: Input): Promise<Uint8Array | string>;
 /** Values as they are. */
 export declare function bytes(contentType?: string): Codec<Uint8Array>;
-/** UTF-8. Throws `ValueError` on reading what is not. */
+/** UTF-8. Throws `ValueError` on reading invalid UTF-8. */
 export declare function text(contentType?: string): Codec<string>;
 /** JSON whose shape is taken on trust. */
 export declare function json<Value = unknown>(): Codec<Value>;

@@ -1,19 +1,19 @@
 import type { Transport } from "./transport.js";
 import type { DownloadOptions } from "./types.js";
 import type { HeaderFields } from "./wire.js";
-/** The answer of some node to a GET with these headers, its body still to come. */
+/** Sends a GET with these headers to some node, and returns the response before its body is read. */
 type Open = (headers: HeaderFields) => Promise<Response>;
 /**
-* The value that is there, on its way; or an answer that is something else.
+* Returns a streaming download of the value, or another kind of response.
 *
-* @throws ValueError for a range that is none: a node would answer it with the whole
+* @throws ValueError for an invalid range, for which a node would return the whole value
 */
 export declare function openDownload(open: Open, transport: Transport, options: DownloadOptions): Promise<Incoming | Response>;
 export declare class Incoming {
 	#private;
 	readonly headers: Headers;
 	readonly stream: ReadableStream<Uint8Array>;
-	/** `undefined` where nobody says it. */
+	/** `undefined` if the size is unknown. */
 	readonly sizeBytes: number | undefined;
 	constructor(open: Open, transport: Transport, options: DownloadOptions, response: Response);
 }

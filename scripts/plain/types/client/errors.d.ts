@@ -1,9 +1,10 @@
 /**
-* What the client throws: `HutchError` with a stable `code`, and three classes for what callers handle differently.
+* The client's errors: `HutchError` with a stable `code`, and three classes for cases that callers
+* handle differently.
 *
-*   RequestError    a node refused or could not; or nobody answered in time (`status` 0)
-*   SiblingsError   the key has several concurrent values and nobody said how to resolve them
-*   ValueError      a value cannot be encoded, decoded, or is not what the schema wants
+*   RequestError    a node refused or failed, or none responded in time (`status` 0)
+*   SiblingsError   the key has several concurrent values and no resolver was given
+*   ValueError      a value cannot be encoded, decoded, or does not match the schema
 */
 import type { ErrorCode, Retry } from "../base/errors.js";
 import { HutchError } from "../base/errors.js";
@@ -20,19 +21,19 @@ export interface RequestErrorOptions {
 }
 export declare class RequestError extends HutchError {
 	override readonly name = "RequestError";
-	/** HTTP status; 0 where there was no answer. */
+	/** HTTP status; 0 where there was no response. */
 	readonly status: number;
-	/** The node's log has more under this id; "" where no node answered. */
+	/** The node's log has more under this id; "" where no node responded. */
 	readonly requestId: string;
-	/** At least so long the node wants to be left alone; 0: it did not say. */
+	/** The minimum delay before a retry that the node requests; 0 if it gave none. */
 	readonly retryAfterMs: number;
-	/** Of what is stored, where the node says it (404, 409, 412); else "". */
+	/** The causal context of the stored version, if the node sends it (404, 409, 412); else "". */
 	readonly context: string;
 	readonly etag: string;
 	constructor(code: ErrorCode, detail: string, options?: RequestErrorOptions);
 	get detail(): string;
 }
-/** Somebody has written since. */
+/** Whether the write was refused because another client has written since. */
 export declare function isRefused(thrown: unknown): boolean;
 export declare class SiblingsError<Value = unknown> extends HutchError {
 	override readonly name = "SiblingsError";
@@ -42,7 +43,7 @@ export declare class SiblingsError<Value = unknown> extends HutchError {
 	readonly context: string;
 	constructor(key: string, siblings: readonly Sibling<Value>[], context: string);
 }
-/** One complaint of a schema. */
+/** One validation error of a schema. */
 export interface ValueIssue {
 	readonly message: string;
 	/** Where in the value, as `items.0.price`; "" for the value itself. */

@@ -5,9 +5,9 @@
 *   const carts = client.bucket<Cart>("cart");
 *   await carts.put("7", { items: ["apple"] });
 *
-* One client for a process: it holds what is known of the nodes. Nothing of it has to be closed; it keeps no timer and
-* no connection of its own. Without dependencies, and with what browsers, Workers, Deno, Node 20 and Bun have in
-* common.
+* One client for a process: it holds the state of the nodes. Nothing of it has to be closed; it
+* keeps no timer and no connection of its own. Without dependencies, and with only the APIs that
+* browsers, Workers, Deno, Node 20 and Bun have in common.
 */
 import { Bucket, type BucketOptions } from "./bucket.js";
 import { Calls } from "./calls.js";
@@ -15,28 +15,29 @@ import type { Platform } from "./platform.js";
 import type { CallOptions, ConsistencyLevel } from "./types.js";
 import type { Send } from "./wire.js";
 export interface HutchClientOptions {
-	/** Base addresses such as `http://127.0.0.1:7001`, at least one: of nodes, or of what balances load before them. */
+	/** Base addresses such as `http://127.0.0.1:7001`, at least one: of nodes, or of a load balancer. */
 	readonly urls: readonly string[];
-	/** Of the `Authorization` header; a function is asked for each attempt. */
+	/** The token for the `Authorization` header. A function is called for each attempt. */
 	readonly token?: string | (() => string) | undefined;
 	/** Default: the global one. */
 	readonly fetch?: Send | undefined;
-	/** For a whole call with all its attempts; 0: for as long as it takes. Default: 10 s. */
+	/** For a whole call with all its attempts; 0: no limit. Default: 10 s. */
 	readonly timeoutMs?: number | undefined;
 	/** Attempts after the first one. Default: 3; 0: every call is sent once. */
 	readonly retries?: number | undefined;
-	/** Of calls and handles that say none. Default: what the bucket says, else QUORUM. */
+	/** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
 	readonly consistency?: ConsistencyLevel | undefined;
 	/**
-	* `true`: reads its own writes and never goes back. A token or "new": the same with one token that can be handed on.
+	* `true` gives read-your-writes and monotonic reads. A token or "new" gives the same with one
+	* token that can be passed on.
 	*/
 	readonly session?: boolean | string | undefined;
 	/**
-	* `owner`: straight to a node that owns the key. `any`: to each node in turn. Default: `owner` where several
-	* addresses are given.
+	* `owner`: straight to a replica of the key. `any`: to each node in turn. Default: `owner` where
+	* several addresses are given.
 	*/
 	readonly routing?: "owner" | "any" | undefined;
-	/** Time and chance, for tests. */
+	/** Time and randomness, for tests. */
 	readonly platform?: Partial<Platform> | undefined;
 }
 export declare class HutchClient {
@@ -53,14 +54,15 @@ export declare class HutchClient {
 	/** A handle on a bucket whose values are JSON, taken on trust to be of this type. */
 	bucket<Value = unknown>(name: string, options?: Omit<BucketOptions<Value>, "codec">): Bucket<Value>;
 	/**
-	* The same client in a session of its own, whose token can be handed on. `token` is one that was, "" or none for a
-	* new session.
+	* The same client in a session of its own, whose token can be handed on. `token` resumes an
+	* earlier session; "" or none starts a new one.
 	*/
 	withSession(token?: string): HutchClient;
 	/**
-	* To go on with this session elsewhere; "" where there is none, or where it has no single token (`session: true`).
+	* The token with which to resume this session elsewhere; "" where there is none, or where it has
+	* no single token (`session: true`).
 	*/
 	get sessionToken(): string;
-	/** Any other JSON answer of a node, such as `/v1/cluster`. */
+	/** Any other JSON response of a node, such as `/v1/cluster`. */
 	json(path: string, options?: CallOptions): Promise<unknown>;
 }

@@ -1,10 +1,10 @@
 import type { Platform } from "./platform.js";
 import type { CallOptions, WriteOptions, Written } from "./types.js";
 export interface LeaseOptions extends CallOptions {
-	/** How long it lasts without its holder: `30s`, `5m`, or seconds; at least 5 s. Default 30 s. */
+	/** How long the lease lasts without a renewal: `30s`, `5m`, or seconds; at least 5 s. Default 30 s. */
 	readonly ttl?: number | string | undefined;
 }
-/** A bucket of texts. */
+/** A bucket of strings. */
 interface Target {
 	put(key: string, value: string, options: WriteOptions): Promise<Written>;
 	delete(key: string, options: WriteOptions): Promise<Written>;
@@ -18,9 +18,15 @@ export declare class Lease {
 	/** Aborts when the lease is lost, or may be. */
 	readonly signal: AbortSignal;
 	private constructor();
-	/** `undefined` where somebody else has it. @throws RequestError `bad-consistency` where the bucket is not strong */
+	/**
+	* `undefined` if another process holds the lease. @throws RequestError `bad-consistency` where
+	* the bucket is not strong
+	*/
 	static take(target: Target, platform: Platform, key: string, { ttl, ...options }: LeaseOptions): Promise<Lease | undefined>;
-	/** Others may have it at once. A lease that is lost already is nobody's to give back. */
+	/**
+	* Releases the lease, so that others can take it at once. A lease that is already lost needs no
+	* release.
+	*/
 	release(): Promise<void>;
 }
 export {};

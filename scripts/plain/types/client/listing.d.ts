@@ -1,4 +1,4 @@
-/** Pages of keys: what is asked, and what an answer comes to. */
+/** Listings of keys: the request for a page, and the parsing of its response. */
 import type { SiblingJson } from "../base/sibling-json.js";
 import { type EntryJson } from "./readings.js";
 import type { ListedPage, PageOptions } from "./types.js";
@@ -22,5 +22,5 @@ export declare function listQuery(options: Omit<PageOptions, "prefix"> & {
 	readonly prefix?: Query[string];
 }, withValues: boolean): Query;
 export declare function listedPage({ keys, prefixes, cursor, partial }: PageJson): ListedPage;
-/** A page as it is, or only a whole one: one that misses a part of the bucket is asked for again. */
+/** Reads a page. With `isWhole`, a page that misses part of the bucket is requested again. */
 export declare function readPage(response: Response, isWhole: boolean): Promise<PageJson>;

@@ -1,24 +1,28 @@
-/** What the client needs of the world: to send, to wait, the time, chance. The real one is in `web-platform.ts`. */
+/**
+* The client's interface to its platform: sending, waiting, time and randomness. The real one is in
+* `web-platform.ts`.
+*/
 import type { Send } from "./wire.js";
 export type SendWhole = (url: string, request: RequestInit, onSent: (bytes: number) => void) => Promise<Response>;
 export interface Platform {
 	readonly send: Send;
 	/**
-	* In the place of `send` for bodies that are told of as they go, where that takes no streams.
+	* Replaces `send` for bodies with progress reports, where `send` accepts no streams.
 	*
-	* @param onSent is told how many bytes are sent by now; where it hears nothing at all, the time has no limit
+	* @param onSent receives the number of bytes sent so far; if it is never called, no timeout
+	* applies
 	*/
 	readonly sendWhole?: SendWhole | undefined;
-	/** A clock that only goes forward. */
+	/** A monotonic clock. */
 	readonly nowMs: () => number;
 	/** Evenly in [0, 1). */
 	readonly random: () => number;
-	/** Calls `ring` once after `ms`, unless the answer is called before. */
+	/** Calls `ring` once after `ms`, unless the returned function is called first. */
 	readonly alarm: (ms: number, ring: () => void) => () => void;
 	/** A fresh value for each write: at most 64 characters, never used twice. */
 	readonly newIdempotencyKey: () => string;
 }
-/** As `work` ends; rejects with the reason of `signal` where that aborts first. */
+/** Settles as `work` does, but rejects with the reason of `signal` where that aborts first. */
 export declare function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal | undefined): Promise<Result>;
 /** Waits; rejects with the reason of `signal` where that aborts first. */
 export declare function sleep(platform: Platform, ms: number, signal: AbortSignal | undefined): Promise<void>;

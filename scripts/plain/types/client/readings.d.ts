@@ -9,7 +9,7 @@ export interface EntryJson extends SiblingJson {
 	/** How many; or, with values, the siblings themselves where there are several. */
 	readonly siblings?: number | readonly SiblingJson[];
 }
-/** An answer whose body has been read. */
+/** A response whose body has been read. */
 export type RawEntry = {
 	readonly kind: "value";
 	readonly bytes: Uint8Array;
@@ -22,13 +22,13 @@ export type RawEntry = {
 	readonly kind: "absent";
 	readonly context: string;
 };
-/** Throws what a problem document says, other than that the key is absent; a change may have left nothing. */
+/** Throws the error of a problem document, except for an absent key. A CRDT update may have left no value. */
 export declare function readRawEntry(response: Response): Promise<RawEntry>;
 export declare function entryOf<
 	Value,
 	Input
 >(raw: RawEntry, key: string, codec: Codec<Value, Input>): Promise<Entry<Value>>;
-/** What belongs to one value. */
+/** The metadata of one value. */
 export declare function factsOf(headers: Headers): Omit<ValueEntry<unknown>, "kind" | "key" | "value">;
 export declare function absentEntry(key: string, context: string): AbsentEntry;
 export declare function siblingsOf<
@@ -46,16 +46,16 @@ export declare function bytesOfBase64url(text: string, status?: number): Uint8Ar
 /** The list of objects called `name`. */
 export declare function listIn<Item extends object>(json: unknown, name: string, status?: number): Item[];
 export declare function isList(json: unknown): boolean;
-/** Something between us and the node has changed its answer, or it is a server that we do not know. */
+/** An intermediary has changed the response, or it comes from an unknown server. */
 export declare function unreadable(why: string, status?: number, cause?: unknown): RequestError;
-/** Throws what a problem document says. */
+/** Throws the error of a problem document. */
 export declare function readWritten(response: Response, key: string): Promise<Written>;
 export declare function readJson(response: Response): Promise<unknown>;
 /** The body as it comes. */
 export declare function readStream(response: Response): Promise<ReadableStream<Uint8Array>>;
-/** An answer that says what a key holds, with its body still to come. Throws all other problems. */
+/** Returns a response with a key's state, before its body is read. Throws all other problems. */
 export declare function readBegun(response: Response): Promise<Response>;
 /** Throws where a status has a body that is a problem. */
 export declare function readHead(response: Response): Promise<boolean>;
-/** What a problem inside a batch says. */
+/** The error for a problem inside a batch. */
 export declare function problemIn(problem: Readonly<Record<string, unknown>>, status: number): RequestError;

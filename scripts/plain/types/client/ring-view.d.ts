@@ -5,14 +5,15 @@ import type { Transport } from "./transport.js";
 export declare function partitionOfKey(bucket: string, key: string, partitionBits: number): number;
 export declare class RingView {
 	#private;
-	/** @param protocol of the node addresses, which the cluster tells without one: `http:` or `https:` */
+	/** @param protocol of the node addresses, which the cluster reports without one: `http:` or `https:` */
 	constructor(transport: Transport, pool: NodePool, platform: Platform, protocol: string);
 	/** The version that is followed; 0 while none is known. */
 	get layoutVersion(): number;
 	/**
-	* Ids of the owners of a key, the one to ask first; none while the ring is not known.
+	* The ids of a key's replicas, with the preferred one first; none while the ring is not known.
 	*
-	* A write without a context is minted by the first owner, so it goes there; reads take the owners in turn.
+	* The first replica coordinates a write without a context, so such a write goes there. Reads
+	* rotate among the replicas.
 	*/
 	ownersOf(bucket: string, key: string, isWrite: boolean): readonly string[];
 }

@@ -8,7 +8,7 @@ export declare class Session {
 	/**
 	* Runs `call` when its lane is free.
 	*
-	* @param call gets the token, and says what the answer's was by `keep`
+	* @param call gets the token, and passes the response's token to `keep`
 	*/
 	run<Answer>(place: string, signal: AbortSignal | undefined, call: (token: string, keep: (token: string) => void) => Promise<Answer>): Promise<Answer>;
 }

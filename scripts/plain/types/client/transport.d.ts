@@ -6,11 +6,14 @@ export interface TransportOptions {
 	readonly pool: NodePool;
 	/** Attempts after the first one. */
 	readonly retries: number;
-	/** False: only where nobody answered, and without pauses. */
+	/** If false, only attempts without a response are retried, and without pauses. */
 	readonly isRetryingProblems: boolean;
 	/** 0: none. */
 	readonly timeoutMs: number;
-	/** Whether the caller chose `timeoutMs`, so that nodes are told even where it is longer than their own. */
+	/**
+	* Whether the caller chose `timeoutMs`, so that it is sent to nodes even if it is longer than
+	* their own.
+	*/
 	readonly isTimeoutTold?: boolean;
 	readonly token?: string | (() => string) | undefined;
 }
@@ -26,9 +29,10 @@ export declare class Transport {
 	readonly options: TransportOptions;
 	constructor(options: TransportOptions);
 	/**
-	* Sends until an answer is there, and reads it.
+	* Retries until there is a response, and reads it.
 	*
-	* @param read of the answer's body what is needed; runs within the attempt. Throws the error of a problem document
+	* @param read reads the response's body within the attempt, and throws the error of a problem
+	* document
 	*/
 	run<Answer>(request: WireRequest, call: TransportCall, read: (response: Response) => Answer | Promise<Answer>): Promise<Answer>;
 }

@@ -1,15 +1,15 @@
-/** What callers of `HutchClient` hand in and get back. */
+/** The argument and result types of `HutchClient`. */
 import type { HutchError } from "../base/errors.js";
 /** `ONE`, `QUORUM`, `ALL`, or a dictionary such as `r=2, w=2`. */
 export type ConsistencyLevel = "ONE" | "QUORUM" | "ALL" | "STRONG" | "EACH_QUORUM" | (string & {});
 export type Metadata = Readonly<Record<string, string>>;
 /**
-* How far something is.
+* Reports the progress of a transfer.
 *
-* @param totalBytes `undefined` where only the end tells
+* @param totalBytes `undefined` if the size is unknown
 */
 export type Progress = (doneBytes: number, totalBytes: number | undefined) => void;
-/** What every call takes. */
+/** The options of every call. */
 export interface CallOptions {
 	readonly consistency?: ConsistencyLevel | undefined;
 	/** For the whole call with all its attempts and pauses. */
@@ -17,24 +17,25 @@ export interface CallOptions {
 	readonly signal?: AbortSignal | undefined;
 }
 /**
-* One of several concurrent values. There is no `value` where it is a deletion (`isDeleted`), or too large to come
-* among others: that one has `sizeBytes`, and `download` gives it by its `dot`.
+* One of several concurrent values. There is no `value` if it is a tombstone (`isDeleted`), or too
+* large to be sent with others. Such a large one has `sizeBytes`, and `download` gives it by its
+* `dot`.
 */
 export interface Sibling<Value> {
 	readonly value: Value | undefined;
 	readonly sizeBytes?: number | undefined;
 	readonly isDeleted: boolean;
 	readonly dot: string;
-	/** The hybrid clock when it was written; a later one is the greater text. */
+	/** The hybrid logical clock of the write. A later one compares as the greater string. */
 	readonly hlc: string;
 	readonly contentType: string;
 	readonly metadata: Metadata;
 	/** RFC 3339; `undefined` for never. */
 	readonly expiresAt?: string | undefined;
-	/** How it is stored; `value` is without it. */
+	/** The stored encoding; `value` is decoded. */
 	readonly contentEncoding?: string | undefined;
 }
-/** Merges concurrent values into the one that follows them all; `undefined` deletes the key. */
+/** Merges concurrent values into one that replaces them all; `undefined` deletes the key. */
 export type Resolve<
 	Value,
 	Input = Value
@@ -44,13 +45,13 @@ export interface ReadOptions<
 	Input = Value
 > extends CallOptions {
 	readonly resolve?: Resolve<Value, Input> | undefined;
-	/** Whether a resolved value is written, with the context of what it resolves. Default: true. */
+	/** Whether a resolved value is written, with the context of the siblings. Default: true. */
 	readonly writeBack?: boolean | undefined;
 }
 export interface WriteOptions extends CallOptions {
 	/**
-	* Replaces exactly what this covers; "" for a write that follows nothing. Default: what this handle read last of the
-	* key.
+	* The causal context: the write replaces exactly the versions that it covers, and none for "".
+	* Default: the context of this handle's last read of the key.
 	*/
 	readonly context?: string | undefined;
 	/** Seconds, or `60s`, `5m`, `2h`, `7d`, or `keep`. */
@@ -65,23 +66,23 @@ export interface WriteOptions extends CallOptions {
 	/** An etag or `*`; advisory under concurrency. */
 	readonly ifMatch?: string | undefined;
 	readonly ifNoneMatch?: string | undefined;
-	/** To make a write of your own repeatable across processes. Default: a new one for each call. */
+	/** Makes a write safe to retry across processes. Default: a new one for each call. */
 	readonly idempotencyKey?: string | undefined;
 }
-/** `timeoutMs` is how long a node may take nothing and say nothing. Default: a minute. */
+/** `timeoutMs` is how long a node may neither read nor respond. Default: a minute. */
 export interface UploadOptions extends Omit<WriteOptions, "contentEncoding"> {
-	/** Begins anew where another node has to be sent all of it. */
+	/** Progress restarts if the upload is retried on another node. */
 	readonly onProgress?: Progress | undefined;
 }
-/** `timeoutMs` is how long a node may say nothing. Default: 10 s. */
+/** `timeoutMs` is how long a node may stay silent. Default: 10 s. */
 export interface DownloadOptions extends CallOptions {
-	/** The first and the last place that are wanted, counted from 0; without the last one all up to the end. */
+	/** The first and last byte offsets, counted from 0. Without the last, the range extends to the end. */
 	readonly range?: readonly [first: number, last?: number | undefined] | undefined;
 	/** One of several siblings, by its `dot`. */
 	readonly dot?: string | undefined;
 	readonly onProgress?: Progress | undefined;
 }
-/** What is known of a value. */
+/** The metadata of a value. */
 interface ValueFacts {
 	readonly context: string;
 	readonly etag: string;
@@ -89,15 +90,15 @@ interface ValueFacts {
 	readonly expiresAt: string | undefined;
 	readonly metadata: Metadata;
 	readonly contentType: string;
-	/** How it is stored, where the runtime tells; what is given is without it. */
+	/** The stored encoding, if the runtime reports it. The returned content is decoded. */
 	readonly contentEncoding?: string | undefined;
 }
-/** A value on its way. */
+/** A value that is being streamed. */
 export interface Download extends ValueFacts {
 	readonly key: string;
 	/** To be read to its end or cancelled; fails where the rest cannot be had. */
 	readonly stream: ReadableStream<Uint8Array>;
-	/** Of the whole value as it is stored, also where a part is asked for; `undefined` where nobody says it. */
+	/** The stored size of the whole value, even for a range; `undefined` if it is unknown. */
 	readonly sizeBytes: number | undefined;
 }
 export interface ValueEntry<Value> extends ValueFacts {
@@ -109,7 +110,7 @@ export interface AbsentEntry {
 	readonly kind: "absent";
 	readonly key: string;
 	readonly value: undefined;
-	/** Of the deletion, so that a write can follow it; "" where the key never was. */
+	/** The context of the tombstone, so that a write can follow it; "" if the key never existed. */
 	readonly context: string;
 }
 export interface SiblingsEntry<Value> {
@@ -121,9 +122,9 @@ export interface SiblingsEntry<Value> {
 }
 export type Entry<Value> = ValueEntry<Value> | AbsentEntry | SiblingsEntry<Value>;
 /**
-* One of many, whose value cannot be read: it is not what the codec wants, or too large to come among others. A look
-* at `value` or `siblings` all the same throws `error`. Their type is that of nothing, so code that knows of
-* the other kinds only stays right.
+* An entry of a list or batch whose value cannot be read, because the codec rejects it or it is too
+* large to be sent with others. Accessing `value` or `siblings` throws `error`. Their type is
+* `never`, so code that handles only the other kinds stays correct.
 */
 export interface FailedEntry extends Omit<ValueFacts, "contentType" | "contentEncoding"> {
 	readonly kind: "failed";
@@ -141,10 +142,10 @@ export interface Written {
 	readonly acks: string;
 	/** How many concurrent values the key has now. */
 	readonly siblingCount: number;
-	/** Of a strong bucket: grows with each write of the key. 0 for all others. */
+	/** In a strong bucket it grows with each write of the key. It is 0 in all others. */
 	readonly fencingToken: number;
 }
-/** The value after it; `undefined` where nothing is to be written. */
+/** Returns the new value, or `undefined` to write nothing. */
 export type Change<
 	Value,
 	Input
@@ -154,9 +155,10 @@ export interface UpdateOptions<
 	Input
 > extends ReadOptions<Value, Input>, Pick<WriteOptions, "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding"> {
 	/**
-	* "": the condition alone says what a write follows. All such writes meet at the first owner of the key, which lets
-	* one of them through at a time; with a context each node takes its own, and two at the same moment become siblings.
-	* Not for buckets with `"blindPut":"sibling"`.
+	* With "", the condition alone identifies the replaced version. All such writes go to the first
+	* replica of the key, which lets one of them through at a time; with a context each node
+	* coordinates its own, and two at the same moment become siblings. Not for buckets with
+	* `"blindPut":"sibling"`.
 	*/
 	readonly context?: "" | undefined;
 }
@@ -164,7 +166,7 @@ export interface Updated<
 	Value,
 	Input
 > {
-	/** What was written; where `change` wanted nothing written, what was read. */
+	/** The written value, or the read value if `change` wrote nothing. */
 	readonly value: Input | Value | undefined;
 	/** `undefined` where nothing was written. */
 	readonly written: Written | undefined;
@@ -172,20 +174,20 @@ export interface Updated<
 /** A member of a set. */
 export type Member = string | number | boolean | null;
 /**
-* A change of a value that merges by itself. A number or a list is about the key itself, an object about its fields.
-* What takes away is done first.
+* An update of a CRDT. A number or a list applies to the key itself, an object to its fields.
+* Removals are applied first.
 */
 export interface Patch {
 	readonly delete?: readonly string[];
 	readonly remove?: readonly Member[] | Readonly<Record<string, readonly Member[]>>;
 	readonly set?: Readonly<Record<string, unknown>>;
 	readonly add?: readonly Member[] | Readonly<Record<string, readonly Member[]>>;
-	/** Whole numbers; a repetition of the call counts again, the attempts of one call count once. */
+	/** Integers. A second call counts again, but the retries within one call count once. */
 	readonly increment?: number | Readonly<Record<string, number>>;
 }
-/** As of a write; a key that is there lives at least so long. */
+/** As for a write. An existing key lives at least this long. */
 export interface PatchOptions extends Omit<WriteOptions, "context" | "metadata" | "contentType" | "contentEncoding"> {
-	/** Members and fields are taken away only as far as it covers them. Default: all that is there. */
+	/** Removes members and fields only as far as this context covers them. Default: all current ones. */
 	readonly context?: string | undefined;
 }
 export interface ListOptions extends CallOptions {
@@ -200,7 +202,7 @@ export interface ListOptions extends CallOptions {
 }
 export interface PageOptions extends ListOptions {
 	readonly cursor?: string | undefined;
-	/** Groups what comes before it into `prefixes`. */
+	/** Groups keys into `prefixes` by the part before this delimiter. */
 	readonly delimiter?: string | undefined;
 }
 /** A key in a list. One that is not UTF-8 has its bytes in `keyBytes` and `key` as base64url. */
@@ -216,17 +218,17 @@ export interface WatchOptions extends Pick<CallOptions, "signal"> {
 	readonly prefix?: string | undefined;
 	/** The `marker` of an earlier change, `10m`, an instant, or `0` for all that is there; left out: from now on. */
 	readonly since?: string | undefined;
-	/** Called when what had changed before is told, after each time that the watch began anew. */
+	/** Called when the backlog of changes has been delivered, each time that the watch starts or restarts. */
 	readonly onReady?: (() => void) | undefined;
 }
-/** What a key is now. */
+/** The current state of a changed key. */
 export interface Changed<Value> {
-	/** Of a key that is not UTF-8 base64url, with its bytes in `keyBytes`. */
+	/** A key that is not UTF-8 is given as base64url, with its bytes in `keyBytes`. */
 	readonly key: string;
 	readonly keyBytes: Uint8Array | undefined;
 	/** `{ kind: "absent" }` where it is deleted. */
 	readonly entry: Entry<Value> | FailedEntry;
-	/** A watch since this one tells this change again, and all after it, at whatever node. */
+	/** A watch that resumes from this marker, on any node, delivers this change again and all later ones. */
 	readonly marker: string;
 }
 export interface ListedPage {
@@ -251,13 +253,13 @@ export type BatchOperation<Input> = {
 }) | (BatchWrite & {
 	readonly op: "delete";
 });
-/** What writes of a batch have in common; `ttl` is in seconds. */
+/** The common options of the writes of a batch; `ttl` is in seconds. */
 export interface BatchWrite {
 	readonly key: string;
 	readonly context?: string;
 	readonly ifMatch?: string;
 }
-/** The result of the operation at the same place. */
+/** The result of the operation at the same index. */
 export type BatchResult<Value> = Entry<Value> | ({
 	readonly kind: "written";
 } & Pick<Written, "key" | "context" | "etag">) | {

@@ -3,7 +3,7 @@ import type { Progress } from "./types.js";
 import type { OutgoingBody } from "./wire.js";
 export type ByteStream = ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>;
 export type UploadSource = Blob | Uint8Array | ByteStream | (() => ByteStream | Promise<ByteStream>);
-/** A slow line takes as long for what is under way when the last byte is handed over. */
+/** A slow link may need this long for the data in flight after the last byte is handed over. */
 export declare const UPLOAD_SILENT_MS = 6e4;
 export declare class Upload implements OutgoingBody {
 	#private;
@@ -11,9 +11,9 @@ export declare class Upload implements OutgoingBody {
 	constructor(source: UploadSource, platform: Platform, onProgress: Progress | undefined);
 	get isRepeatable(): boolean;
 	/**
-	* What `thrown` comes to for the caller, where it has ended the upload.
+	* Converts the error that ended the upload into the one for the caller.
 	*
-	* @param better than a stream, and can be sent again
+	* @param better names a source that, unlike a stream, can be sent again
 	*/
 	reasonFor(thrown: unknown, better: string): unknown;
 	send(url: string, request: RequestInit): Promise<Response>;

@@ -2,16 +2,16 @@ import type { ListedJson } from "./listing.js";
 import { type Platform } from "./platform.js";
 export interface WatchLine extends Partial<ListedJson> {
 	readonly deleted?: true;
-	/** What had changed before is told. */
+	/** The backlog of changes has been delivered. */
 	readonly ready?: true;
-	/** Where to go on, at any node. */
+	/** The position at which to resume, on any node. */
 	readonly id?: string;
 }
 /**
-* Ends with its reader, or with `signal`. What fails at first is thrown, later only what another attempt would meet,
-* too.
+* Ends with its reader, or with `signal`. A failure at the start is thrown; a later one only if a
+* retry would fail too.
 *
-* @param open the lines from there on, of some node
-* @param since "0" for all that is there, "" for what comes
+* @param open opens the lines from a position, on some node
+* @param since "0" for all existing keys, "" for new changes only
 */
 export declare function watchLines(open: (since: string) => Promise<ReadableStream<Uint8Array>>, platform: Platform, since: string, signal?: AbortSignal): AsyncGenerator<WatchLine, void, undefined>;

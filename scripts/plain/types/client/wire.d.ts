@@ -22,24 +22,28 @@ export interface WireRequest {
 	/** Its `Idempotency-Key` was generated for this call, so the first attempt may say that it is the first. */
 	readonly hasNewKey?: boolean;
 }
-/** Texts of JavaScript can have half a character, for which UTF-8 has no bytes; encoders replace it. */
+/** JavaScript strings can contain a lone surrogate, for which UTF-8 has no bytes; encoders replace it. */
 export declare function wellFormed(text: string): string;
-/** The path of a bucket. What is no name of one would be another path: `b/k` a key, `..` whatever lies above. */
+/**
+* The path of a bucket. An invalid name would address another path: `b/k` a key, `..` whatever lies
+* above.
+*/
 export declare function bucketPath(route: "kv" | "kv64" | "import" | "export" | "watch", bucket: string): string;
 /**
 * The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes; `.` and `..` as
 * segments would be resolved on the way).
 */
 export declare function keyPath(bucket: string, key: string | Uint8Array): string;
-/** What a write says of itself; left out is what is undefined or "". */
+/** The headers of a write. Options that are undefined or "" are omitted. */
 export declare function writeHeaders(options: WriteOptions): HeaderFields;
 export declare function addressOf(url: string, { path, query }: WireRequest): string;
 /**
-* `redirect` is "manual" because Workers have no "error"; what comes from a redirect has no `X-Node` and is refused.
+* `redirect` is "manual" because Workers have no "error"; a redirect response has no `X-Node` and
+* is refused.
 */
 export declare function requestInit({ method, headers, body }: WireRequest, more: HeaderFields, signal: AbortSignal | undefined): RequestInit;
 export declare function isOutgoing(body: WireRequest["body"]): body is OutgoingBody;
-/** Every answer of a node names the node; anything else is somebody else's server. */
+/** Every response of a node names the node. Any other comes from a foreign server. */
 export declare function checkedAnswer(response: Response, url: string): Response;
 /** The error that a problem document describes. */
 export declare function problemOf(response: Response): Promise<RequestError>;
