@@ -163,6 +163,7 @@ test("a proposal on another base than the voter's gets no vote", async () => {
   Object.assign(elsewhere, { votes: [stranger, ...assembly.votes.slice(1), assembly.votes[0]!] });
   const attempt = elsewhere.run(stranger.elect({ layout, lost: [] }));
   await expect(attempt).rejects.toMatchObject({ code: "layout-conflict" });
+});
 
 test("a member whose promise was lost has no vote before it has asked the others; then it forgets nothing that was chosen", async () => {
   const assembly = new Assembly(5, 4, 0);
@@ -222,6 +223,7 @@ test.each(["is away", "has the new layout", "takes it after it has answered once
     const other = { layout: layoutOf(5, 2, assembly.state.newest), lost: [] };
     const attempt = assembly.run(second!.elect(other));
     await expect(attempt).rejects.toMatchObject({ code: "layout-conflict" });
+  },
 );
 
 test("a node that is leaving has no vote, and is asked whether it has won one", async () => {
