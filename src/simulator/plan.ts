@@ -129,7 +129,7 @@ const counterSchema = z.strictObject({
   steps: z.array(
     z.strictObject({
       kind: z.literal("patch"),
-      /** Since the step before has ended. */
+      /** The pause after the previous step. */
       afterMs: ms,
       bucket: count,
       key: z.string().min(1),

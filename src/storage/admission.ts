@@ -1,5 +1,5 @@
 /**
- * May a write go on? Back-pressure in one visible place.
+ * Admission control for writes: all back-pressure in one place.
  *
  *   stopped                        -> refused: the error that stopped the store
  *   disk below its reserve         -> puts refused with disk-full; deletes go on until half of the reserve is left
@@ -14,7 +14,7 @@ import type { SpaceGuard } from "./space-guard.ts";
 import type { TableSet } from "./table-set.ts";
 import type { WritePath } from "./write-path.ts";
 
-/** Writers that may wait for a flush; one more is refused. */
+/** The maximum number of writers that wait for a flush. Further ones are refused. */
 export const WAITING_WRITERS_MAX = 4096;
 const DELAY_MS_MAX = 10;
 
@@ -36,7 +36,9 @@ export class Admission {
     this.space = space;
   }
 
-  /** `undefined`: go on at once. A promise: wait, then ask again. Throws when the write cannot be taken. */
+  /**
+   * Returns `undefined` if the write may proceed, or a promise to await before asking again. Throws if it is refused.
+   */
   admit(purpose: WritePurpose): Promise<void> | undefined {
     const { views, options } = this.tables;
     const { levels, frozen } = views.current;
@@ -51,7 +53,7 @@ export class Admission {
     return undefined;
   }
 
-  /** A flush ended, or the store stopped: everybody asks again. */
+  /** Wakes all waiting writers, because a flush has ended or the store has stopped. */
   wake(): void {
     const waiting = this.waiting;
     this.waiting = [];

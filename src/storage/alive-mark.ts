@@ -1,17 +1,17 @@
 /**
- * ALIVE: when this node was last alive. A line every ten seconds, or more often where absences are counted in seconds,
- * and at a clean stop; the last whole line counts.
+ * ALIVE records when this node was last alive. A line is appended every ten seconds (more often if the absence limit is
+ * short) and at a clean stop. The last intact line counts.
  *
  *   line = Unix ms in digits, space, CRC-32 of the digits in eight hex digits, newline
  *
- * A line that a crash has torn is not whole, and the one before it tells of ten seconds less. A file that has grown to
- * `LINES_MAX` is replaced. What a disk does not take is lost, and makes the node look absent for longer than it was:
- * the careful side. A failed sync ends the node here as everywhere, and so does one without an answer: others wait for
- * the disk where nobody counts the time, as flushes do.
+ * After a torn line, the previous one counts, which is ten seconds earlier. A file with `LINES_MAX` lines is replaced.
+ * A failed write is skipped, which errs on the safe side: the node looks absent for longer than it was. A failed sync
+ * stops the node, as everywhere. So does a stuck one, because other work, such as flushes, waits for the disk without a
+ * timeout.
  *
- * Before each line the file has to end with the last one. Otherwise somebody has put the data directory back to an
- * earlier state under this process, or has removed it: what is acknowledged from now on no start might find. So the
- * node ends, and the next start counts as one with a copy.
+ * Before each append, the file must still end with the last line written. Otherwise the data directory was rolled back
+ * or removed under this process, and later acknowledged writes could be lost at a restart. So the node stops, and its
+ * next start treats the directory as a copy.
  */
 import { utf8 } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
@@ -30,15 +30,15 @@ const LINES_MAX = 4096;
 const INSTANT = /^\d{1,15}$/;
 const LINE_BYTES_MAX = 15 + 1 + 8 + 1;
 
-/** Unix ms; `undefined` where nobody has ever said so, 0 where it cannot be read any more. */
+/** Unix ms; `undefined` if it was never recorded, and 0 if it is unreadable. */
 export function lastAliveMs(disk: Disk): number | undefined {
   if (disk.sizeOf(ALIVE_FILE) < 0) return undefined;
   return lastInstantIn(readWholeFile(disk, ALIVE_FILE));
 }
 
-/** 0 where no line is whole. */
+/** Returns 0 if no line is intact. */
 function lastInstantIn(bytes: Uint8Array): number {
-  // A character for each byte: behind the last whole line a power loss may have left anything.
+  // One character per byte, because a power loss may have left anything after the last intact line.
   const lines = new TextDecoder("latin1").decode(bytes).split("\n");
   for (const line of lines.reverse()) {
     const [digits = "", checksum] = line.split(" ");
@@ -47,7 +47,7 @@ function lastInstantIn(bytes: Uint8Array): number {
   return 0;
 }
 
-/** Says that this node is alive, from `start` to `stop`. */
+/** Records that this node is alive, from `start` to `stop`. */
 export class AliveMark {
   private readonly disk: Disk;
   private readonly clock: Clock;
@@ -56,7 +56,7 @@ export class AliveMark {
   private readonly syncStuckMs: number;
   private file: DiskFile | undefined;
   private lineCount = 0;
-  /** What the last line of `file` says. */
+  /** The time in the last line of `file`. */
   private lastMs = 0;
   private timer: Timer | undefined;
   private syncing: Promise<void> | undefined;
@@ -78,7 +78,7 @@ export class AliveMark {
     this.syncStuckMs = syncStuckMs;
   }
 
-  /** Not before the node may serve what it has: until then the last mark stands, whatever crashes in between. */
+  /** Call this only once the node may serve its data. Until then the last mark stands, across any crashes. */
   start(): void {
     if (this.isStarted) return;
     this.isStarted = true;
@@ -91,7 +91,7 @@ export class AliveMark {
     this.timer = this.clock.after(this.everyMs, () => this.beat());
   }
 
-  /** False where these are not the files that this process has left: the disk is given up then. */
+  /** Returns false, and gives up the disk, if the files are not as this process left them. */
   check(): boolean {
     if (this.file === undefined || this.isAsLeft()) return true;
     try {
@@ -105,7 +105,7 @@ export class AliveMark {
     return false;
   }
 
-  /** Under its name, not by the open file, which may have none any more. Where it cannot be read, nobody can tell. */
+  /** Opens the file by name, because the open one may have been unlinked. An unreadable file counts as unchanged. */
   private isAsLeft(): boolean {
     let found: DiskFile | undefined;
     try {
@@ -132,7 +132,7 @@ export class AliveMark {
     }
   }
 
-  /** Counted as in the log (`lookForStuck`), which is sooner where it waits as well. */
+  /** Detects a stuck sync as the write-ahead log does (`lookForStuck`), which is sooner if it is waiting too. */
   private miss(): void {
     this.missedCount++;
     if (this.missedCount * this.everyMs <= this.syncStuckMs) return;
@@ -140,7 +140,7 @@ export class AliveMark {
     this.disk.trust.lose(new DiskError("io", ALIVE_FILE, reason));
   }
 
-  /** A new file with one line takes the place of the old one, all at once. */
+  /** Atomically replaces the file with one that has a single line. */
   private replace(): void {
     replaceFile(this.disk, ALIVE_FILE, this.newLine());
     this.disk.syncDirectory("");
@@ -165,7 +165,7 @@ export class AliveMark {
     return utf8(`${digits} ${checksumText(digits)}\n`);
   }
 
-  /** What is left of a line is unknown, so the next mark goes into a new file. */
+  /** The line may be partly written, so the next mark goes into a new file. */
   private fail(thrown: unknown): void {
     this.logger.warn("alive_not_marked", { reason: messageOf(thrown) });
     const { file } = this;
@@ -177,7 +177,7 @@ export class AliveMark {
     }
   }
 
-  /** @param isClean everything else is on disk; the last mark is exact then */
+  /** @param isClean everything else is durable, so a final, exact mark is written */
   async stop(isClean: boolean): Promise<void> {
     this.timer?.cancel();
     if (isClean && this.isStarted) {

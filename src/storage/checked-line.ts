@@ -1,5 +1,5 @@
 /**
- * A small file that is one line of text and knows whether it is whole: IDENTITY, SNAPSHOT, CURRENT.
+ * A small file with one checksummed line of text: IDENTITY, SNAPSHOT, CURRENT.
  *
  *   file = line, newline, CRC-32 of the line in eight hex digits, newline
  */
@@ -10,7 +10,7 @@ export function checkedLine(line: string): Uint8Array {
   return utf8(`${line}\n${checksumText(line)}\n`);
 }
 
-/** The line of such a file; `undefined` where the checksum does not match. */
+/** The line of such a file; `undefined` if the checksum does not match. */
 export function lineIn(bytes: Uint8Array): string | undefined {
   const [line = "", checksum, rest] = (utf8Text(bytes) ?? "").split("\n");
   return checksum === checksumText(line) && rest === "" ? line : undefined;

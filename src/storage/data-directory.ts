@@ -1,19 +1,18 @@
 /**
- * Whose data directory this is and who has it open: LOCK and IDENTITY.
+ * The identity and the lock of a data directory: the files IDENTITY and LOCK.
  *
  *   IDENTITY = one line of JSON, newline, CRC-32 of that line in eight hex digits, newline
  *
  * - One process at a time: LOCK is held from `open` to `close`; the second gets `data-dir-in-use` and touches nothing.
- * - A directory that was copied or restored may be behind what this node has told others: LOCK is another file then
- *   than the one that IDENTITY remembers, and the incarnation grows as after a stop that was not clean. It stays a copy
- *   until the node has caught up (`settle`): one that is killed before knows no more than it did. A directory that is
- *   found to have lost something is as good as a copy (`forget`).
- * - A rollback in place (a volume's or a machine's snapshot) shows nothing here; only others know of a later start than
+ * - A copied or restored directory may lag behind what this node has told others. It is detected because LOCK is a
+ *   different file than IDENTITY records, and the incarnation grows as after an unclean stop. It stays a copy until the
+ *   node has caught up (`settle`), even if the node is killed before that. A directory that has lost data is treated as
+ *   a copy too (`forget`).
+ * - A rollback in place (a volume or VM snapshot) cannot be detected here. Only other nodes know of a later start than
  *   `previousGeneration`.
- * - `generation` grows at every start and is on disk before anything is sent or minted. `incarnation` grows when the
- *   last stop was not a clean one: whatever this node may have forgotten, it never mints a dot under the old name
- *   again. A new one is at least the time in seconds, so that it is above all that a later state of a restored
- *   directory has used.
+ * - `generation` grows at every start, and is durable before any message or write. `incarnation` grows after an unclean
+ *   stop, so a node that may have lost writes never assigns a dot under its old actor again. A new incarnation is at
+ *   least the time in seconds, so it is above any that a later state of a restored directory has used.
  * - A copy that is opened as part of a fork (`fork.ts`) belongs to the fork from then on. Its IDENTITY has format 2,
  *   so that a version without forks refuses the directory and cannot drop the fork's fields.
  * - Data files without IDENTITY, an unknown newer format, or a damaged IDENTITY are refused and nothing is changed.
@@ -39,12 +38,12 @@ const FORK_FORMAT = 2;
 
 /** 2024-01-01. */
 const INCARNATION_EPOCH_MS = 1_704_067_200_000;
-/** Those with the highest bit are a fallback's (`cluster/replicated/fallback-actor.ts`). */
+/** Incarnations with the highest bit set belong to fallback actors (`cluster/replicated/fallback-actor.ts`). */
 const INCARNATION_MAX = 0x7fffffff;
 /**
- * A state that was put back does not know what incarnations its lost future has used. They are at or above the seconds
- * of their time; this much chance keeps apart those of one second, and of a clock that was set back. Half a million of
- * them fit.
+ * A rolled-back directory does not know which incarnations were used after its state. Each is at or above the time of
+ * its creation in seconds, and this random spread separates those of one second, or of a clock that was set back. Half
+ * a million incarnations fit.
  */
 const INCARNATION_SPREAD = 4096;
 
@@ -61,11 +60,11 @@ export interface Identity extends ClusterIds {
   readonly generation: number;
   readonly incarnation: number;
   readonly isClean: boolean;
-  /** False for a fresh node that has not found the others yet: cluster id, secret and q are not its own then. */
+  /** False for a fresh node that has not found its cluster yet. Its cluster id, secret and q are then provisional. */
   readonly isFormed: boolean;
   /** `fileIdentity` of LOCK, which is made once and never replaced; "" before the first start. */
   readonly home: string;
-  /** The version of the newest layout that this node has known, in case that its data lose it; 0 for none. */
+  /** The newest layout version that this node has known, in case its store loses the layout; 0 for none. */
   readonly layoutVersion: number;
   /** There were other nodes in that layout. */
   readonly hasOthers: boolean;
@@ -73,13 +72,13 @@ export interface Identity extends ClusterIds {
 
 export class DataDirectory {
   identity: Identity;
-  /** The last stop was a clean one, or there was none, and these are the very files it left. */
+  /** The last stop was clean or there was none, and these are the very files that it left. */
   readonly wasClean: boolean;
-  /** These may not be all that this node had: they were copied, restored from a backup, or have lost something. */
+  /** The files may be incomplete: they were copied, restored from a backup, or have lost data. */
   readonly isCopied: boolean;
   /**
-   * Of the last start that this directory knows of, 0 for none. Another node that knows of a later one has seen a state
-   * of this node that is gone.
+   * The generation of the last start that this directory knows, or 0. A node that knows a later one has seen a state of
+   * this node that is lost.
    */
   readonly previousGeneration: number;
   private readonly disk: Disk;
@@ -118,8 +117,8 @@ export class DataDirectory {
   }
 
   /**
-   * Takes the lock, reads or creates the identity, and records this start. `q` counts only at creation, and so does
-   * `isFormed`: false where the cluster is still to be found (`form`).
+   * Takes the lock, reads or creates the identity, and records this start. `q` and `isFormed` apply only at creation.
+   * `isFormed` is false if the cluster is still to be found (`form`).
    *
    * @param forkName makes a copy part of that fork, unless it is already; any other directory is refused unchanged
    */
@@ -143,7 +142,7 @@ export class DataDirectory {
     }
   }
 
-  /** This node belongs to a cluster now; for ever. */
+  /** Permanently assigns this node to a cluster. */
   form(cluster: Pick<Identity, "clusterId" | "clusterSecret" | "q" | "fork">): void {
     const { clusterId, clusterSecret, q, fork } = cluster;
     const forked = fork && { fork, format: FORK_FORMAT };
@@ -155,39 +154,42 @@ export class DataDirectory {
     return { clusterId: originIdOf(this.identity), nodeId: this.identity.nodeId };
   }
 
-  /** Something that this node knew is lost: it never mints under the old incarnation again. */
+  /** This node has lost data, so it never assigns a dot under the old incarnation again. */
   renewIncarnation(): void {
     this.write({ incarnation: this.incarnationAfter(this.identity) });
   }
 
   /**
-   * Something that this node had is not here: each start is one with a copy, until it has caught up. What the disk does
-   * not take now is with whatever is written next.
+   * Records that this node has lost data: each start treats the directory as a copy until the node has caught up. If
+   * the write fails, the mark goes with the next one.
    */
   forget(): void {
     this.identity = incomplete(this.identity);
     this.write({});
   }
 
-  /** Nobody else has these data. False as well where no layout was ever noted, as by the first release. */
+  /** No other node has this data. Also false if no layout was ever recorded, as by the first release. */
   get wasWholeCluster(): boolean {
     return this.identity.layoutVersion > 0 && !this.identity.hasOthers;
   }
 
-  /** Where that cannot be written down just now, it is with the next layout. */
+  /** If the write fails now, it is retried with the next layout. */
   noteLayout(layoutVersion: number, hasOthers: boolean): void {
     const known = this.identity;
     if (known.layoutVersion === layoutVersion && known.hasOthers === hasOthers) return;
     this.writeIfPossible({ layoutVersion, hasOthers });
   }
 
-  /** This node has caught up with what a copy may lack. If that cannot be written, the next start has a copy again. */
+  /**
+   * Records that the node has caught up after starting from a copy. If the write fails, the next start sees a copy
+   * again.
+   */
   settle(): void {
     const home = this.disk.fileIdentity(LOCK_FILE);
     if (home !== this.identity.home) this.writeIfPossible({ home });
   }
 
-  /** The IDENTITY of a snapshot: the same node, at an earlier time. A start with it is one with a copy. */
+  /** The IDENTITY of a snapshot: the same node at an earlier time. A start with it treats the directory as a copy. */
   identityOfSnapshot(): Uint8Array {
     return identityBytes({ ...this.identity, isClean: false, home: HOME_OF_COPIES });
   }
@@ -201,7 +203,7 @@ export class DataDirectory {
   }
 
   private write(change: Partial<Identity>): void {
-    // Another process may have it by now, and its identity in there.
+    // Another process may hold the directory by now, and have written its own identity.
     if (this.isReleased)
       throw new HutchError(
         "shutting-down",
@@ -212,7 +214,7 @@ export class DataDirectory {
     this.identity = changed;
   }
 
-  /** Call last, after everything is on disk. Where that cannot be written, the next start is one after a crash. */
+  /** Call this last, after everything is durable. If the write fails, the next start assumes a crash. */
   closeClean(): void {
     try {
       this.writeIfPossible({ isClean: true });
@@ -221,7 +223,7 @@ export class DataDirectory {
     }
   }
 
-  /** Lets go without saying that all is well. */
+  /** Releases the lock without recording a clean stop. */
   release(): void {
     this.isReleased = true;
     this.lock.release();
@@ -323,7 +325,7 @@ function forkIn(stored: Record<string, unknown>): Fork {
   return { name, originId: bytesField(stored, "originId", 16) };
 }
 
-/** Whole by its checksum, but anybody can make one. */
+/** The checksum is valid, but that does not prove that hutch wrote the line. */
 function fieldsOf(line: string): Record<string, unknown> {
   const stored: unknown = attempt(SyntaxError, () => JSON.parse(line));
   if (typeof stored === "object" && stored !== null) return { ...stored };
@@ -344,7 +346,7 @@ function integerField(stored: Record<string, unknown>, name: string): number {
   return value;
 }
 
-/** No file has this identity: a start with it is always one with a copy. */
+/** No file has this identity, so a start with it always treats the directory as a copy. */
 const HOME_OF_COPIES = "snapshot";
 /** No file has this identity either. It marks a node's own directory that has lost data and cannot be forked. */
 const HOME_OF_LOSSES = "incomplete";
@@ -365,7 +367,7 @@ function identityBytes({ fork, ...identity }: Identity): Uint8Array {
   );
 }
 
-/** The next start with what is there now is one with a copy, also while another process has it open. */
+/** Makes the next start treat the current files as a copy, even if another process has the directory open. */
 export function markCopied(disk: Disk): void {
   const found = readIdentity(disk);
   if (found !== undefined) writeIdentity(disk, incomplete(found));

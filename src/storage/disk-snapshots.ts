@@ -5,12 +5,12 @@
  *     CURRENT, IDENTITY, SNAPSHOT, all
  *   synced -> sync NAME.tmp -> rename to NAME -> sync snapshots
  *
- * - It holds all that was applied when it began, and some prefix of what came later: a state that a crash could have
+ * - A snapshot holds all writes applied before it began, and some prefix of later ones: a state that a crash could have
  *   left.
- * - Tables and blobs never change, so a link is a copy that takes no space until compaction lets go of them.
+ * - SSTables and blobs are immutable, so a hard link takes no disk space until compaction removes the original.
  * - The pin keeps compaction from unlinking a table that is not linked yet. One that is quarantined meanwhile ends the
  *   snapshot.
- * - A full disk ends it, and nothing is left. The store goes on, whatever happens here but a failed sync.
+ * - A full disk aborts the snapshot and leaves nothing of it. No failure here stops the store, except a failed sync.
  */
 import { HutchError, messageOf } from "../base/errors.ts";
 import { OneByOne } from "../base/one-by-one.ts";
@@ -48,7 +48,7 @@ export class DiskSnapshots {
   private readonly writePath: WritePath;
   private readonly flusher: Flusher;
   private readonly space: SpaceGuard;
-  /** What is taken and what is removed. */
+  /** Serialises the taking and removal of snapshots. */
   private readonly turns = new OneByOne();
   private isStopped = false;
 
@@ -67,7 +67,7 @@ export class DiskSnapshots {
     this.space = space;
   }
 
-  /** What is being taken is given up; the end of the background work waits until that is done. */
+  /** Aborts a snapshot in progress. The shutdown of background work waits for that. */
   stop(): void {
     this.isStopped = true;
     void this.tables.changes.run(() => this.turns.ended);
@@ -78,7 +78,7 @@ export class DiskSnapshots {
     return snapshotNames(disk).map((name) => readSummary(disk, name));
   }
 
-  /** Throws where a snapshot of that name cannot be taken now: `bad-request`, `snapshot-conflict`, `disk-full`. */
+  /** Throws if a snapshot of that name cannot be taken now: `bad-request`, `snapshot-conflict`, `disk-full`. */
   refuseUnfit(name: string): void {
     refuseBadName(name);
     const names = snapshotNames(this.tables.ports.disk);
@@ -92,7 +92,7 @@ export class DiskSnapshots {
     if (this.space.state !== "ok") throw diskFull(name);
   }
 
-  /** `identity` is what its IDENTITY holds (`identityOfSnapshot`). Rejects as `refuseUnfit` throws. */
+  /** `identity` is the content of its IDENTITY (`identityOfSnapshot`). Rejects with the errors of `refuseUnfit`. */
   take(name: string, identity: Uint8Array): Promise<SnapshotSummary> {
     return this.turns.run(async () => {
       this.refuseUnfit(name);
@@ -128,7 +128,7 @@ export class DiskSnapshots {
     });
   }
 
-  /** All that was applied before this call is in tables. Does not wait for a disk that is full. */
+  /** Flushes all writes applied before this call. Does not wait for a full disk. */
   private async flushed(name: string): Promise<void> {
     const { views } = this.tables;
     if (views.current.active.entryCount > 0) this.writePath.freeze(0, 0);
@@ -181,7 +181,9 @@ export class DiskSnapshots {
     });
   }
 
-  /** All but the tables. There is no log: what it has from here on is not of this snapshot. */
+  /**
+   * Writes all files but the SSTables. There is no write-ahead log, because later writes are not part of the snapshot.
+   */
   private async describe(
     name: string,
     state: ManifestState,
@@ -206,7 +208,7 @@ export class DiskSnapshots {
     return summary;
   }
 
-  /** What cannot be removed now goes at the next start. */
+  /** Files that cannot be removed now are removed at the next start. */
   private async takeBack(name: string, isNamed: boolean): Promise<void> {
     try {
       if (isNamed) await this.takeName(name);
@@ -218,7 +220,7 @@ export class DiskSnapshots {
     }
   }
 
-  /** From now on there is no such snapshot, also after a power loss. */
+  /** Durably renames the snapshot away, so that it no longer exists, even after a power loss. */
   private async takeName(name: string): Promise<void> {
     const { disk } = this.tables.ports;
     await this.clear(unfinishedPath(name));
@@ -226,7 +228,7 @@ export class DiskSnapshots {
     await disk.syncDirectorySoon(SNAPSHOTS_DIRECTORY);
   }
 
-  /** Removes what is being written or removed, if it is there. */
+  /** Removes the directory of an unfinished or partly removed snapshot, if it exists. */
   private async clear(directory: string): Promise<void> {
     const { disk } = this.tables.ports;
     if (!disk.list(SNAPSHOTS_DIRECTORY).some((name) => snapshotPath(name) === directory)) return;

@@ -1,13 +1,13 @@
-/** What stops a store: an error of its background work becomes a `HutchError` with the right exit code. */
+/** Fail-stop: an error in a store's background work becomes a `HutchError` with the right exit code. */
 import { HutchError, messageOf } from "../base/errors.ts";
 import { DiskError } from "../ports/disk.ts";
 import type { Logger } from "../ports/logger.ts";
 
-/** A store whose disk cannot be trusted any more stops for good, and all its parts hear of it here. */
+/** A store whose disk has failed stops for good, and all its parts are notified here. */
 export class FailStop {
   /** Set once. */
   failure: HutchError | undefined;
-  /** Background work may be cut off now, and what it fails with is no failure of the store. */
+  /** Background work may be interrupted now, and its errors do not fail the store. */
   isClosing = false;
   isClosed = false;
   private readonly logger: Logger;
@@ -30,7 +30,7 @@ export class FailStop {
     for (const listener of this.listeners) listener(failure);
   }
 
-  /** Background work whose failure stops the store instead of going unheard. */
+  /** Runs background work whose failure stops the store instead of going unnoticed. */
   async supervise(work: Promise<unknown>): Promise<void> {
     try {
       await work;
@@ -60,8 +60,8 @@ export function toFailure(error: unknown): HutchError {
 }
 
 /**
- * No space or no descriptors: nothing was done, and there may be some again in a while. A failed sync is never one of
- * these (`ports/disk.ts`).
+ * Is the error transient? Without disk space or descriptors nothing was done, and a retry may succeed. A failed sync is
+ * never transient (`ports/disk.ts`).
  */
 export function isPassing(error: unknown): boolean {
   return (

@@ -2,9 +2,9 @@
  * Names of the files of a data directory: numbers and fixed suffixes only, never anything a client chose.
  *
  *   LOCK IDENTITY CURRENT ALIVE    one each
- *   SPARE                          room for a start on a full disk (spare-room.ts)
- *   000000000042.wal               log segment 42
- *   000000000043.sst               table 43
+ *   SPARE                          space for a start on a full disk (spare-room.ts)
+ *   000000000042.wal               write-ahead log segment 42
+ *   000000000043.sst               SSTable 43
  *   000000000043.blob              large values that were written together with table 43 (blobs/blob.ts)
  *   000000000044.manifest          manifest 44
  *   snapshots/NAME/                a snapshot: tables, a manifest, CURRENT, IDENTITY and SNAPSHOT (snapshot-files.ts)
@@ -19,7 +19,7 @@ export const CURRENT_FILE = "CURRENT";
 export const ALIVE_FILE = "ALIVE";
 export const SPARE_FILE = "SPARE";
 export const SNAPSHOTS_DIRECTORY = "snapshots";
-/** In each snapshot: what it is. */
+/** The summary file in each snapshot. */
 export const SNAPSHOT_FILE = "SNAPSHOT";
 
 const SUFFIXES = { wal: ".wal", table: ".sst", blob: ".blob", manifest: ".manifest" } as const;
@@ -27,9 +27,9 @@ const DIGITS = 12;
 
 export type NumberedFile = keyof typeof SUFFIXES;
 
-/** Gives out the numbers of new files, each once. */
+/** Allocates the numbers of new files, each once. */
 export interface FileIds {
-  /** The first of `count` numbers that follow each other. */
+  /** Returns the first of `count` consecutive numbers. */
   reserveFileIds(count: number): number;
 }
 
@@ -47,7 +47,7 @@ export function parseFileName(name: string): { kind: NumberedFile; id: number } 
   return undefined;
 }
 
-/** Those of one kind that a data directory has, in the order of their names. */
+/** The files of one kind in a data directory, sorted by name. */
 export function filesOf(disk: Disk, kind: NumberedFile): { name: string; id: number }[] {
   return disk.list("").flatMap((name) => {
     const parsed = parseFileName(name);

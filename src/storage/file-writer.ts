@@ -1,16 +1,16 @@
 /**
- * Writes a file that never changes afterwards, by ordinary appends, under a temporary name until it is whole:
+ * Writes an immutable file by ordinary appends, under a temporary name until it is complete:
  *
  *   NAME.tmp, appended to and synced now and then -> last sync -> rename to NAME; the caller syncs the directory
  *
- * A power loss before that leaves a `.tmp` or an orphan, which start-up removes. Any error leaves the writer of no use:
- * call `abandon`.
+ * A power loss before that leaves a `.tmp` or an orphan, which start-up removes. After any error the writer is
+ * unusable: call `abandon`.
  */
 import { attempt } from "../base/errors.ts";
 import { type Disk, DiskError, type DiskFile } from "../ports/disk.ts";
 import { temporaryName } from "./file-names.ts";
 
-/** Puts a small file in the place of the one at `path`, whole or not at all. The caller syncs the directory. */
+/** Atomically replaces the small file at `path`. The caller syncs the directory. */
 export function replaceFile(disk: Disk, path: string, bytes: Uint8Array): void {
   if (disk.sizeOf(temporaryName(path)) >= 0) disk.unlink(temporaryName(path));
   const writer = new FileWriter(disk, path);
@@ -23,7 +23,7 @@ export function replaceFile(disk: Disk, path: string, bytes: Uint8Array): void {
   }
 }
 
-/** Synced every so often, so that the last sync is short and does not hold up the log on the same file system. */
+/** The file is synced at this interval, so that the last sync is short and does not delay the write-ahead log. */
 const SYNC_BYTES = 8 * 1024 * 1024;
 
 export class FileWriter {
@@ -50,7 +50,7 @@ export class FileWriter {
     this.unsyncedBytes = 0;
   }
 
-  /** All of it is durable then, but for its name. */
+  /** Afterwards the content is durable, but the name is not yet. */
   finish(): void {
     this.file.syncNow();
     this.file.close();
@@ -59,8 +59,8 @@ export class FileWriter {
   }
 
   /**
-   * Removes what was written, as far as the disk lets us; the first error is the caller's to report. Start-up removes
-   * what stays behind.
+   * Removes the file, as far as the disk allows. The caller reports the original error, and start-up removes any
+   * leftovers.
    */
   abandon(): void {
     attempt(DiskError, () => {

@@ -1,5 +1,5 @@
 /**
- * Turns frozen memtables into level-0 tables, oldest first, one at a time.
+ * Turns frozen memSSTables into level-0 tables, oldest first, one at a time.
  *
  *   worker writes and syncs the table -> manifest edit (table in, segment out) -> view swap -> segment unlinked
  *
@@ -50,14 +50,14 @@ export class Flusher {
     this.running ??= this.run();
   }
 
-  /** Settles when all that is frozen now is in tables, or the flusher was stopped. */
+  /** Resolves when all frozen memtables are flushed, or the flusher was stopped. */
   async drained(): Promise<void> {
     while (this.running !== undefined) await this.running;
   }
 
   /**
-   * Settles with the flush in work; rejects where the disk does not take it just now, for those who do not wait, and
-   * where it will not end.
+   * Resolves when the current flush ends. For callers that cannot wait, it rejects on a transient disk error, and if
+   * the flusher has stopped.
    */
   next(): Promise<void> {
     if (this.running === undefined) return Promise.reject(ended());
@@ -72,7 +72,9 @@ export class Flusher {
     else ending?.reject(failure);
   }
 
-  /** Lets the flush in flight end; what is still frozen is replayed from the log at the next start. */
+  /**
+   * Lets the current flush end. The remaining frozen memtables are replayed from the write-ahead log at the next start.
+   */
   async stop(): Promise<void> {
     this.isStopped = true;
     await this.drained();

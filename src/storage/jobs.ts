@@ -1,9 +1,8 @@
 /**
  * The work that storage gives to workers, as a table of job kinds.
  *
- * What a value means is not storage's business: `retention`, which the program hands in, makes from the parameters of
- * one compaction the function that says which values are still needed, and `dueOf` says when a value is to be found
- * again.
+ * Storage does not interpret values, so the program supplies two functions. `retention` turns the parameters of a
+ * compaction into a test of which values are still needed, and `dueOf` says when a scan must find a value again.
  */
 import type { JobTable } from "../ports/workers.ts";
 import { type MergeJob, type Retain, mergeTables } from "./compaction/merge-tables.ts";

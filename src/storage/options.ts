@@ -4,8 +4,8 @@ import { BLOBS_FROM_FORMAT } from "./levels/manifest-edit.ts";
 export interface StoreOptions {
   /**
    * When a write is acknowledged. `group`: one fdatasync covers all that arrived before it started (default). `always`:
-   * every batch has an fdatasync of its own. `os`: after write(2); a power loss may take what the kernel had not
-   * written yet.
+   * every batch has an fdatasync of its own. `os`: after write(2); a power loss may lose the data that is still in the
+   * page cache.
    */
   readonly fsync: FsyncMode;
   /** Size at which a memtable is frozen and flushed. Default 64 MiB. Larger: more memory, longer recovery. */
@@ -14,16 +14,17 @@ export interface StoreOptions {
    * Age at which a memtable that is not empty is flushed. Default 1 h. Bounds how old the oldest log segment can be.
    */
   readonly memtableAgeMs: number;
-  /** Log bytes after which the memtable is frozen too (overwrites grow the log, not the table). Default 128 MiB. */
+  /**
+   * The size of the write-ahead log at which the memtable is frozen too (overwrites grow the log, not the memtable).
+   * Default 128 MiB.
+   */
   readonly walSegmentBytes: number;
   /**
    * Uncompressed content of a table block. Default 2 KiB: every read verifies a whole block
    * (docs/decisions/block-size.md). Larger: smaller index, better compression, slower point reads.
    */
   readonly blockBytes: number;
-  /**
-   * From that length on a value lies in a blob, beside the tables, and compaction does not copy it. Default 64 KiB.
-   */
+  /** Values of at least this length are stored in blob files, which compaction does not copy. Default 64 KiB. */
   readonly blobValueBytes: number;
   /**
    * The table format that is written. Default 2. With 1, released programs can still open the store, but scans cannot
@@ -40,17 +41,21 @@ export interface StoreOptions {
   readonly level0Stop: number;
   /** Largest target size of the level that level 0 is merged into (`level-sizes.ts`). Default 256 MiB. */
   readonly levelBaseBytes: number;
-  /** Most that compaction and scrub move a second while level 0 is below its slowdown; 0 = no limit. Default 64 MiB. */
+  /** The I/O rate limit of compaction and scrub while level 0 is below its slowdown; 0 = no limit. Default 64 MiB. */
   readonly compactionBytesPerSecond: number;
   /** Scrub rate. Default 8 MiB/s. */
   readonly scrubBytesPerSecond: number;
   /** Every table is read again within this time. Default 14 days. */
   readonly scrubIntervalMs: number;
-  /** May the scrub read on, as far as the load goes? Left out: always. Tables older than the interval do not ask. */
+  /**
+   * Does the load allow the scrub to continue? Default: always. SSTables older than the interval are scrubbed
+   * regardless.
+   */
   readonly mayScrub?: () => boolean;
   /**
-   * What to do about a log whose acknowledged records do not verify. `refuse` (default): do not open. `quarantine`:
-   * keep what verifies, set the damaged segment aside and call every key lost, for a node whose data others have too.
+   * The policy for a write-ahead log whose acknowledged records do not verify. `refuse` (default): do not open.
+   * `quarantine`: keep the valid records, quarantine the corrupt segment and mark every key as lost, for a node whose
+   * data has other replicas.
    */
   readonly onDamagedLog?: "refuse" | "quarantine";
   /** Heap for decompressed blocks and for blocks read without a map. Default 32 MiB. */
@@ -64,7 +69,7 @@ export interface StoreOptions {
   readonly diskReserveBytes: number;
   /** An fdatasync that takes longer makes the node give up its disk. Default 30 s. */
   readonly syncStuckMs: number;
-  /** Handed to the retention function of every compaction as it is at that time; see `jobs.ts`. */
+  /** Called at the start of each compaction for the parameters of its retention function; see `jobs.ts`. */
   readonly retention: () => RetentionParameters;
 }
 
@@ -73,7 +78,7 @@ export type FsyncMode = "always" | "group" | "os";
 /** Plain data for the retention function; storage does not look inside. */
 export type RetentionParameters = Readonly<Record<string, number>>;
 
-/** What is to be written into a store of that format: none below `BLOBS_FROM_FORMAT` gets blobs. */
+/** The blob threshold for a store of that format. A format below `BLOBS_FROM_FORMAT` gets no blobs. */
 export function blobValueBytesAt({ blobValueBytes }: StoreOptions, format: number): number {
   return format < BLOBS_FROM_FORMAT ? Infinity : blobValueBytes;
 }

@@ -1,9 +1,8 @@
 /**
- * What happens to a table that does not verify: it is taken out of service, what can be read of it is written to a new
- * table in its place, and the key ranges that could not be read are remembered as lost. The damaged file stays as
- * NAME.corrupt. Where a value in a blob is damaged, this happens to all tables that refer to the blob, and only the
- * keys of such values are lost. Nothing bad is ever copied forward: a compaction that meets damage stops, and is picked
- * anew when the table has been replaced.
+ * Handles a corrupt SSTable: it is taken out of service, its readable entries are written to a replacement, and the
+ * unreadable key ranges are recorded as lost. The corrupt file stays as NAME.corrupt. If a value in a blob is corrupt,
+ * this happens to all SSTables that refer to the blob, and only the keys of such values are lost. Corrupt data is never
+ * copied forward: a compaction that hits it stops, and is picked again after the replacement.
  */
 import { messageOf } from "../base/errors.ts";
 import type { SalvageJob, SalvageResult } from "./compaction/salvage-table.ts";
@@ -13,13 +12,13 @@ import type { LostRange } from "./levels/lost-ranges.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
 import type { TableSet } from "./table-set.ts";
 
-/** Reads of damaged blocks, a scrub and compactions would ask for it again and again. */
+/** The pause after a failed attempt. Without it, reads, the scrub and compactions would retry constantly. */
 const RETRY_MS = 5000;
 
 /** A table was taken out of service. */
 export interface Damage {
   readonly file: string;
-  /** What of it could not be read; empty where only what is made again was damaged. */
+  /** The unreadable ranges; empty if only data that can be rebuilt was corrupt. */
   readonly lostRanges: readonly LostRange[];
 }
 
@@ -34,7 +33,9 @@ export class Quarantine {
     this.tables = tables;
   }
 
-  /** Called in the turn in which no reader is answered from the table any more; what is lost is remembered by then. */
+  /**
+   * The listener is called in the turn in which the SSTable stops serving reads. Its lost ranges are recorded by then.
+   */
   onDamage(listener: (damage: Damage) => void): void {
     this.listeners.push(listener);
   }
@@ -44,8 +45,8 @@ export class Quarantine {
   }
 
   /**
-   * Replaces the table in `file`, or those that refer to that blob; harmless for a file that is none of the store any
-   * more, and when called twice. Where the disk does not take it just now, settles after a pause.
+   * Replaces the SSTable in `file`, or those that refer to that blob. It is idempotent, and ignores a file that has
+   * left the store. After a transient disk error it resolves after a pause.
    */
   replace(file: string): Promise<void> {
     if (this.isStopped) return Promise.resolve();
@@ -61,7 +62,7 @@ export class Quarantine {
         for (const { level, table } of this.find(file)) await this.salvage(level, table);
       });
     } catch (error) {
-      // It stays where it is: reads of its damaged blocks fail one by one, and a later one asks for this again.
+      // The SSTable stays. Reads of its corrupt blocks fail individually, and a later one triggers another attempt.
       if (!isPassing(error)) throw error;
       const { logger, clock } = this.tables.ports;
       logger.warn("quarantine_postponed", { file, reason: messageOf(error) });

@@ -2,8 +2,8 @@
  * Point reads: memtable, frozen memtables, level 0 newest first, then one table of each level; the first hit is the
  * newest (each stored value is the key's full state).
  *
- * The key is hashed once; the same words place it in the memtable and probe the bloom filters. Nothing is allocated but
- * the answer. An entry that cannot be read, or a key in a lost range with nothing newer known, is a `CorruptionError`,
+ * The key is hashed once; the same words place it in the memtable and probe the Bloom filters. Nothing is allocated but
+ * the result. An entry that cannot be read, or a key in a lost range with nothing newer known, is a `CorruptionError`,
  * never "absent".
  */
 import { compareBytes } from "../base/bytes.ts";
@@ -34,8 +34,8 @@ export class ReadPath {
   private count = 0;
 
   /**
-   * The newest version of `key`. One of `SAMPLED` lookups is timed, because two looks at the clock cost as much as a
-   * lookup in memory.
+   * The newest version of `key`. One of `SAMPLED` lookups is timed, because two clock reads cost as much as a lookup in
+   * memory.
    */
   get(view: StoreView, key: Uint8Array, clock: Clock, times: Histogram): StoreRead | undefined {
     this.count = (this.count + 1) & (SAMPLED - 1);
@@ -47,8 +47,8 @@ export class ReadPath {
   }
 
   /**
-   * Goes the way of `get` as far as the page cache has the bytes; `probe` notes what is missing. Damage ends it in
-   * silence: `get` meets that again, and reports it.
+   * Follows the path of `get` as far as the page cache has the bytes, and notes the misses in `probe`. Corruption ends
+   * it silently, because `get` will hit and report it.
    */
   probe(view: StoreView, key: Uint8Array, probe: CacheProbe): void {
     hashKey(key, 0, key.length, this.hash);
@@ -101,7 +101,7 @@ export class ReadPath {
     return table.get(key, hash[0]!, hash[1]!, hash[2]!, hash[3]!, this.found);
   }
 
-  /** @param bytes that the value of what was found lies in */
+  /** @param bytes the array that holds the found value */
   private answer(view: StoreView, key: Uint8Array, bytes: Uint8Array): StoreRead | undefined {
     const { kind, sequence, valueStart, valueEnd } = this.found;
     if (view.lostRanges.length > 0) refuseLost(view, key, sequence);

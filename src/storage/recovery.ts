@@ -1,26 +1,26 @@
 /**
- * From the files of a data directory to a store that can serve.
+ * Crash recovery: from the files of a data directory to a store that can serve.
  *
- *   1. look, change nothing: manifest, log segments, their headers, every record; whatever must be refused is refused
- *      here (exit 78)
+ *   1. read only: check the manifest, the log segments, their headers and every record; any refusal happens here (exit
+ *      code 78)
  *   2. write a fresh manifest with the same state and switch CURRENT to it
  *   3. replay the log into memtables and flush them to tables; one edit installs these and forgets the segments
- *   4. start a new segment, open the tables, remove what nothing refers to
+ *   4. start a new segment, open the tables, remove unreferenced files
  *
- * Killed at any point it can begin again: 1 writes nothing, 2 and 3 take effect by one atomic step each, and what a
- * half-done step left is an orphan. Replayed writes end in synced tables, so nothing rests on what only the page cache
- * may hold.
+ * Recovery can restart after a crash at any point: step 1 writes nothing, steps 2 and 3 each take effect atomically,
+ * and the leftovers of a half-done step are orphans. Replayed writes end in synced SSTables, so nothing depends on data
+ * that is only in the page cache.
  *
  * The end of the log (docs/decisions/torn-tail.md): replay stops at the first record that is missing or does not
- * verify. If any record behind it proves that its sequence had been synced, acknowledged data is damaged and the
+ * verify. If any later record proves that its sequence had been synced, acknowledged data is damaged and the
  * directory is refused; otherwise it was never acknowledged and the tail is dropped. The zeros that were
- * prepared behind the last record end the log in the same way, but do not count as dropped.
+ * prepared after the last record end the log in the same way, but do not count as dropped.
  *
- * Where others have the data too (`onDamagedLog: "quarantine"`) a damaged log is no reason to stay down: every record
- * that verifies is replayed, also behind the damage, the damaged segments become NAME.corrupt, and in the same edit
- * every key is lost up to the highest sequence there is. What was replayed, and what older tables have, is then only a
- * candidate: nobody is answered from it before it was compared with the others. A segment that is missing, foreign or
- * doubled is refused all the same: that is no bad sector but somebody's hand.
+ * If the data has other replicas (`onDamagedLog: "quarantine"`), a corrupt log does not keep the node down. Every valid
+ * record is replayed, even after the corruption, the corrupt segments become NAME.corrupt, and the same edit marks
+ * every key as lost up to the highest sequence number. The replayed and older entries are then not served until they
+ * have been compared with the other replicas. A missing, foreign or duplicated segment is still refused, because that
+ * points to an operator's mistake, not a bad sector.
  */
 import { ByteReader } from "../base/byte-reader.ts";
 import { attempt, CorruptionError, HutchError } from "../base/errors.ts";
@@ -62,14 +62,14 @@ export interface Recovered {
   readonly lastSequence: number;
   /** Bytes at the end of the log that were never acknowledged and are gone. */
   readonly droppedBytes: number;
-  /** Why every key counts as lost, where that is so. */
+  /** Why every key counts as lost, if it does. */
   readonly damage: HutchError | undefined;
 }
 
 /** How far the log can be replayed. */
 interface ReplayPlan {
   readonly walIds: readonly number[];
-  /** Of each of these segments, where its sound part ends. */
+  /** The end of the intact part of each of these segments. */
   readonly soundEnds: readonly number[];
   /** Records below this sequence are replayed. */
   readonly endSequence: number;
@@ -116,9 +116,10 @@ export async function recover(
     { ...state, nextFileId: firstFreeId(disk, state.nextFileId) },
     () => random.u32(),
   );
-  // Tables and blobs that no edit had installed when the last life ended, or that one had replaced. They go after the
-  // new manifest is on disk, as the end of the old one may not be. And they go before the manifest forgets the log: a
-  // table could hold what the log had not on disk yet, and the next start would take it for lost data.
+  // Removes the tables and blobs that no edit had installed before the restart, or that one had replaced. This comes
+  // after the new manifest is durable, because the end of the old one may not be. It comes before the manifest drops
+  // the log, because a table could hold writes that were not durable in the log, which the next start would take for
+  // lost data.
   removeUnlisted(disk, state, ["table", "blob"]);
   disk.syncDirectory("");
   const tables = await replay(ports, options, manifest, plan);
@@ -132,7 +133,7 @@ export async function recover(
   };
 }
 
-/** One edit: the log is in tables, and what it lost is lost. */
+/** One edit installs the replayed tables, drops the segments and records any loss. */
 function install(
   manifest: Manifest,
   plan: ReplayPlan,
@@ -147,7 +148,9 @@ function install(
   });
 }
 
-/** After a crash right before this they are orphans, and removed; what they lost is in the manifest all the same. */
+/**
+ * After a crash right before this the segments are orphans and get removed, but the manifest still records the loss.
+ */
 function setAside(disk: Disk, files: readonly string[]): void {
   for (const file of files) if (disk.sizeOf(file) >= 0) disk.rename(file, quarantinedName(file));
   disk.syncDirectory("");
@@ -184,9 +187,9 @@ function refuseDataWithoutManifest(disk: Disk): void {
 }
 
 /**
- * A log segment goes only after an edit that says so, and after a torn edit nothing may have been done on the strength
- * of it: what the manifest lists is there, or the manifest lacks its end. Where others have the data too, a table that
- * is not there is one that is damaged: all its keys are lost, and asked of them.
+ * A log segment is removed only after an edit that says so, and nothing may depend on a torn edit. So either every
+ * listed file exists, or the manifest is truncated. If the data has other replicas, a missing table counts as corrupt:
+ * all its keys are lost, and are fetched from them.
  */
 function refuseMissingFiles(
   disk: Disk,
@@ -209,8 +212,8 @@ function refuseMissingFiles(
 }
 
 /**
- * A table with entries that neither the manifest nor a log segment has: a segment goes only when its table is listed.
- * Where no segment is listed, nothing else tells that the list lacks its end.
+ * Finds a table with entries that neither the manifest nor a log segment has. A segment is removed only once its table
+ * is listed, so if no segment is listed, this is the only sign of a truncated manifest.
  */
 function newerTable(disk: Disk, flushedSequence: number): string | undefined {
   const logged = filesOf(disk, "wal")
@@ -218,7 +221,7 @@ function newerTable(disk: Disk, flushedSequence: number): string | undefined {
     .filter(({ type }) => type === RECORD_TYPES.batch);
   const isNewer = ({ id }: { readonly id: number }): boolean => {
     const metadata = attempt(CorruptionError, () => readTableMetadata(disk, id));
-    if (metadata === undefined) return false; // a flush that was cut off
+    if (metadata === undefined) return false; // an interrupted flush
     const { smallestSequence, largestSequence } = metadata;
     const isLogged = logged.some(
       ({ sequence }) => sequence >= smallestSequence && sequence <= largestSequence,
@@ -229,9 +232,9 @@ function newerTable(disk: Disk, flushedSequence: number): string | undefined {
 }
 
 /**
- * A segment that the manifest does not list is a leftover, unless it is somebody else's or a copy of one that is
- * listed. A file that was made right before a power loss may hold stale bytes of a segment that had been removed: a
- * leftover too.
+ * A segment that the manifest does not list is a leftover, unless it is another node's or a copy of one that is listed.
+ * A file that was made right before a power loss may hold stale bytes of a segment that had been removed: a leftover
+ * too.
  */
 function refuseStraySegments(disk: Disk, state: ManifestState, owner: LogOwner): void {
   for (const { name, id } of filesOf(disk, "wal")) {
@@ -245,7 +248,7 @@ function refuseStraySegments(disk: Disk, state: ManifestState, owner: LogOwner):
   }
 }
 
-/** File numbers may come again after a crash, salts do not. */
+/** File numbers may be reused after a crash, but salts are not. */
 function isCopyOfLive(disk: Disk, state: ManifestState, header: LogHeader): boolean {
   const name = fileName("wal", header.fileId);
   if (!state.walIds.includes(header.fileId) || disk.sizeOf(name) < 0) return false;
@@ -253,7 +256,7 @@ function isCopyOfLive(disk: Disk, state: ManifestState, header: LogHeader): bool
   return typeof live !== "string" && live.salt === header.salt;
 }
 
-/** Above all numbers that a file has, whatever it is called, and at least `least`. */
+/** The first number above those of all files, whatever their suffix, and at least `least`. */
 export function firstFreeId(disk: Disk, least: number): number {
   let next = least;
   for (const name of disk.list("")) {
@@ -269,7 +272,7 @@ function planReplay(disk: Disk, state: ManifestState, owner: LogOwner): ReplayPl
   for (const id of state.walIds) {
     const name = fileName("wal", id);
     const scan = readLog(disk, name);
-    // What is no log at all may be damage: `LogEnd` judges that.
+    // A file without a log header may be corrupt, which `LogEnd` decides.
     const foreign =
       typeof scan.header === "string" ? "" : whyRefused(scan.header, LOG_KINDS.wal, id, owner);
     if (foreign !== "") throw refused(name, foreign);
@@ -278,11 +281,11 @@ function planReplay(disk: Disk, state: ManifestState, owner: LogOwner): ReplayPl
   return end.plan(state);
 }
 
-/** Follows the log from segment to segment, and finds out what is proven about it. */
+/** Follows the log from segment to segment, and determines how far it is proven durable. */
 class LogEnd {
   private next: number;
   private proven: number;
-  /** Of any record that verifies, also behind damage. */
+  /** The highest sequence number of any valid record, even after corruption. */
   private highest = -1;
   private droppedBytes = 0;
   private hole: { readonly file: string; readonly offset: number } | undefined;
@@ -325,7 +328,7 @@ class LogEnd {
   }
 }
 
-/** Of a mark or a close: that of the entry before. */
+/** For a mark or a close, that of the previous entry. */
 export function lastSequenceOf({ bytes }: LogScan, record: LogRecord): number {
   if (record.type !== RECORD_TYPES.batch) return record.sequence - 1;
   const count = new ByteReader(bytes, record.payloadStart, record.end).varint();
@@ -370,7 +373,7 @@ async function replay(
   let next = 0;
   for (const [at, id] of plan.walIds.entries()) {
     const scan = readLog(ports.disk, fileName("wal", id));
-    // This is the second time that the log is read. What does not come again must not be forgotten.
+    // This is the second read of the log. Records that have become unreadable since must not be dropped silently.
     if (scan.soundEnd < plan.soundEnds[at]!)
       throw new HutchError(
         "io-error",

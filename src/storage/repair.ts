@@ -1,20 +1,20 @@
 /**
- * `hutch repair`: a store that refuses to open, made openable again from what can be read.
+ * `hutch repair`: rebuilds a store that refuses to open from its readable data.
  *
- *   1. every table whose footer, index and properties verify is kept; one that does not is set aside (.corrupt)
- *   2. every record that verifies in any log segment, also behind damage, is replayed into tables; the segments are set
- *      aside
+ *   1. every table whose footer, index and properties verify is kept; one that does not is quarantined (.corrupt)
+ *   2. every record that verifies in any log segment, even after corruption, is replayed into tables; the segments are
+ *      quarantined
  *   3. all tables are merged into one level: of each key the entry with the highest sequence wins, wherever it was
  *      found
  *   4. a new manifest and CURRENT
  *
- * What is left may not be all that there was, whether that shows or not: the directory counts as a copy from before the
- * first change on.
+ * The result may be incomplete, even if no loss is visible, so the directory counts as a copy from before the first
+ * change.
  *
- * Without `acceptLoss` it only goes on where nothing that was acknowledged can be missing: the log is whole and every
- * table the manifest lists (if it can be read) is sound. Files that cannot be read are never removed. Storage-level
- * deletes that a compaction had dropped already can come back from an input table that was not unlinked yet: collected
- * tombstones are written again by the next repair of the cluster.
+ * Without `acceptLoss` it proceeds only if no acknowledged write can be missing: the write-ahead log is intact, and so
+ * is every SSTable that the manifest lists (if that is readable). Unreadable files are never removed. A key whose
+ * storage-level delete a compaction had already dropped can return from an input table that was not unlinked yet; the
+ * cluster's next repair writes collected tombstones again.
  */
 import { attempt, HutchError, messageOf } from "../base/errors.ts";
 import type { Disk } from "../ports/disk.ts";
@@ -50,7 +50,7 @@ import { readTableMetadata } from "./table/table-file.ts";
 export interface RepairReport {
   readonly tablesKept: number;
   readonly entriesReplayed: number;
-  /** Files that were not sound; they are still there, under NAME.corrupt. */
+  /** The corrupt files, which are kept as NAME.corrupt. */
   readonly setAside: readonly string[];
   /** One sentence for each thing that may be missing. */
   readonly losses: readonly string[];
@@ -73,7 +73,7 @@ export async function repairStore(
   const found = await readTables(ports, losses, damagedFiles);
   const segments = readSegments(disk, owner, losses, damagedFiles);
   const state = readableState(disk, owner);
-  // Where the manifest does not say what the tables hold, it may be anything that this program knows.
+  // Without a readable manifest, the SSTables may hold any format that this version knows.
   const format = state === EMPTY_STATE ? CONTENT_FORMAT : state.format;
   losses.push(...missingData(disk, state), ...missingWrites(segments, state));
   if (losses.length > 0 && !acceptLoss)
@@ -98,7 +98,7 @@ export async function repairStore(
   }
   inputs.push(...sink.tables);
   const merged = await mergeAll(ports, options, ids, inputs, format);
-  // Not of what is left: the last entries may have been deletes, and no sequence comes again.
+  // Taken from the inputs, not the outputs: the last entries may have been deletes, and no sequence number is reused.
   const flushedSequence = Math.max(0, ...inputs.map((table) => table.largestSequence));
   installManifest(ports, owner, ids, merged, flushedSequence, format);
   for (const file of damagedFiles)
@@ -128,7 +128,10 @@ class FreeIds implements FileIds {
   }
 }
 
-/** Reads every table whole. A damaged one is in the result if its footer can be read: its sound blocks are salvaged. */
+/**
+ * Reads every SSTable completely. A corrupt one is included if its footer is readable, so that its intact blocks are
+ * salvaged.
+ */
 async function readTables(
   ports: StorePorts,
   losses: string[],
@@ -142,7 +145,7 @@ async function readTables(
       tables.push(table);
       await workers.run<VerifyJob, void>("verify", { table, bytesPerSecond: 0 });
     } catch (error) {
-      if (!(error instanceof HutchError)) throw error; // no memory or descriptor for it, and no damage
+      if (!(error instanceof HutchError)) throw error; // lack of memory or descriptors is not corruption
       losses.push(`table "${name}": ${messageOf(error)}`);
       damaged.push(name);
     }
@@ -188,12 +191,12 @@ function isSound(scan: LogScan, provenSequence: number): boolean {
   return provenSequence <= lastSequenceOf(scan, last);
 }
 
-/** What the manifest says, or nothing where it cannot be read: it is what is being repaired. */
+/** The manifest's state, or the empty state if it is unreadable and so in need of this repair. */
 function readableState(disk: Disk, owner: LogOwner): ManifestState {
   return attempt(HutchError, () => loadManifest(disk, owner))?.state ?? EMPTY_STATE;
 }
 
-/** What the manifest lists and the directory lacks, or had lost before. */
+/** The files that the manifest lists and the directory lacks, and the ranges that were already lost. */
 function missingData(disk: Disk, state: ManifestState): string[] {
   const segments = state.walIds.map((id) => fileName("wal", id));
   const missing = [...dataFilesOf(state), ...segments].filter((name) => disk.sizeOf(name) < 0);

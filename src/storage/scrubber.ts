@@ -1,5 +1,5 @@
 /**
- * Reads every table again, and again: a sector that rots shows only when somebody reads it.
+ * The scrub rereads every SSTable periodically, because bit rot shows only when a sector is read.
  *
  *   steadily     always the table that was read longest ago; a table of b of all B bytes takes the b / B-th part of a
  *                round, and a round takes `ROUND_SHARE` of the interval, so the disk is busy a little all the time
@@ -23,13 +23,13 @@ import { dataBytesOf } from "./table/table-metadata.ts";
 import type { Table } from "./table/table.ts";
 import type { TableSet } from "./table-set.ts";
 
-/** What is left of the interval is for pauses under load and for tables that had no turn. */
+/** The rest of the interval is slack for pauses under load and for postponed tables. */
 const ROUND_SHARE = 0.75;
-/** Between two looks at whether something is due: this part of the interval, within bounds. */
+/** The interval between checks for due tables: this fraction of the scrub interval, within bounds. */
 const LOOK_SHARE = 1 / 1000;
 const LOOK_MS_MIN = 10;
 const LOOK_MS_MAX = 60_000;
-/** Between two looks at the tables that are not mapped since an unclean stop. */
+/** The interval between checks of the tables that are unmapped since an unclean stop. */
 export const UNMAPPED_LOOK_MS = 1000;
 
 export interface ScrubResult {
@@ -40,7 +40,7 @@ export interface ScrubResult {
   readonly postponed: number;
 }
 
-/** Of the run that was asked for, or else of the steady round. Times are Unix ms, 0 for never. */
+/** The progress of the requested run, or else of the steady round. Times are Unix ms, 0 for never. */
 export interface ScrubProgress {
   readonly isRequested: boolean;
   readonly tables: number;
@@ -194,14 +194,14 @@ export class Scrubber {
     if (!this.isStopped) this.start();
   }
 
-  /** All that is due. */
+  /** Verifies all tables that are due. */
   private async takeTurns(): Promise<void> {
     for (const { id } of this.tables.closed) await this.quarantine.replace(fileName("table", id));
     for (let table = this.due(); table !== undefined; table = this.due()) {
       const found = await this.verify(table, this.tables.options.scrubBytesPerSecond);
-      // What could not be looked at now has its turn at the next look.
+      // A table that could not be verified now is retried at the next check.
       if (this.isStopped || found === "gone" || found === "postponed") return;
-      // Not "now": a look that comes late, and a pause, are caught up with.
+      // Not "now", so that the scrub catches up after a late check or a pause.
       this.turnsMs = Math.min(this.turnsMs + this.spacingMs(table), this.nowMs);
       const isNew = (open: Table): boolean => this.verifiedMs(open) > this.roundStartedMs;
       if (this.openTables().every(isNew)) this.ended();

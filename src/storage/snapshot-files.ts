@@ -1,14 +1,14 @@
 /**
- * What a snapshot is on disk (drawn in FORMATS.md): a directory that is a data directory when it is copied.
+ * The on-disk form of a snapshot (drawn in FORMATS.md): a directory whose copy is a data directory.
  *
  *   snapshots/NAME/000000000043.sst ...     hard links to tables and blobs, which never change
  *                  000000000044.manifest    exactly these tables, and no log
  *                  CURRENT IDENTITY         as in a data directory; IDENTITY says that this is a copy
  *                  SNAPSHOT                 name, time, sizes
- *   snapshots/NAME.tmp/                     being written or removed; goes at start
+ *   snapshots/NAME.tmp/                     being written or removed; deleted at start
  *
- * A name is given by a rename when all under it is durable, and taken by one before anything of it goes: NAME is whole
- * or not there.
+ * The directory is renamed to NAME once its content is durable, and renamed away before any of it is removed. So NAME
+ * is either complete or absent.
  */
 import { CorruptionError, HutchError } from "../base/errors.ts";
 import type { Disk } from "../ports/disk.ts";
@@ -16,20 +16,20 @@ import { checkedLine, lineIn } from "./checked-line.ts";
 import { parseFileName, SNAPSHOT_FILE, SNAPSHOTS_DIRECTORY, temporaryName } from "./file-names.ts";
 import { readWholeFile } from "./log/log-scan.ts";
 
-/** One more is refused: each keeps tables that compaction would have let go. */
+/** Further snapshots are refused, because each retains SSTables that compaction would have removed. */
 export const SNAPSHOTS_MAX = 64;
 const NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
 export interface SnapshotSummary {
   readonly name: string;
-  /** Unix ms; 0 where that cannot be read any more. */
+  /** Unix ms; 0 if it is unreadable. */
   readonly createdMs: number;
   readonly tables: number;
-  /** Of its tables; shared with the store as long as that has them, too. */
+  /** The size of its SSTables, which it shares with the store as long as that has them too. */
   readonly bytes: number;
 }
 
-/** Throws `bad-request` for a name that could mean anything to a file system. */
+/** Throws `bad-request` for a name that a file system could interpret specially. */
 export function refuseBadName(name: string): void {
   if (NAME.test(name) && !name.endsWith(temporaryName(""))) return;
   throw new HutchError(
@@ -42,7 +42,7 @@ export function refuseBadName(name: string): void {
 export const snapshotPath = (name: string): string => `${SNAPSHOTS_DIRECTORY}/${name}`;
 export const unfinishedPath = (name: string): string => temporaryName(snapshotPath(name));
 
-/** Names of the whole ones, sorted. */
+/** The names of the complete snapshots, sorted. */
 export function snapshotNames(disk: Disk): string[] {
   return entriesOf(disk).filter((name) => !name.endsWith(temporaryName("")));
 }
@@ -56,7 +56,7 @@ export function summaryBytes(summary: SnapshotSummary): Uint8Array {
   return checkedLine(JSON.stringify(summary));
 }
 
-/** What SNAPSHOT says; where it is damaged, what is there. */
+/** The content of SNAPSHOT or, if that is corrupt, a summary of the files. */
 export function readSummary(disk: Disk, name: string): SnapshotSummary {
   const directory = snapshotPath(name);
   const stored = storedSummary(disk, `${directory}/${SNAPSHOT_FILE}`);
@@ -96,7 +96,7 @@ export async function writeWhole(disk: Disk, path: string, bytes: Uint8Array): P
   }
 }
 
-/** Files that are linked or unlinked in one turn; then others have theirs. */
+/** The number of files that are linked or unlinked in one turn of the event loop. */
 const FILES_PER_TURN = 64;
 
 /** Does `work` for each item, a few in one turn. */
@@ -111,7 +111,7 @@ export async function inTurns<T>(
   }
 }
 
-/** At start: what was being written or removed. */
+/** At start, removes the snapshots that were being written or removed. */
 export function removeUnfinished(disk: Disk): void {
   for (const name of entriesOf(disk)) {
     if (!name.endsWith(temporaryName(""))) continue;

@@ -1,4 +1,7 @@
-/** The store as of one moment: reads and scans see what was applied before it and nothing later. Close it. */
+/**
+ * A consistent view of the store: reads and scans see the writes applied before it, and no later ones. The caller
+ * closes it.
+ */
 import { assert } from "../base/assert.ts";
 import { CacheProbe } from "./cold/cache-probe.ts";
 import type { ColdReads } from "./cold/cold-reads.ts";
@@ -42,8 +45,8 @@ export class Snapshot {
   }
 
   /**
-   * As `Store.whenDurable`, for what was read here. Who asks the store after an `await` may hear of a later write: a
-   * full disk takes entries back, and their sequences are used again.
+   * Like `Store.whenDurable`, for entries read from this snapshot. After an `await`, the store could report on a later
+   * write, because a full disk rolls entries back and their sequence numbers are reused.
    */
   whenDurable(sequence: number): Promise<void> | undefined {
     return sequence <= this.durableSequence ? undefined : this.durable;
@@ -54,27 +57,31 @@ export class Snapshot {
     return this.view.lostRanges;
   }
 
-  /** Newest entry of each key, deleted ones hidden; on none until a seek. Throws `CorruptionError` at damage. */
+  /**
+   * The newest entry of each key, without deleted keys. It needs a seek first, and throws `CorruptionError` on
+   * corruption.
+   */
   iterator(): VisibleIterator {
     return this.visible(this.view.lostRanges);
   }
 
   /**
-   * The same with what was left in lost ranges. An entry there whose sequence is not above that of its range may have
-   * been overwritten or deleted by what was lost: what is known of its key has to be asked of others (`lostRangeOf`).
+   * Like `iterator`, but includes the surviving entries of lost ranges. Such an entry whose sequence number is not
+   * above its range's may have been overwritten or deleted by a lost one, so other replicas must be asked about its key
+   * (`lostRangeOf`).
    */
   iteratorWithLost(): VisibleIterator {
     return this.visible([]);
   }
 
-  /** As `iterator`, but its moves pause where they would take long. */
+  /** As `iterator`, but its moves pause if they would take long. */
   scan({ withLost = false, selection }: ScanOptions = {}): ScanIterator {
     return this.scanOf(this.view.levels, withLost ? [] : this.view.lostRanges, selection);
   }
 
   /**
-   * Everything that was applied after `sequence`, and older entries among it: the reader looks at the sequence of each.
-   * Tables and blocks without anything newer are not read. Lost ranges are passed over in silence. Forwards only.
+   * Everything that was applied after `sequence`, and older entries among it: the reader checks the sequence of each.
+   * Tables and blocks without anything newer are not read. Lost ranges are silently ignored. Forwards only.
    */
   scanSince(sequence: number): ScanIterator {
     const isNewer = ({ metadata }: Table): boolean => metadata.largestSequence > sequence;
@@ -82,7 +89,7 @@ export class Snapshot {
     return this.scanOf(levels, [], { wants: (_dueMs, sequenceMax) => sequenceMax > sequence });
   }
 
-  /** False where its scans take the tables to be warm. */
+  /** False if its scans assume that the SSTables are cached. */
   get asksPageCache(): boolean {
     return this.waits.shouldAsk;
   }

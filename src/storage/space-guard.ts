@@ -5,8 +5,8 @@
  *   free < reserve                  low: deletes only
  *   free >= 1.5 x reserve           ok again (hysteresis); on a small disk, five eighths of it
  *
- * The reserve is what flush and compaction may still use, so that the store can always get smaller again; it takes the
- * place of a ballast file (docs/decisions/disk-reserve.md). It never exceeds half of the disk.
+ * The reserve is the space that flush and compaction may still use, so that the store can always shrink again. It
+ * replaces a ballast file (docs/decisions/disk-reserve.md), and never exceeds half of the disk.
  */
 import { attempt } from "../base/errors.ts";
 import type { Timer } from "../ports/clock.ts";
@@ -32,7 +32,7 @@ export class SpaceGuard {
     this.options = options;
   }
 
-  /** For people: why writes are refused; "" where there is room. */
+  /** A description of why writes are refused; "" if there is enough disk space. */
   get shortage(): string {
     if (this.state === "ok") return "";
     const enough = enoughBytes(reserveBytes(this.options, this.totalBytes), this.totalBytes);
@@ -49,9 +49,9 @@ export class SpaceGuard {
     this.timer = undefined;
   }
 
-  /** Looks at once: a write has just met the end of the disk. */
+  /** Checks the free space now, for example after a write has hit a full disk. */
   check(): void {
-    // A file system that does not answer this once keeps its last state: the writes themselves will tell.
+    // If this call fails, the last state is kept, and the writes themselves will reveal a full disk.
     const space = attempt(DiskError, () => this.ports.disk.space());
     if (space === undefined) return;
     const { freeBytes, totalBytes } = space;
@@ -59,7 +59,7 @@ export class SpaceGuard {
     this.totalBytes = totalBytes;
     const reserve = reserveBytes(this.options, totalBytes);
     const next = nextState(this.state, freeBytes, totalBytes, reserve);
-    // Only a start gives it up, and then `next` says when there is room for it again.
+    // Only a start uses up the spare file, and `next` then says when there is space to recreate it.
     if (next === "ok" && !this.hasSpareRoom) {
       keepSpareRoom(this.ports.disk, reserve);
       this.hasSpareRoom = true;
@@ -70,10 +70,10 @@ export class SpaceGuard {
   }
 }
 
-/** What a compaction may need before it gives anything back. */
+/** The disk space that a compaction may need before it frees any. */
 export const largestCompactionBytes = ({ tableBytes }: StoreOptions): number => tableBytes * 4;
 
-/** Free bytes that puts leave alone. */
+/** The free bytes that puts must not use. */
 export function reserveBytes(options: StoreOptions, totalBytes: number): number {
   const wanted =
     options.diskReserveBytes ||
@@ -93,7 +93,7 @@ export function nextState(
   return state === "ok" || freeBytes >= enoughBytes(reserve, totalBytes) ? "ok" : "low";
 }
 
-/** With so much free it is ok again. */
+/** The free space at which the state returns to ok. */
 const enoughBytes = (reserve: number, totalBytes: number): number =>
   Math.min(reserve * 1.5, totalBytes * 0.625);
 

@@ -1,9 +1,9 @@
 /**
- * SPARE: room that nobody uses while there is any other. Where somebody else has filled the disk to its last byte, a
- * node that starts gives up some of it: IDENTITY, a log segment and a line of the manifest are a few KiB, and without
- * them nobody could read what is there. It is made again when the disk has room.
+ * SPARE is a file that reserves disk space for a start. If another program has filled the disk completely, a starting
+ * node truncates it: IDENTITY, a log segment and a manifest edit need a few KiB, and without them the data could not be
+ * read. It is recreated when the disk has space.
  *
- * It is for the start alone. What flush and compaction need is the reserve (`space-guard.ts`).
+ * It is only for the start. Flush and compaction use the reserve (`space-guard.ts`).
  */
 import { Prng } from "../base/prng.ts";
 import { type Disk, DiskError } from "../ports/disk.ts";
@@ -11,12 +11,12 @@ import { SPARE_FILE } from "./file-names.ts";
 import { removeUnused } from "./remove-unused.ts";
 
 export const SPARE_BYTES = 1024 * 1024;
-/** Of one start: the other user of the disk may take what is left of it, and the next start needs its own. */
+/** The space released per start. The other program may take the remainder, so the next start needs its own share. */
 const START_BYTES = SPARE_BYTES / 8;
-/** On a disk whose reserve is less, a MiB would be missed. */
+/** A disk with a smaller reserve cannot spare a MiB. */
 const RESERVE_BYTES_MIN = 16 * SPARE_BYTES;
 
-/** Makes it where it is missing. A disk that does not take it has no room to keep. */
+/** Creates the file if it is missing. If that fails, the disk has no space to reserve. */
 export function keepSpareRoom(disk: Disk, reserveBytes: number): void {
   if (reserveBytes < RESERVE_BYTES_MIN || disk.sizeOf(SPARE_FILE) >= SPARE_BYTES) return;
   removeUnused(disk, SPARE_FILE);
@@ -33,7 +33,7 @@ export function keepSpareRoom(disk: Disk, reserveBytes: number): void {
   }
 }
 
-/** For a start, under the lock: makes room where there is none. */
+/** Frees disk space for a start if there is none. The caller holds the lock. */
 export function useSpareRoom(disk: Disk): void {
   const leftBytes = disk.sizeOf(SPARE_FILE) - START_BYTES;
   if (leftBytes < 0 || disk.space().freeBytes >= START_BYTES) return;
@@ -45,7 +45,7 @@ export function useSpareRoom(disk: Disk): void {
   }
 }
 
-/** Some file systems keep zeros in no room at all. */
+/** Some file systems store zeros without using space. */
 function incompressible(byteCount: number): Uint8Array {
   const prng = new Prng(SPARE_FILE);
   return new Uint8Array(Uint32Array.from({ length: byteCount / 4 }, () => prng.u32()).buffer);

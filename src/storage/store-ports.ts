@@ -1,4 +1,4 @@
-/** The world of one store. */
+/** The ports of one store. */
 import type { Clock } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
 import type { Logger } from "../ports/logger.ts";

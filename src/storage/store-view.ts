@@ -1,9 +1,9 @@
 /**
- * What a reader needs, as one immutable value, and the owner that swaps in the next.
+ * The state that a reader needs, as one immutable value, and the owner that swaps in the next.
  *
  * A view names the memtables and the open tables of one moment. Readers that live longer than one call (iterators,
  * snapshots) pin the view; a table that no live view names any more is closed, and its file unlinked when the manifest
- * has forgotten it.
+ * no longer lists it.
  *
  * Uses are counted in two steps, views of a level and levels of a table. A level that the next view shares costs one
  * count, whatever its size.
@@ -29,7 +29,9 @@ export interface StoreView {
   readonly lostRanges: readonly LostRange[];
 }
 
-/** The table of a disjoint, sorted level whose range may hold `key`. Every GET asks, so there is no closure here. */
+/**
+ * The table of a disjoint, sorted level whose range may hold `key`. Every GET calls this, so there is no closure here.
+ */
 export function tableFor(tables: readonly Table[], key: Uint8Array): Table | undefined {
   let low = 0;
   let high = tables.length;
@@ -52,9 +54,9 @@ export class ViewOwner {
   private readonly pins = new Map<StoreView, number>();
   private readonly levelUses = new UseCounts<readonly Table[]>();
   private readonly tableUses = new UseCounts<Table>();
-  /** Tables that the manifest has forgotten; unlinked when the last view lets go. */
+  /** Tables that the manifest no longer lists. They are unlinked when the last view releases them. */
   private readonly obsolete = new Set<Table>();
-  /** Settles when the files of all tables that were let go are gone. */
+  /** Resolves when the files of all released tables are gone. */
   removals: Promise<unknown> = Promise.resolve();
 
   constructor({ disk, clock }: StorePorts, blobs: BlobUses, first: StoreView) {
@@ -96,7 +98,7 @@ export class ViewOwner {
     this.release(before);
   }
 
-  /** Closes every table of the current view; nobody may hold another. */
+  /** Closes every table of the current view. No reader may hold another view. */
   closeAll(): void {
     for (const view of this.pins.keys())
       for (const level of view.levels) for (const table of level) table.close();

@@ -2,10 +2,10 @@
  * One node's storage: an LSM tree of opaque keys and values. This file is the facade and the only import for other
  * folders.
  *
- *   apply -> log (group commit) + memtable -> flush -> level 0 -> compaction -> levels 1..6
+ *   apply -> write-ahead log (group commit) + memtable -> flush -> level 0 -> compaction -> levels 1..6
  *   get   -> memtables -> level 0, newest first -> one table a level
  *
- * Promises:
+ * Guarantees:
  * - an applied batch is visible at once, all of it or nothing, and durable when its promise settles (by the fsync
  *   mode);
  * - after a crash, exactly a prefix of the applied batches is there, and it includes every one whose promise had
@@ -60,7 +60,7 @@ export type { Selection } from "./table/block-summary.ts";
 export type { StorePorts } from "./store-ports.ts";
 export type { StoreRead } from "./read-path.ts";
 
-/** Whose files these are, and how the last process left them (`data-directory.ts`). */
+/** The identity in the files, and whether the last stop was clean (`data-directory.ts`). */
 export interface StoreOwner extends LogOwner {
   readonly wasClean: boolean;
 }
@@ -86,7 +86,7 @@ export class Store {
   private readonly idleCompaction: IdleCompaction;
   private readonly quarantine: Quarantine;
   private readonly scrubber: Scrubber;
-  /** Copies of all of it in the data directory. */
+  /** Snapshots of the whole store in the data directory. */
   readonly diskSnapshots: DiskSnapshots;
   /** Sorted entries straight into tables. */
   readonly ingestion: Ingestion;
@@ -115,8 +115,8 @@ export class Store {
   }
 
   /**
-   * Opens the store in the data directory of `ports.disk`, which the caller has locked (`DataDirectory`).
-   * Throws `data-refused` with nothing changed where files are damaged, foreign or newer than this program.
+   * Opens the store in the data directory of `ports.disk`, which the caller has locked (`DataDirectory`). Throws
+   * `data-refused` with nothing changed if files are damaged, foreign or newer than this program.
    */
   static async open(ports: StorePorts, options: StoreOptions, owner: StoreOwner): Promise<Store> {
     const prepared = ports.workers.prepare();
@@ -131,7 +131,7 @@ export class Store {
     await store.writePath.registered;
     // The stop may have been a SIGBUS from a bad sector under a map, so a table is mapped only after it was verified.
     const damaged = tables.openAll(owner.wasClean ? options.readMode : "read");
-    // What does not open is quarantined before anything is served.
+    // Tables that do not open are quarantined before anything is served.
     await Promise.all(damaged.map((file) => store.quarantine.replace(file)));
     removeOrphans(ports.disk, recovered.manifest.state);
     await prepared;
@@ -144,21 +144,25 @@ export class Store {
     return store;
   }
 
-  /** Back-pressure; see `admission.ts`. Ask before reading what the write depends on, and again after waiting. */
+  /**
+   * Admission control; see `admission.ts`. Call it before reading the data that the write depends on, and again after
+   * waiting.
+   */
   admit(purpose: WritePurpose = "put"): Promise<void> | undefined {
     this.failStop.refuseStopped();
     return this.admission.admit(purpose);
   }
 
   /**
-   * `undefined` where `get(key)` will not wait for the disk, else a promise for that, which never rejects. Only a hint
-   * (`cold/cold-reads.ts`): ask before reading, and after waiting check again whatever may have changed.
+   * Returns `undefined` if `get(key)` will not wait for the disk, or else a promise for that, which never rejects. This
+   * is only a hint (`cold/cold-reads.ts`): call it before reading, and after waiting recheck anything that may have
+   * changed.
    */
   whenCached(key: Uint8Array): Promise<void> | undefined {
     return this.cold.shouldAsk() ? this.cold.whenCached([key]) : undefined;
   }
 
-  /** As `whenCached`; the keys are fetched side by side. */
+  /** As `whenCached`; the keys are fetched concurrently. */
   whenAllCached(keys: readonly Uint8Array[]): Promise<void> | undefined {
     return keys.length > 0 && this.cold.shouldAsk() ? this.cold.whenCached(keys) : undefined;
   }
@@ -172,8 +176,8 @@ export class Store {
   }
 
   /**
-   * The newest value of `key`, `undefined` when there is none. Throws `CorruptionError` where the truth cannot be read.
-   * The value is a view, valid until the caller's next `await`.
+   * The newest value of `key`, `undefined` when there is none. Throws `CorruptionError` if the newest version is
+   * unreadable. The value is a view, valid until the caller's next `await`.
    */
   get(key: Uint8Array): StoreRead | undefined {
     try {
@@ -187,9 +191,9 @@ export class Store {
   }
 
   /**
-   * As `get`, for what mends damage: "lost" for a key in a lost range of which nothing newer is known. What is applied
-   * on top is newer, so it can be read. Throws for damage that was not known yet: what it has lost is known when its
-   * table is replaced.
+   * Like `get`, for healing: returns "lost" for a key in a lost range without a newer entry. An entry applied
+   * afterwards is newer, and so readable. Throws for newly found corruption, whose lost ranges are known only once its
+   * SSTable is replaced.
    */
   getOrLost(key: Uint8Array): StoreRead | "lost" | undefined {
     try {
@@ -211,14 +215,14 @@ export class Store {
     return durable;
   }
 
-  /** The latest content that the store may hold (`manifest-edit.ts`). */
+  /** The latest content format that the store may hold (`manifest-edit.ts`). */
   get format(): number {
     return this.tables.manifest.state.format;
   }
 
   /**
-   * Settles when every program that cannot read content of that format refuses the directory; only then may such
-   * content be applied. Rejects with `disk-full`, and nothing has changed.
+   * Resolves when every version that cannot read this content format will refuse the directory. Only then may such
+   * content be applied. Rejects with `disk-full`, with nothing changed.
    */
   async raiseFormat(format: number): Promise<void> {
     this.failStop.refuseStopped();
@@ -234,7 +238,7 @@ export class Store {
     }
   }
 
-  /** Why writes are refused with `disk-full`; "" where they are not. */
+  /** Why writes are refused with `disk-full`; "" if they are not. */
   get refusal(): string {
     const { shortage } = this.space;
     const { lastRefusal } = this.writePath;
@@ -242,15 +246,15 @@ export class Store {
   }
 
   /**
-   * `undefined` when all up to `sequence` is durable, else a promise for it; a reader awaits it before it shows the
-   * value to anybody. To be asked in the turn in which the value was read; later, ask the snapshot.
+   * Returns `undefined` if everything up to `sequence` is durable, or else a promise for that. A reader awaits it
+   * before it exposes the value. Call it in the turn in which the value was read; later, ask the snapshot.
    */
   whenDurable(sequence: number): Promise<void> | undefined {
     return this.writePath.log.whenDurable(sequence);
   }
 
   /**
-   * As `whenDurable`, for a reader that goes on from `sequence` later: no entry up to it is still to appear. An
+   * As `whenDurable`, for a reader that resumes from `sequence` later: no entry up to it is still to appear. An
    * ingested table has its sequence before it is visible.
    */
   whenComplete(sequence: number): Promise<unknown> | undefined {
@@ -259,14 +263,14 @@ export class Store {
     return visible === undefined ? durable : Promise.all([durable, visible]);
   }
 
-  /** Of the newest entry that was applied. A disk that is full may take back what is not durable yet. */
+  /** The sequence number of the newest applied entry. A full disk may roll back entries that are not durable yet. */
   get lastSequence(): number {
     return this.writePath.lastSequence;
   }
 
   /**
-   * Called when a full disk has taken back the entries above `lastSequence`, before their sequences are used again. The
-   * listener applies nothing.
+   * The listener is called when a full disk has rolled back the entries above `lastSequence`, before their sequence
+   * numbers are reused. It must not apply a batch.
    */
   onRollback(listener: () => void): void {
     this.writePath.rollbackListeners.push(listener);
@@ -278,13 +282,13 @@ export class Store {
     return new Snapshot(this.views, this.cold, log, lastSequence);
   }
 
-  /** Damage that a scan met: takes the table out of service. Harmless for other errors. */
+  /** Reports corruption that a scan has hit, which takes the SSTable out of service. Other errors are ignored. */
   reportDamage(error: unknown): void {
     if (error instanceof CorruptionError && error.file !== "")
       void this.failStop.supervise(this.quarantine.replace(error.file));
   }
 
-  /** Everything applied so far into tables. */
+  /** Flushes all applied writes to SSTables. */
   async flush(): Promise<void> {
     this.failStop.refuseStopped();
     if (this.views.current.active.entryCount > 0) this.writePath.freeze(0, 0);
@@ -292,26 +296,26 @@ export class Store {
     if (this.failure !== undefined) throw this.failure;
   }
 
-  /** Everything in tables into one level. */
+  /** Compacts all SSTables into one level. */
   async compact(): Promise<void> {
     await this.flush();
     await this.compactor.compactAll();
   }
 
-  /** Of which keys the truth is unknown; disjoint, in key order. */
+  /** The key ranges whose newest entries may be lost; disjoint, in key order. */
   get lostRanges(): readonly LostRange[] {
     return this.views.current.lostRanges;
   }
 
-  /** Called when a table was found damaged, in the turn in which no reader is answered from it any more. */
+  /** The listener is called in the turn in which a corrupt SSTable stops serving reads. */
   onDamage(listener: (damage: Damage) => void): void {
     this.quarantine.onDamage(listener);
   }
 
   /**
-   * What was lost in these ranges, up to their sequences, is here again as far as it is anywhere: absence is absence
-   * from now on, and an older entry that was left is the newest. The caller has applied all before, and deleted what
-   * must not come back. Settles when that is durable.
+   * Marks these ranges as healed up to their sequence numbers: from now on an absent key is absent, and a surviving
+   * older entry is the newest. The caller has applied all recoverable data, and deleted the entries that must not
+   * return. Resolves when that is durable.
    */
   async healed(ranges: readonly LostRange[]): Promise<void> {
     this.failStop.refuseStopped();
@@ -330,7 +334,7 @@ export class Store {
     return this.scrubber.progress;
   }
 
-  /** Set once, when the disk could not be trusted any more. */
+  /** Set once, when the disk has failed. */
   get failure(): HutchError | undefined {
     return this.failStop.failure;
   }
@@ -368,7 +372,7 @@ export class Store {
     return isRecorded && this.failure === undefined;
   }
 
-  /** A timer that is left over would keep a process that has nothing else to do. */
+  /** Cancels its timer, which would otherwise keep an idle process alive. */
   private async forAWhile(background: Promise<unknown>): Promise<void> {
     const { promise: isLate, resolve } = Promise.withResolvers<void>();
     const timer = this.tables.ports.clock.after(CLOSE_WAIT_MS, resolve);
@@ -376,13 +380,15 @@ export class Store {
     timer.cancel();
   }
 
-  /** How far the log must reach at the next start: a tail that is lost while the node is down does not go unnoticed. */
+  /**
+   * Records how far the write-ahead log must reach at the next start, so that a tail lost during downtime is detected.
+   */
   private async recordEnd(): Promise<boolean> {
     if (this.failure !== undefined) return false;
     const { syncedSequence } = this.writePath.log;
     const { manifest, options, ports } = this.tables;
     try {
-      // In this mode full segments were let go without a sync.
+      // In this mode full segments were closed without a sync.
       if (options.fsync === "os")
         for (const id of manifest.state.walIds) await syncFile(ports.disk, fileName("wal", id));
       await manifest.append({ durableSequence: syncedSequence });
@@ -393,7 +399,7 @@ export class Store {
     }
   }
 
-  /** What it says of itself, for the metrics and for `/v1/admin/storage`: plain data, bytes and counts. */
+  /** The store's statistics, for the metrics and `/v1/admin/storage`: plain data, bytes and counts. */
   stats() {
     const { writePath, flusher, compactor, quarantine, admission, space } = this;
     const { views, manifest } = this.tables;
@@ -442,7 +448,7 @@ export class Store {
     const { sync, group } = this.writePath.log.times;
     const { flusher, compactor, readTimes } = this;
     return {
-      /** Of one in `SAMPLED` lookups. */
+      /** The time of one in `SAMPLED` lookups. */
       read: readTimes,
       /** From the write of a group of batches to the moment when all of it is durable. */
       write: group,

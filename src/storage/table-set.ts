@@ -1,5 +1,5 @@
 /**
- * The tables of a store, with its manifest and its views: what all that changes them in the background works on.
+ * The SSTables of a store, with its manifest and its views: the state that all background work changes.
  *
  *   a job writes tables -> `install`: open them -> edit of the manifest, synced -> next view
  */
@@ -37,7 +37,7 @@ export class TableSet {
   readonly changes = new OneByOne();
   /** Set while level 0 is half way to its slowdown: compaction, and a scrub that it waits for, have no limit then. */
   readonly hurry = newHurry();
-  /** Listed, but damaged so that they do not open, and not replaced yet: all that they had counts as lost. */
+  /** Listed tables that are too corrupt to open, and not replaced yet. All their data counts as lost. */
   closed: readonly TableMetadata[] = [];
   private readonly cache: BlockCache;
   /** The tables of the current view, by id. */
@@ -72,7 +72,9 @@ export class TableSet {
     return this.shown.size - this.unmapped.size;
   }
 
-  /** At start: all that the manifest lists. Returns the files that are damaged; what does not open is in no view. */
+  /**
+   * Opens all tables of the manifest at start, and returns the corrupt files. A table that does not open is in no view.
+   */
   openAll(mode: ReadMode): readonly string[] {
     const opened: Table[] = [];
     const damaged: string[] = [];
@@ -96,8 +98,8 @@ export class TableSet {
   }
 
   /**
-   * Makes `edit` durable and shows readers what it leads to. The tables that it adds, unless it only moves them, were
-   * just written; where the disk does not take the edit, they go.
+   * Makes `edit` durable and visible to readers. The tables that it adds, unless it only moves them, were just written,
+   * and are removed if the edit fails.
    *
    * @param installed called when it is durable; has to call `show` in the same turn
    */
@@ -117,7 +119,7 @@ export class TableSet {
     }
   }
 
-  /** The view that the manifest describes now, after `edit`. A memtable goes with its log segment. */
+  /** Installs the view that the manifest describes after `edit`. A memtable is dropped with its log segment. */
   private show(edit: ManifestEdit, opened: readonly Table[]): void {
     const { active, frozen, levels } = this.views.current;
     const { tables, lostRanges } = this.manifest.state.levels;
@@ -169,7 +171,7 @@ export class TableSet {
     );
   }
 
-  /** One a turn: each takes some ms; all or none are open. */
+  /** Opens one table per turn, because each takes some ms. Either all are opened or none. */
   private async openOutputs(outputs: readonly TableMetadata[]): Promise<readonly Table[]> {
     const opened: Table[] = [];
     try {

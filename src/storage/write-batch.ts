@@ -11,7 +11,7 @@ import { DELETE_ENTRY, PUT_ENTRY, type EntryKind } from "./iterators/entry-itera
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "./options.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 
-/** Keys and values are read when the batch is applied; the caller leaves them alone until then. */
+/** Keys and values are read when the batch is applied; the caller must not change them until then. */
 export class WriteBatch {
   readonly keys: Uint8Array[] = [];
   readonly values: Uint8Array[] = [];
@@ -42,7 +42,7 @@ export class WriteBatch {
 /** The longest varint. */
 const COUNT_BYTES_MAX = 8;
 
-/** Upper bound of what the batch takes in the log. */
+/** An upper bound of the batch's size in the write-ahead log. */
 export function encodedBatchBytes(batch: WriteBatch): number {
   let bytes = COUNT_BYTES_MAX;
   for (let i = 0; i < batch.count; i++)

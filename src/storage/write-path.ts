@@ -1,7 +1,8 @@
 /**
- * The way of a batch into the store: log and active memtable in one synchronous step, durable later.
+ * The write path: a batch goes to the write-ahead log and the active memtable in one synchronous step, and becomes
+ * durable later.
  *
- * - What `apply` adds is visible to reads at once, so a caller that reads, merges and applies without an `await` in
+ * - An applied batch is visible to reads at once, so a caller that reads, merges and applies without an `await` in
  *   between needs no lock. It is acknowledged only when the log says that it is durable.
  * - One log segment belongs to one memtable. When either is full, both are continued by new ones; the memtable waits,
  *   frozen, for its flush and the segment lives until the flushed table is in the manifest.
@@ -39,9 +40,9 @@ export class WritePath {
   private readonly space: SpaceGuard;
   private readonly hash = new Uint32Array(4);
   private segment: LogSegment;
-  /** Made for a memtable that there was no memory for. */
+  /** A segment whose memtable could not be allocated, kept for the next attempt. */
   private spare: LogSegment | undefined;
-  /** The last time that the disk took no more, and the last write before that. */
+  /** The last error of a full disk, and the last sequence number before it. */
   private refused: { readonly cause: DiskError; readonly sequence: number } | undefined;
 
   /** Makes the segment of the first memtable; await `registered` before serving. */
@@ -74,7 +75,7 @@ export class WritePath {
     return this.segment.registered;
   }
 
-  /** Why the disk has not taken the last write; `undefined` where it has. */
+  /** Why the last write hit a full disk; `undefined` if it succeeded. */
   get lastRefusal(): DiskError | undefined {
     const { refused } = this;
     return refused !== undefined && this.log.durableSequence <= refused.sequence
@@ -122,11 +123,11 @@ export class WritePath {
     return durable;
   }
 
-  /** What this batch was merged on may be taken back when the disk has no room: then so is this batch. */
+  /** A full disk may roll back the state that this batch was merged on. This batch must then fail too. */
   private makeRoom(entryCount: number, bytes: number): void {
     const before = this.lastSequence;
     this.freeze(entryCount, bytes);
-    this.tables.failStop.refuseStopped(); // what was pending may have ended the log
+    this.tables.failStop.refuseStopped(); // a pending write may have failed the log
     if (this.lastSequence !== before)
       throw new HutchError("disk-full", "Cannot write to the log: no space left on the disk");
   }
@@ -134,7 +135,7 @@ export class WritePath {
   /** Continues in a new segment and memtable, with room for a batch of that size. */
   freeze(entryCount: number, bytes: number): void {
     const next = (this.spare ??= this.nextSegment());
-    // Before the log goes on: where there is no memory for it, segment and memtable have to stay as they are.
+    // Allocated before the log rotates, so that segment and memtable stay unchanged if that fails.
     const memtable = new Memtable(
       memtableCapacity(this.options, entryCount, bytes),
       next.id,
@@ -157,7 +158,7 @@ export class WritePath {
     this.flusher.add({ memtable: active, lastSequence, registered: before.registered });
   }
 
-  /** A full memtable may be continued a little later: when the disk refuses, or enough of them wait for their flush. */
+  /** Freezing is postponed if the disk refuses a new segment, or too many memtables wait for their flush. */
   tryFreeze(): void {
     if (this.views.current.frozen.length >= FROZEN_MEMTABLES_MAX) return;
     try {
@@ -175,7 +176,7 @@ export class WritePath {
     }
   }
 
-  /** A disk without space or descriptors may have some later; any other that cannot make a file cannot be trusted. */
+  /** A lack of disk space or descriptors is transient. Any other failure to create a file stops the store. */
   private refusal(error: unknown): unknown {
     if (!(error instanceof DiskError)) return error;
     const options = { retry: "safe", cause: error } as const;
@@ -220,7 +221,7 @@ export class WritePath {
     return { id, salt, file, registered };
   }
 
-  /** A disk that is full just now is waited out: what is in the segment is not acknowledged before. */
+  /** A full disk is waited out. The writes in the segment are not acknowledged until then. */
   private async register(id: number): Promise<void> {
     const { ports, manifest } = this.tables;
     for (let attempt = 1; ; attempt++) {

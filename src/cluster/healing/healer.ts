@@ -6,7 +6,7 @@
  *                       now
  *   each piece          1 fetch      every key of the piece from enough of the other replicas, merged over the lost
  *                                    range
- *                       2 settle     older entries that were left in it are candidates: offered like a state from
+ *                       2 settle     surviving older entries are merged like a remote state, and deleted if they are
  *                                    not accepted, because they could otherwise resurrect a key whose tombstone was
  *                                    garbage-collected
  *                       3 healed     the store removes the piece from its lost ranges

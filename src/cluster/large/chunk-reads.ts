@@ -1,8 +1,8 @@
 /**
- * Brings the bytes of a large value from the nodes that have its chunks: this one, else the quickest owner.
+ * Reads a large value from the nodes that have its chunks: this node, or else the fastest replica.
  *
- * A chunk that no owner shows is asked for again for a while, as its owners may just be starting. After that the read
- * fails: what has been sent of the value must not look like all of it.
+ * A chunk that no replica returns is retried for a while, because its replicas may be starting. After that the read
+ * fails, so that a partial value never looks complete.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -26,8 +26,8 @@ export class ChunkReads {
   }
 
   /**
-   * The bytes from `start` up to `end`. One chunk at a time: the stream that they go into asks for the next one while
-   * the client takes this, and for no more from one that has stopped its film.
+   * The bytes from `start` up to `end`, one chunk at a time. The response stream pulls the next chunk while the client
+   * receives this one, and no more from a client that has paused.
    */
   async *bytes(
     bucketName: string,
@@ -60,7 +60,7 @@ export class ChunkReads {
     );
   }
 
-  /** `undefined` where there is none, or none that can be had. */
+  /** Returns `undefined` if the chunk is absent or unavailable there. */
   private async readAt(owner: NodeId, place: KeyPlace): Promise<Uint8Array | undefined> {
     try {
       const record = await this.recordAt(owner, place);
@@ -75,7 +75,7 @@ export class ChunkReads {
   private async recordAt(owner: NodeId, place: KeyPlace): Promise<Uint8Array | undefined> {
     const { peers, config, clock, id } = this.node;
     if (owner === id) {
-      // Others have their turn: all of a film that is here could be read in one.
+      // Yields to the event loop, because a local value could otherwise be read in one turn.
       await (this.node.store.whenCached(place.internalKey) ?? clock.sleep(0));
       const { value, durable } = this.node.readHere(place, false);
       if (durable !== undefined) await this.node.inTime(durable, config.replicaTimeoutMs);

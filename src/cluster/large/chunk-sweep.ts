@@ -1,11 +1,10 @@
 /**
- * Gives back the room of large values that nobody can read any more: they were replaced or deleted, or their upload
- * never ended.
+ * Frees the disk space of unreachable large values: they were replaced or deleted, or their upload never ended.
  *
- * The first owner of an upload's ticket asks *all* owners of the key. Where no version names the upload, the ticket
- * says since when; where that is still so after `gc-delay`, chunks and ticket are deleted. By then no write can be
- * under way that names it, and its last reader has ended. One owner that does not answer is enough to wait: it may
- * have the only copy of a version.
+ * The first replica of an upload's ticket reads the key from *all* its replicas. If no version refers to the upload,
+ * the ticket records since when. If that still holds after `gc-delay`, the chunks and the ticket are deleted. By then
+ * no write that refers to the upload can be in flight, and its last reader has ended. One unresponsive replica
+ * postpones this, because it may have the only copy of a version.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -64,14 +63,14 @@ export class ChunkSweep {
     const { bucketName, uploadId, freeSinceMs, hlc, key } = held;
     const { node, writes } = this;
     const nowMs = node.nowMs();
-    // An upload that goes on writes its ticket again now and then.
+    // A running upload rewrites its ticket periodically.
     const quietSinceMs = Math.max(freeSinceMs, wallMsOfHlc(hlc));
     const isDue = freeSinceMs > 0 && nowMs - quietSinceMs >= node.config.gcDelayMs;
     try {
       const place = node.placeOf(node.buckets.get(bucketName), key);
       const isFree = !names(await this.stateOf(place, "ALL"), uploadId);
       if (isFree === freeSinceMs > 0 && !isDue) return;
-      // Our own copy may be an earlier one, and know of fewer chunks.
+      // The local replica of the ticket may be stale, and count fewer chunks.
       const found = await this.ticketOf(held);
       if (found === undefined || found.ticket.freeSinceMs !== freeSinceMs) return;
       const { ticket, counter } = found;
@@ -103,14 +102,14 @@ export class ChunkSweep {
       this.node.logger.warn("chunk_sweep_postponed", { reason: messageOf(thrown) });
   }
 
-  /** As so many owners have it together; throws where they do not answer. */
+  /** The merged state at that consistency level. Throws if too few replicas respond. */
   private async stateOf(place: KeyPlace, level: "QUORUM" | "ALL"): Promise<Record> {
     const value = await gatherState(this.shared, place, level, READ_MS_MAX);
     return value === undefined ? [] : decodeRecord(value);
   }
 }
 
-/** Also a version that has expired: its record is there until it is collected. */
+/** An expired version counts too, because its record exists until it is garbage-collected. */
 function names(record: Record, uploadId: Uint8Array): boolean {
   return record.some(({ values }) =>
     values.some(({ payload }) => {

@@ -1,4 +1,4 @@
-/** Stores what belongs to large values: tickets and chunks, each at a quorum of its owners, with nobody standing in. */
+/** Writes the tickets and chunks of large values, each to a strict quorum of its replicas, without fallback nodes. */
 import { HutchError } from "../../base/errors.ts";
 import type { Actor } from "../../causality/actor.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
@@ -20,11 +20,11 @@ import { encodeState } from "../replica/join-states.ts";
 import type { Coordination } from "../replicated/coordination.ts";
 import { spreadState } from "../replicated/import-state.ts";
 
-/** Of one upload, or one that is deleted. */
+/** Chunk writes in flight for one upload or delete. */
 export const UNDER_WAY_MAX = 4;
-/** An upload waits so long for a disk that is behind, or an owner that is starting. */
+/** How long an upload waits for a lagging disk or a starting replica. */
 const PATIENCE_MS = 60_000;
-/** And at its beginning so long, when nothing would be lost. */
+/** The same at the start of an upload, when a failure loses no work. */
 export const SHORT_PATIENCE_MS = 3000;
 const PAUSE_MS = 500;
 
@@ -51,9 +51,9 @@ export class ChunkWrites {
   }
 
   /**
-   * Another ticket in place of the version with this counter; whatever its upload has written since then stands. An old
-   * version is no reason for an old mark: owners doubt what is older than deletions that they have forgotten, all of
-   * which are older than `gc-delay`.
+   * Replaces the ticket version with this counter. Any later write of the upload wins. The new version gets a recent
+   * timestamp even if the old one is old, because replicas suspect states older than their collected tombstones, which
+   * are all older than `gc-delay`.
    */
   async replaceTicket(upload: Upload, ticket: Ticket, counter: number): Promise<void> {
     const { node } = this;
@@ -64,7 +64,7 @@ export class ChunkWrites {
   }
 
   /**
-   * @param record the bytes of the chunk, behind `PLAIN_HEAD_BYTES`
+   * @param record the bytes of the chunk, after `PLAIN_HEAD_BYTES`
    * @param onReleased called when `record` may be overwritten; never after a retry or a missing reply
    */
   putChunk(
@@ -81,7 +81,7 @@ export class ChunkWrites {
     return this.write(place, recordAt, PATIENCE_MS, "chunk", onReleased);
   }
 
-  /** The ticket goes when all chunks have gone. */
+  /** The ticket is deleted after all chunks. */
   async deleteAll(upload: Upload, count: number): Promise<void> {
     const indexes = Array.from({ length: count }, (_, index) => index);
     await forEachConcurrently(UNDER_WAY_MAX, indexes, (index) =>
@@ -98,7 +98,7 @@ export class ChunkWrites {
     return encodeState(recordOf({ actor: this.actor, counter: payload.hlc, payload }));
   }
 
-  /** What an owner does not take now it may take a moment later. */
+  /** Retries transient failures. */
   private async write(
     place: KeyPlace,
     recordAt: (counter: number) => Uint8Array,
@@ -119,7 +119,7 @@ export class ChunkWrites {
       }
   }
 
-  /** A change of the ring waits for this one write, and not for the whole value. */
+  /** A layout change waits only for this one write, not for the whole value. */
   private async writeOnce(
     place: KeyPlace,
     encoded: Uint8Array,
@@ -140,8 +140,8 @@ export class ChunkWrites {
   }
 
   /**
-   * While the disk is behind, small writes are only slowed down. A film would go on until nobody may write, so it
-   * waits. It asks again now and then: a flush that is waited for does not end where the disk is full.
+   * While the disk lags, small writes are only slowed down. A large upload would continue until all writes stall, so it
+   * waits. It rechecks periodically, because a flush never ends on a full disk.
    */
   private async untilAdmitted(purpose: WritePurpose): Promise<void> {
     const { store, clock } = this.node;

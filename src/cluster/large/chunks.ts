@@ -1,14 +1,14 @@
 /**
- * What lies in the bucket of a bucket's chunks (`buckets/chunk-bucket.ts`).
+ * The records in a bucket's chunk bucket (`buckets/chunk-bucket.ts`).
  *
  *   ticket   0x00 | upload id 16              key that the upload is for, a string | count varint |
  *                                             free since varint
  *   chunk    0x01 | upload id 16 | index u32  the bytes
  *
- * The ticket is there before the first chunk and goes after the last one, and no chunk has an index of `count` or
- * above. So whatever becomes of an upload, somebody knows what there is to be deleted. A chunk never changes: any copy
- * of it is right, and a missing one says only that somebody else has to be asked. Both have one actor, as nobody writes
- * siblings of them.
+ * The ticket is written before the first chunk and deleted after the last one, and no chunk has an index of `count` or
+ * above. So however an upload ends, its ticket says which chunks to delete. A chunk is immutable: any replica of it is
+ * correct, and a missing one only means that another replica has to be asked. Tickets and chunks have one actor,
+ * because they never have siblings.
  */
 import {
   type Message,
@@ -28,7 +28,7 @@ import type { LocalNode } from "../node/local-node.ts";
 const TICKET = 0;
 const CHUNK = 1;
 const INDEX_AT = 1 + UPLOAD_ID_BYTES;
-/** Of every ticket's key, in its bucket. */
+/** The first byte of every ticket's key in its bucket. */
 export const TICKET_MARK: Uint8Array = Uint8Array.of(TICKET);
 
 const TICKET_FIELDS = struct({
@@ -41,7 +41,7 @@ const TICKET_FIELDS = struct({
 export type Ticket = ValueOf<typeof TICKET_FIELDS>;
 export const TICKET_VALUE: Message<Ticket> = message(TICKET_FIELDS);
 
-/** An upload, by what its tickets and chunks are called. */
+/** Identifies an upload, and so its ticket and chunks. */
 export interface Upload {
   /** The bucket that the value is in. */
   readonly bucketName: string;
@@ -67,5 +67,5 @@ function placeOf(node: LocalNode, bucketName: string, key: Uint8Array): KeyPlace
   return node.placeOf(node.buckets.get(chunkBucketOf(bucketName)), key);
 }
 
-/** Of a ticket's key in its bucket. */
+/** The upload id in a ticket's key. */
 export const uploadIdIn = (key: Uint8Array): Uint8Array => key.slice(1);

@@ -1,7 +1,7 @@
 /**
- * Takes a value that is larger than what a node should hold in memory (`causality/large-value.ts`): in chunks, each to
- * its own owners, as the client sends them. Nobody sees anything of it before its key is written, by an ordinary write.
- * What was stored of an upload that fails is deleted at once; where that fails, too, `chunk-sweep.ts` does it.
+ * Stores a value that is too large to hold in memory (`causality/large-value.ts`) in chunks, each on its own replicas,
+ * as the client sends them. The value is invisible until an ordinary write stores its key. The chunks of a failed
+ * upload are deleted at once or, if that fails too, by `chunk-sweep.ts`.
  */
 import { EMPTY_BYTES, concatBytes } from "../../base/bytes.ts";
 import { type LargeValue, UPLOAD_ID_BYTES } from "../../causality/large-value.ts";
@@ -12,14 +12,14 @@ import type { Upload } from "./chunks.ts";
 import { type ChunkWrites, SHORT_PATIENCE_MS, UNDER_WAY_MAX } from "./chunk-writes.ts";
 
 export const CHUNK_BYTES = 256 * 1024;
-/** What the first ticket has room for; each later one for twice as much. */
+/** The chunk count of the first ticket. Each later ticket doubles it. */
 const FIRST_COUNT = 16;
-/** An upload that is still going on says so as often within `gc-delay`. */
+/** A running upload refreshes its ticket this many times within `gc-delay`. */
 const SIGNS_OF_LIFE = 8;
 /** Records that one upload keeps for reuse; a further one is left to the garbage collector. */
 const SPARES_MAX = 2 * UNDER_WAY_MAX;
 
-/** Of one large value. */
+/** The upload of one large value. */
 export class LargeUpload {
   private readonly upload: Upload;
   private readonly writes: ChunkWrites;
@@ -32,7 +32,7 @@ export class LargeUpload {
   /** Records that nothing reads any more, for the next chunks. As garbage they would add up to about 50 MiB. */
   private readonly spares: Uint8Array[] = [];
   private failure: { readonly thrown: unknown } | undefined;
-  /** Of the ticket. */
+  /** The chunk count in the ticket. */
   private countMax = 0;
   private ticketMonoMs = 0;
 
@@ -43,7 +43,7 @@ export class LargeUpload {
     this.chunkBytes = chunkBytes;
   }
 
-  /** Settles when all of it is on disk. Throws what keeps it from that, be it the body's own. */
+  /** Resolves when all chunks are durable. Throws any error that prevents that, including one of the body. */
   async store(body: AsyncIterable<Uint8Array>): Promise<LargeValue> {
     try {
       await this.storeAll(body);
@@ -99,7 +99,7 @@ export class LargeUpload {
     if (this.spares.length < SPARES_MAX) this.spares.push(record);
   }
 
-  /** In the background, when nothing of it is on its way any more. */
+  /** Deletes the chunks in the background, once none is in flight. */
   private discard(): void {
     const { writes, upload, sending } = this;
     void unattended(writes.node.logger, "upload_not_discarded", async () => {
@@ -108,7 +108,7 @@ export class LargeUpload {
     });
   }
 
-  /** The same bytes in chunks, each the receiver's own, behind `PLAIN_HEAD_BYTES` of room. */
+  /** Splits the body into chunks. Each is a new array, with `PLAIN_HEAD_BYTES` of free space at its start. */
   private async *chunksOf(
     body: AsyncIterable<Uint8Array>,
   ): AsyncGenerator<Uint8Array, void, undefined> {

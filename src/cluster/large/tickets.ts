@@ -16,12 +16,12 @@ export interface OpenTicket extends Ticket, Upload {
   readonly hlc: number;
 }
 
-/** Of one partition in one sweep. */
+/** The limit for one partition in one sweep. */
 const TICKETS_MAX = 1000;
 /** All buckets of chunks come after all others. */
 const ALL_CHUNKS = new TextEncoder().encode(chunkBucketOf(""));
 
-/** Up to `TICKETS_MAX`; those that are left come when these have gone. Throws `CorruptionError`, `DecodeError`. */
+/** Up to `TICKETS_MAX` tickets. The rest follow once these are deleted. Throws `CorruptionError`, `DecodeError`. */
 export async function ticketsIn(store: Store, partition: number): Promise<readonly OpenTicket[]> {
   const tickets: OpenTicket[] = [];
   const lower = internalKeyOf(partition, ALL_CHUNKS, EMPTY_BYTES);

@@ -8,7 +8,7 @@
  *                 the union of their data. A node begins with the partitions of which it is the first live replica. By
  *                 the time it gets to the rest, other nodes have moved most of that data.
  *   dropForeign   Deletes, in chunks, the partitions that this node replicates in no active layout, and likewise single
- *                 buckets with a lower replication factor. Nothing is stored there until that is done, so that old data
+ *                 buckets with a lower replication factor. Nothing is stored there until that is done, so that leftovers
  *                 never mix with new data if the partition returns.
  *
  * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with a Merkle exchange, which alone decides

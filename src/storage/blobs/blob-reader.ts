@@ -20,17 +20,17 @@ export class BlobReader {
   private readonly disk: Disk;
   private readonly compression: Compression;
   private readonly openFilesMax: number;
-  /** By blob id, the one that was read last at the end. */
+  /** By blob id, with the most recently read last. */
   private readonly files = new Map<number, DiskFile>();
 
-  /** @param openFilesMax with one more, the one that was read longest ago is closed */
+  /** @param openFilesMax beyond it, the least recently read file is closed */
   constructor(disk: Disk, compression: Compression, openFilesMax = OPEN_FILES_MAX) {
     this.disk = disk;
     this.compression = compression;
     this.openFilesMax = openFilesMax;
   }
 
-  /** Throws `CorruptionError` with the name of the blob where the value is not what was written. */
+  /** Throws a `CorruptionError` that names the blob if the value is corrupt. */
   read({ blobId, offset, sectionBytes, valueBytes }: BlobReference): Uint8Array {
     const file = this.open(blobId);
     const section = readBytes(file, offset, sectionBytes);
@@ -46,7 +46,7 @@ export class BlobReader {
     return probe.isCached(this.open(blobId), offset, sectionBytes);
   }
 
-  /** The file is about to go. */
+  /** Closes a file that is about to be removed. */
   forget(blobId: number): void {
     const file = this.files.get(blobId);
     if (file === undefined) return;
@@ -58,7 +58,7 @@ export class BlobReader {
     for (const id of this.files.keys()) this.forget(id);
   }
 
-  /** What is open can be read, however few descriptors are left. Throws as `read`, and `DiskError`. */
+  /** An open blob stays readable even if descriptors run out. Throws as `read` does, and `DiskError`. */
   open(blobId: number): DiskFile {
     const path = fileName("blob", blobId);
     const file = this.files.get(blobId) ?? reading(path, -1, () => this.disk.open(path, "read"));

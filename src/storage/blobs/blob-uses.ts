@@ -1,4 +1,4 @@
-/** Which blobs the open tables refer to, and how much of each: one goes with the last table that needs it. */
+/** Counts how much of each blob the open SSTables refer to. A blob is removed with the last SSTable that needs it. */
 import type { Disk } from "../../ports/disk.ts";
 import type { StorePorts } from "../store-ports.ts";
 import { fileName } from "../file-names.ts";
@@ -12,15 +12,15 @@ interface Use {
   tables: number;
 }
 
-/** A blob of which less is needed is written anew: so all of them together take at most twice what is needed. */
+/** A blob with a smaller live share is rewritten, so all blobs together take at most twice their live data. */
 const USED_SHARE_MIN = 0.5;
 
 export class BlobUses {
-  /** Keeps all of them open, as the tables are: reading needs no more descriptors. */
+  /** Keeps all blobs open, like the SSTables, so that a read needs no new descriptor. */
   readonly reader: BlobReader;
   private readonly disk: Disk;
   private readonly uses = new Map<number, Use>();
-  /** Those of which less than `USED_SHARE_MIN` is needed. Every flush asks, so they are not searched for. */
+  /** The blobs with a live share below `USED_SHARE_MIN`. They are tracked here because every flush needs them. */
   private readonly sparse = new Map<number, Use>();
 
   constructor({ disk, compression }: StorePorts) {
@@ -41,7 +41,7 @@ export class BlobUses {
     }
   }
 
-  /** The manifest no longer lists the table, and no reader has it. Settles when its files are gone. */
+  /** The manifest no longer lists the table, and no reader has it. Resolves when its files are gone. */
   letGo({ blobs }: TableMetadata): Promise<unknown> {
     const removals: Promise<void>[] = [];
     for (const { id, bytes } of blobs) {
@@ -58,8 +58,8 @@ export class BlobUses {
   }
 
   /**
-   * Those to write anew next: one, or as many as need no more than `bytesMax` of new room before they go. What counts
-   * is the most that can be left of each, which does not change while one table after the other is written.
+   * The blobs to rewrite next: one, or as many as need at most `bytesMax` of new disk space before they are removed.
+   * Each counts with its maximum live size, which does not change while the tables are rewritten one by one.
    */
   wasted(bytesMax: number): ReadonlySet<number> {
     const wasted = new Set<number>();

@@ -1,13 +1,14 @@
 /**
- * Large values lie beside the tables, in *blobs* (WiscKey): compaction moves references to them, and never the values.
+ * Large values are stored beside the SSTables, in *blobs* (WiscKey): compaction moves references to them, and never the
+ * values.
  *
  *   blob        section | section | ...      each as in a table (`table/section.ts`), with the value as its content
  *   reference   blob id varint | offset varint | section bytes varint | value bytes varint | head 32
  *               | due varint, only in tables of version 2 (`table/block-summary.ts`)
  *
- * A reference is what an entry of kind 2 has in the place of its value. A blob is written together with one table, has
- * its number, and never changes. It goes when no table refers to it any more (`blob-uses.ts`); where less than half of
- * it is needed, compaction writes the rest anew.
+ * An entry of kind 2 has a reference in place of its value. A blob is written together with one table, has its number,
+ * and never changes. It is removed when no table refers to it any more (`blob-uses.ts`). If less than half of it is
+ * live, compaction rewrites that part.
  */
 import { ByteReader } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -29,7 +30,7 @@ export interface BlobReference {
   readonly offset: number;
   readonly sectionBytes: number;
   readonly valueBytes: number;
-  /** The first bytes of the value, for a compaction that only has to know what it is. */
+  /** The first bytes of the value, for a compaction that only needs its type. */
   readonly head: Uint8Array;
   /** The value's due time, so that compaction need not read the value; `undefined` where it is not known. */
   readonly dueMs: number | undefined;

@@ -1,12 +1,12 @@
-/** Asks the page cache on behalf of one reader, before it touches bytes of a file, and collects what is missing. */
+/** Checks the page cache for one reader before it touches the bytes of a file, and collects the misses. */
 import type { DiskFile } from "../../ports/disk.ts";
 import type { FileRange } from "../table/sparse-index.ts";
 
-/** A long range is asked about, and fetched, in pieces of this size. */
+/** A long range is checked and fetched in pieces of this size. */
 export const FETCH_BYTES_MAX = 1024 * 1024;
 /** A scan reads as far ahead as it has come since its last seek, up to this. */
 const READ_AHEAD_BYTES_MAX = 256 * 1024;
-/** Of an index, fetched around a cold piece while the budget lasts. */
+/** The part of an index that is fetched around a cold piece while the budget lasts. */
 const INDEX_WINDOW_BYTES = 128 * 1024;
 
 /** Bytes `[offset, end)` of a file, which a reader needs and the page cache lacks. */
@@ -19,9 +19,9 @@ export interface ColdRange {
 export class CacheProbe {
   /** While it is off, all bytes count as cached, and the reader blocks on those that are not. */
   isOn = false;
-  /** A scan goes from entry to entry, as opposed to seeking: what it asks about adds to its read-ahead. */
+  /** The scan is stepping from entry to entry rather than seeking, so each check grows its read-ahead. */
   isStepping = false;
-  /** What may still be spent on `prefetchIndexAround`. */
+  /** The remaining budget of `prefetchIndexAround`. */
   indexBudgetBytes = 0;
   readonly #misses: ColdRange[] = [];
   #aheadBytes = 0;
@@ -37,7 +37,7 @@ export class CacheProbe {
     return this.#aheadBytes;
   }
 
-  /** Starts the read where the answer is no. */
+  /** On a miss, starts the read. */
   readonly isCached = (file: DiskFile, offset: number, length: number): boolean => {
     if (!this.isOn) return true;
     if (this.isStepping)

@@ -5,8 +5,9 @@
  * for these and tries again: a lookup may need a piece of an index, then a block, then a blob. Waiting is only a hint.
  * The real read is the same synchronous one with or without it, and blocks if the bytes have been evicted again.
  *
- * Asking costs about as much as a warm lookup. So while the tables fit into memory and nothing has been cold for a
- * while, only a sample of the readers asks. A store starts by asking always: after a reboot a small one is cold, too.
+ * A page cache check costs about as much as a warm lookup. So while the tables fit into memory and there has been no
+ * recent miss, only a sample of the readers checks. A store starts by always checking, because after a reboot even a
+ * small one is cold.
  */
 import type { StorePorts } from "../store-ports.ts";
 import type { FailStop } from "../failure.ts";
@@ -20,9 +21,9 @@ import { FetchQueue } from "./fetch-queue.ts";
 export const COLD_WAIT_MS_MAX = 2000;
 /** And after this many waits in a row: its bytes are evicted as fast as they arrive. */
 const ROUNDS_MAX = 32;
-/** After this many questions without a miss, a store that fits into memory goes over to sampling. */
+/** After this many checks without a miss, a store that fits into memory switches to sampling. */
 export const WARM_QUESTIONS = 4096;
-/** One reader in so many asks then. A prime, so that it does not keep step with the readers of one request. */
+/** One in this many readers checks then. It is a prime, so that it does not align with the readers of one request. */
 export const SAMPLE_EVERY = 61;
 /** The tables fit into memory while they take no more than this share of it. */
 const FITTING_SHARE = 0.5;
@@ -53,7 +54,7 @@ export class ColdReads {
     this.#probe.indexBudgetBytes = (ports.disk.cacheBytes ?? 0) * INDEX_SHARE;
   }
 
-  /** Decides for one reader whether it asks the page cache. */
+  /** Decides whether one reader checks the page cache. */
   shouldAsk(): boolean {
     if (this.#isSampling && ++this.#skipped < SAMPLE_EVERY) return false;
     this.#skipped = 0;
@@ -66,7 +67,7 @@ export class ColdReads {
     return true;
   }
 
-  /** For a caller that `shouldAsk`. The keys are fetched side by side, and must not change meanwhile. */
+  /** For a caller that `shouldAsk`. The keys are fetched concurrently, and must not change meanwhile. */
   whenCached(keys: readonly Uint8Array[]): Promise<void> | undefined {
     const probe = this.#probe;
     const tryLookups = (): void => {
@@ -88,12 +89,12 @@ export class ColdReads {
     }
   }
 
-  /** For the waits of one read. */
+  /** The limits for the waits of one read. */
   patience(): Patience {
     return { deadlineMs: this.#ports.clock.monoMs() + COLD_WAIT_MS_MAX, rounds: 0 };
   }
 
-  /** Waits for what `probe` has missed, whose files the caller keeps open. False where the reader should block. */
+  /** Waits for the misses of `probe`, whose files the caller keeps open. Returns false if the reader should block. */
   async waitFor(probe: CacheProbe, patience: Patience): Promise<boolean> {
     const misses = probe.takeMisses();
     const queue = this.#queue;

@@ -8,12 +8,12 @@ import type { Clock } from "../../ports/clock.ts";
 import type { FailStop } from "../failure.ts";
 import { type ColdRange, FETCH_BYTES_MAX } from "./cache-probe.ts";
 
-/** One more reader does not wait. */
+/** Beyond this number, a reader does not wait. */
 export const WAITS_MAX = 16_384;
 const POLL_MS = 1;
-/** A fast disk answers long before a timer can fire. */
+/** A fast disk responds long before a timer can fire. */
 const QUICK_POLLS = 3;
-/** A poll ends after this many readers whose bytes are still missing; the next one begins behind them. */
+/** A poll ends after this many readers whose bytes are still missing; the next one begins after them. */
 const POLL_MISSES_MAX = 32;
 /** A prefetch is repeated after this time: the kernel may drop it, or evict the pages before the next poll. */
 const PREFETCH_AGAIN_MS = 25;
@@ -43,7 +43,7 @@ export class FetchQueue {
   }
 
   /**
-   * Settles when all ranges have arrived, at the deadline (monotonic), or when the queue stops. The caller has started
+   * Resolves when all ranges have arrived, at the deadline (monotonic), or when the queue stops. The caller has started
    * their prefetches, and keeps their files open until then.
    */
   whenFetched(ranges: ColdRange[], deadlineMs: number): Promise<void> {
@@ -67,7 +67,7 @@ export class FetchQueue {
     this.#isPolling = false;
   }
 
-  /** True where a wait has ended. */
+  /** Returns true if a wait has ended. */
   #poll(): boolean {
     const waits = this.#waits;
     const nowMs = this.#clock.monoMs();
@@ -84,7 +84,7 @@ export class FetchQueue {
   }
 }
 
-/** Removes what has arrived from the wait, and starts the next piece of a long range. */
+/** Removes the ranges that have arrived from the wait, and starts the next piece of a long range. */
 function hasArrived(wait: Wait, nowMs: number): boolean {
   for (let range = wait.ranges.at(-1); range !== undefined; range = wait.ranges.at(-1)) {
     if (!range.file.isCached(range.offset, pieceBytesOf(range))) {

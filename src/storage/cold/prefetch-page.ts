@@ -1,6 +1,6 @@
 /**
- * Fetches what one page of a scan will read, for a reader that must not wait between its snapshot and its batch. It is
- * a trial of the scan on a snapshot of its own, and ends where the page does: at a limit, or at a run of deletions.
+ * Prefetches one page of a scan, for a reader that must not wait between its snapshot and its batch. It is a dry run of
+ * the scan on its own snapshot, and ends where the page does: at a limit, or at a run of deleted entries.
  */
 import { CorruptionError } from "../../base/errors.ts";
 import type { Snapshot } from "../snapshot.ts";
@@ -13,7 +13,7 @@ export interface PageExtent {
   readonly bytesMax: number;
 }
 
-/** Closes `snapshot`. Damage ends it in silence: the page itself meets that again, and reports it. */
+/** Closes `snapshot`. Corruption ends it silently, because the page itself will hit and report it. */
 export async function prefetchPage(snapshot: Snapshot, page: PageExtent): Promise<void> {
   try {
     const iterator = snapshot.scan({ withLost: true });

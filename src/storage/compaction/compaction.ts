@@ -20,11 +20,11 @@ export interface Compaction {
   readonly targetLevel: number;
   /** Newest first, then those of the target level. */
   readonly inputs: readonly TableMetadata[];
-  /** No level below the target has a key of the range: deletes and what retention drops can go for good. */
+  /** No level below the target has a key of the range, so deletes and entries that retention rejects can be dropped. */
   readonly isBottommost: boolean;
   /** The inputs change their level by an edit of the manifest. No file is read or written. */
   readonly isMove?: boolean;
-  /** Left out: no value moves out of a blob. */
+  /** If omitted, no value moves out of a blob. */
   readonly wastedBlobs?: ReadonlySet<number>;
 }
 
@@ -41,7 +41,7 @@ export function mergeInto(
   return { sourceLevel, targetLevel, inputs, isBottommost };
 }
 
-/** Writes `inputs` anew in their own level, in which they are neighbours. */
+/** Rewrites `inputs` in their own level, in which they are adjacent. */
 export function rewriteInPlace(
   levels: Levels,
   level: number,

@@ -4,9 +4,8 @@
  *   pick -> worker writes and syncs the outputs -> manifest edit (outputs in, inputs out) -> view swap -> inputs
  *     unlinked after the last pin
  *
- * Work that a level needs comes first (`pick-compaction.ts`), then blobs that are mostly unused, then idle work that
- * `idle-compaction.ts` has asked for. A damaged input is handed to the quarantine and the pick is made anew; a full
- * disk is waited out.
+ * Work that a level needs comes first (`pick-compaction.ts`), then blobs that are mostly unused, then idle work from
+ * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A full disk is waited out.
  */
 import { CorruptionError, messageOf } from "../../base/errors.ts";
 import { Histogram } from "../../base/metrics.ts";
@@ -27,7 +26,7 @@ import { InheritedBytes, pickCompaction, pickWasteful } from "./pick-compaction.
 import { pickFullStep } from "./pick-full.ts";
 
 const RETRY_MS = 5000;
-/** Damage that the quarantine cannot mend must not make a busy loop. */
+/** Corruption that the quarantine cannot repair must not cause a busy loop. */
 const CORRUPTION_RETRY_MS = 100;
 /** Output tables that one compaction may write. */
 const OUTPUTS_MAX = 10_000;
@@ -59,15 +58,15 @@ export class Compactor {
     return this.running !== undefined || this.isMerging;
   }
 
-  /** Something may have to be done now. */
+  /** Starts a compaction if one is due. */
   kick(): void {
     if (this.isStopped) return;
     this.running ??= this.run();
   }
 
   /**
-   * Merges all that is in tables now into the last level; also what drops all that retention lets go. Other
-   * compactions take turns with its steps.
+   * Merges all current tables into the last level, which also drops every entry that retention rejects. Other
+   * compactions alternate with its steps.
    */
   async compactAll(): Promise<void> {
     const { manifest, options, changes, failStop } = this.tables;
@@ -81,8 +80,8 @@ export class Compactor {
   }
 
   /**
-   * Runs what `pick` gives and returns it; `undefined` where it gives nothing, or a damaged input or a full disk has
-   * put it off. Work that is due goes first, however long it lasts.
+   * Runs and returns the compaction that `pick` chooses. Returns `undefined` if there is none, or a corrupt input or a
+   * full disk has postponed it. Work that is due goes first, however long it lasts.
    */
   async compactIdle(pick: IdlePick): Promise<Compaction | undefined> {
     const { manifest, options, changes, failStop } = this.tables;
@@ -141,7 +140,7 @@ export class Compactor {
     );
   }
 
-  /** Settles when the next pick may be made. Throws what does not pass. */
+  /** Resolves when the next pick may be made. Rethrows an error that is not transient. */
   private async recoverFrom(error: unknown): Promise<void> {
     const { clock, logger } = this.tables.ports;
     if (error instanceof CorruptionError) {

@@ -1,11 +1,11 @@
 /**
- * Gives disk space back without new writes, and tidies tables up. `pick-idle.ts` says what is worth doing; this file
- * says when.
+ * Reclaims disk space without new writes, and tidies up tables. `pick-idle.ts` decides what is worth doing, and this
+ * file when.
  *
  *   every `LOOK_MS`:  reclaim until nothing is worth it -> tidy once -> flush a memtable whose deletions are worth it
  *
- * What deletions hide is an estimate. A round that frees little for what it writes doubles the rest before the next
- * one, up to `REST_MS_MAX`. Tidying rests so that it reads no more than the scrub does.
+ * The space that deletes hide is an estimate. A round that frees little for the bytes that it writes doubles the pause
+ * before the next one, up to `REST_MS_MAX`. Tidying pauses so that it reads no more than the scrub does.
  */
 import type { Timer } from "../../ports/clock.ts";
 import { levelBytes } from "../levels/levels.ts";
@@ -59,7 +59,7 @@ export class IdleCompaction {
   private async work(): Promise<void> {
     if (this.nowMs >= this.reclaimAtMs) await this.reclaim();
     if (this.nowMs >= this.tidyAtMs) await this.tidy();
-    // The next look finds these deletions in level 0.
+    // The next check finds these deletes in level 0.
     if (this.nowMs >= this.reclaimAtMs && !this.isStopped) this.flushDeletions();
   }
 

@@ -8,9 +8,9 @@
  *   table: it is never copied forward, and never left out silently.
  * - All or nothing: on any failure, a full disk included, the outputs written so far are removed. Inputs are never
  *   touched; they go when the outputs are in the manifest.
- * - Values in blobs stay where they are, but for those in `wastedBlobs`, which are written anew.
- * - A delete entry may go only where no older table can hold its key (`isBottommost`); what a value means, and whether
- *   it may go, only `retain` knows.
+ * - Values in blobs stay where they are, except those in `wastedBlobs`, which are rewritten.
+ * - A delete entry may be dropped only if no older table can hold its key (`isBottommost`). Only `retain` knows what a
+ *   value means, and whether it may be dropped.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { JobEnvironment } from "../../ports/workers.ts";
@@ -48,17 +48,17 @@ export interface MergeJob {
   readonly tableVersion: number;
   /** No table outside `inputs` holds older entries of these keys: delete entries are dropped. */
   readonly isBottommost: boolean;
-  /** Of entries read; zero: no limit. */
+  /** The rate limit for entries read; zero for none. */
   readonly bytesPerSecond: number;
   readonly hurry?: Hurry;
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
-  /** Values in these are written anew, so that nothing refers to them any more. */
+  /** Values in these are rewritten, so that nothing refers to them any more. */
   readonly wastedBlobs: ReadonlySet<number>;
 }
 
 export interface MergeResult {
-  /** Ascending and disjoint; empty where nothing was left. */
+  /** Ascending and disjoint; empty if no entry was kept. */
   readonly outputs: readonly TableMetadata[];
   readonly bytesRead: number;
   readonly bytesWritten: number;
@@ -203,7 +203,7 @@ class MergeOutputs {
     return { outputs: this.finished, bytesWritten };
   }
 
-  /** Takes back everything, as far as the disk lets us; what stays is an orphan that start-up removes. */
+  /** Removes all outputs, as far as the disk allows. Start-up removes any orphans. */
   remove(): void {
     this.writer?.abandon();
     this.writer = undefined;

@@ -30,7 +30,7 @@ export class InheritedBytes {
   }
 }
 
-/** `undefined` where all levels are in shape; that answer costs the number of levels, not of tables. */
+/** Returns `undefined` if all levels are in shape. That check costs O(levels), not O(tables). */
 export function pickCompaction(
   levels: Levels,
   options: CompactionOptions,
@@ -66,8 +66,8 @@ export function mergeLevel0(levels: Levels, { baseLevel }: LevelSizes): Compacti
 }
 
 /**
- * The tables of `level` with the most `worth` for the work, into the next level. They are moved where they overlap
- * nothing there, unless writing them anew would drop deletions or upgrade their format.
+ * Compacts the tables of `level` with the most `worth` for the work into the next level. They are only moved if they
+ * overlap nothing there, unless a rewrite would drop deletes or upgrade their format.
  */
 export function pushDown(
   levels: Levels,

@@ -1,6 +1,6 @@
 /**
  * A compaction of everything, in steps of ordinary size: each level is emptied into the next one in use, from the top,
- * and then the tables of the last level that no step has written are written anew.
+ * and then the tables of the last level that no step has written are rewritten.
  *
  * It ends while writes go on, because only tables with entries from before its start count, and every step either
  * takes such entries one level down or replaces a table from before its start.
@@ -16,7 +16,7 @@ import {
 } from "./compaction.ts";
 import { type CompactionOptions, LevelSizes } from "./level-sizes.ts";
 
-/** The state of the store when the compaction was asked for. */
+/** The state of the store when the compaction was requested. */
 export interface FullCompactionStart {
   readonly flushedSequence: number;
   readonly nextFileId: number;

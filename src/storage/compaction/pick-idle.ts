@@ -1,9 +1,9 @@
 /**
- * Compaction that no level asks for, and that runs when nothing else is due.
+ * Compactions that no level needs, and that run when nothing else is due.
  *
  *   reclaiming   Deletions hide a tenth of the store or more: they are pushed down until they meet their values. A
  *                deletion is taken to hide one entry of mean size.
- *   tidying      Tables of an earlier format are written anew. Neighbours that are far smaller than the tables of
+ *   tidying      Tables of an earlier format are rewritten. Neighbours that are far smaller than the tables of
  *                their level are joined, as each table takes a descriptor and a map.
  */
 import { sumsOf, totalOf } from "../levels/level-sums.ts";

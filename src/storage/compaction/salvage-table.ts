@@ -1,11 +1,11 @@
 /**
- * What is left of a damaged table: the readable blocks go into a new table, and for every other block the range of keys
- * that it may have held is reported, so that exactly these are asked of other replicas or, with none, named to the
- * operator. So it is with a key whose value lies in a blob and cannot be read there.
+ * Salvages a corrupt SSTable. The readable blocks go into a new table. For every other block its possible key range is
+ * reported, so that exactly these keys are fetched from other replicas or, without any, reported to the operator. The
+ * same goes for a key whose value in a blob is unreadable.
  *
- * The new table alone must not be trusted about a lost range: a key in it may have had a newer entry in the lost block
- * than in any older table. A damaged piece of the index loses its run of blocks. Where the footer is gone, or both the
- * run directory and some of the index, nothing says where blocks begin, and everything counts as lost.
+ * The new table alone must not be trusted about a lost range, because the lost block may have held a newer entry of a
+ * key than any older table. A corrupt piece of the index loses its run of blocks. If the footer is gone, or both the
+ * run directory and part of the index, the block offsets are unknown and everything counts as lost.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
@@ -32,13 +32,15 @@ export interface SalvageJob {
 }
 
 export interface SalvageResult {
-  /** `undefined` where no entry could be read. */
+  /** `undefined` if no entry could be read. */
   readonly output: TableMetadata | undefined;
-  /** Ascending, neighbours joined; empty where the damage touched no data block and no index. */
+  /** Ascending, with adjacent ranges joined; empty if no data block and no index is corrupt. */
   readonly lost: readonly LostRange[];
 }
 
-/** Throws `DiskError` where the output cannot be written, or the input not be opened for reasons other than damage. */
+/**
+ * Throws `DiskError` if the output cannot be written, or the input cannot be opened for a reason other than corruption.
+ */
 export async function salvageTable(
   { disk, clock }: JobEnvironment,
   { input, outputId, blockBytes, tableVersion: version }: SalvageJob,
@@ -78,7 +80,7 @@ interface OpenedTable {
   readonly index: SparseIndex;
 }
 
-/** `undefined` where the table says nothing about its blocks. */
+/** Returns `undefined` if the table's blocks cannot be located. */
 function openDamaged(disk: Disk, input: TableMetadata): OpenedTable | undefined {
   let file: TableFile | undefined;
   try {

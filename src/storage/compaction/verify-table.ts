@@ -1,7 +1,7 @@
 /**
- * The scrub job: reads every byte of a table by `pread` and verifies every checksum, then that the sections are the
- * ones that were written together (whole-file checksum), and then the values that it refers to in blobs. Latent sector
- * errors show only when somebody reads. Also what must have passed before a table is mapped after a crash by signal.
+ * The scrub job: reads every byte of an SSTable by `pread` and verifies every checksum, then the whole-file checksum,
+ * which shows that the sections were written together, and then the values that it refers to in blobs. Latent sector
+ * errors show only on a read. After a crash by signal, a table must pass this before it is mapped.
  */
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { readU32 } from "../../base/byte-reader.ts";
@@ -35,8 +35,8 @@ export interface VerifyJob {
 }
 
 /**
- * Rejects with a `CorruptionError` for the first thing that is not as it was written; with a `DiskError` only for what
- * says nothing about the data, such as no descriptors left.
+ * Rejects with a `CorruptionError` at the first corruption, and with a `DiskError` only for errors that say nothing
+ * about the data, such as a lack of descriptors.
  */
 export async function verifyTable(
   { disk, clock }: JobEnvironment,

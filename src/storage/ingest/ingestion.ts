@@ -35,7 +35,7 @@ import { type IngestJob, SortedEntries } from "./sorted-entries.ts";
 export const PENDING_TABLES_MAX = 3;
 /** Of one pending table, whatever the options say. */
 const TABLE_BYTES_MAX = 32 * 1024 * 1024;
-/** The memory of a closed table waits so long for the next one. As garbage it would add up. */
+/** The memory of a closed table is kept this long for reuse, because as garbage it would add up. */
 const SPARE_MS = 10_000;
 
 /** The caller's part in `PendingTable.install`. */
@@ -46,7 +46,7 @@ export interface Installer {
   installed(): void;
 }
 
-/** Entries of the key range [lower, upper) on their way into one table. Nobody sees them before `install`. */
+/** Entries of the key range [lower, upper) that are collected for one SSTable. They are invisible before `install`. */
 export class PendingTable {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
@@ -66,8 +66,8 @@ export class PendingTable {
   }
 
   /**
-   * False where the entry has to go into a batch instead: the store has an entry of the key, the table is full, or the
-   * key is not the next of its range. Throws `CorruptionError`.
+   * Returns false if the entry has to go into a batch instead: the store has an entry of the key, the table is full, or
+   * the key is not the next of its range. Throws `CorruptionError`.
    */
   add(key: Uint8Array, value: Uint8Array): boolean {
     assert(this.state === "filling", "entries are added before the table is installed");
@@ -79,7 +79,7 @@ export class PendingTable {
     return true;
   }
 
-  /** Settles when the table is durable and visible. Rejects with `disk-full` or `unavailable`, with nothing stored. */
+  /** Resolves when the table is durable and visible. Rejects with `disk-full` or `unavailable`, with nothing stored. */
   async install(installer: Installer): Promise<void> {
     assert(this.state === "filling", "a table is installed once");
     this.state = "installing";
@@ -152,7 +152,7 @@ export class Ingestion {
     return this.pending.some((table) => table.covers(key));
   }
 
-  /** `undefined` where no table with a sequence up to `sequence` is still to appear, else a promise for that. */
+  /** `undefined` if no table with a sequence up to `sequence` is still to appear, else a promise for that. */
   whenVisible(sequence: number): Promise<unknown> | undefined {
     const { reserved } = this;
     return reserved !== undefined && reserved.sequence <= sequence ? reserved.ended : undefined;

@@ -1,9 +1,9 @@
 /**
- * A position in a sorted run of entries: memtable, table, level, or several merged. Keys are distinct within a run.
+ * A position in a sorted run of entries: memtable, SSTable, level, or several merged. Keys are distinct within a run.
  *
  * Fields describe the current entry and are meaningful only while `isValid`; the byte ranges stay valid until the
- * iterator moves. No views are made on the way: what needs one makes it at the end. All iterators have these fields in
- * one order and of one type for life.
+ * iterator moves. No views are allocated while iterating, and a caller that needs one makes it. All iterators have
+ * these fields in one order and of one type for life.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 
@@ -11,14 +11,14 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 export const PUT_ENTRY = 0;
 /** The key is gone as far as storage is concerned; hides older entries, dropped at the bottom. */
 export const DELETE_ENTRY = 1;
-/** A put whose value lies in a blob (`blobs/blob.ts`). Only tables and what merges them know of it. */
+/** A put whose value lies in a blob (`blobs/blob.ts`). Only SSTables and compaction know of it. */
 export const BLOB_ENTRY = 2;
 export type EntryKind = typeof PUT_ENTRY | typeof DELETE_ENTRY | typeof BLOB_ENTRY;
 
-/** Sorts behind the longest key (`KEY_BYTES_MAX`). */
+/** Sorts after the longest key (`KEY_BYTES_MAX`). */
 export const BEHIND_ALL_KEYS = new Uint8Array(4097).fill(0xff);
 
-/** What a lookup found; one object serves any number of lookups. */
+/** The result of a lookup. One object serves any number of lookups. */
 export class EntryLookup {
   kind: EntryKind = PUT_ENTRY;
   sequence = 0;
@@ -36,7 +36,7 @@ export abstract class EntryIterator {
   kind: EntryKind = PUT_ENTRY;
   /** Storage order: the entry with the highest sequence is the newest of its key. */
   sequence = 0;
-  /** A large value is read from its table when this is; throws `CorruptionError` where that fails. */
+  /** A large value is loaded lazily by this access, which throws `CorruptionError` if that fails. */
   abstract readonly valueBytes: Uint8Array;
   valueStart = 0;
   valueEnd = 0;
@@ -64,8 +64,8 @@ export abstract class EntryIterator {
   }
 
   /**
-   * Takes over `source`'s entry; `source` is valid. The ranges stay valid until `source` moves. The value stays there
-   * until it is read: it may be large, and wanted by nobody.
+   * Adopts the entry of `source`, which must be valid. The ranges stay valid until `source` moves. The value is loaded
+   * only when it is read, because it may be large and not needed.
    */
   protected standWith(source: EntryIterator): void {
     this.isValid = true;

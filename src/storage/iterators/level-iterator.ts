@@ -72,8 +72,8 @@ export class LevelIterator extends EntryIterator {
   }
 
   /**
-   * Stands with the table at `from`; where that has no more entries, with the next one in this direction. Tables hold
-   * at least one entry, so that is the end of the loop; it is a loop so that this is not relied upon.
+   * Adopts the entry of the table at `from` or, if that has no more, of the next table in this direction. Every table
+   * has an entry, so one step suffices, but the loop does not rely on that.
    */
   private settle(from: number, step: 1 | -1): void {
     for (let index = from; index >= 0 && index < this.tables.length; index += step) {

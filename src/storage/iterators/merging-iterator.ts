@@ -68,8 +68,8 @@ export class MergingIterator extends EntryIterator {
   }
 
   /**
-   * The top stands on the current key, the others before it or, after steps forwards, behind it. They go to the first
-   * entry >= it, or to the last one < it.
+   * The top is on the current key, and the others are before it or, after forward steps, after it. They move to the
+   * first entry >= it, or to the last one < it.
    */
   private turn(isForward: boolean): void {
     const key = this.keyBytes.slice(this.keyStart, this.keyEnd);

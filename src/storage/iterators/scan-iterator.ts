@@ -46,7 +46,7 @@ export class ScanIterator extends VisibleIterator {
   }
 
   /**
-   * A view of the key that the last move has reached, which may be hidden or beyond the limit; `undefined` where the
+   * A view of the key that the last move has reached, which may be hidden or beyond the limit; `undefined` if the
    * snapshot has no more. Not for an iterator that waits for the disk.
    */
   get reachedKey(): Uint8Array | undefined {
@@ -54,7 +54,7 @@ export class ScanIterator extends VisibleIterator {
     return isValid ? keyBytes.subarray(keyStart, keyEnd) : undefined;
   }
 
-  /** `undefined` where the iterator is on an entry or at the end; otherwise it is when the promise settles. */
+  /** Returns `undefined` if the iterator is on an entry or at the end, or else a promise for that. */
   settle(): Promise<void> | undefined {
     return this.isPaused ? this.#resumeInTurns() : undefined;
   }
@@ -63,7 +63,7 @@ export class ScanIterator extends VisibleIterator {
     return this.#pause === "cold" ? this.#fetchAndRepeat() : undefined;
   }
 
-  /** Waits for the value of the current entry, if there is one, where it lies in a blob. */
+  /** Waits for the value of the current entry, if there is one and it lies in a blob. */
   whenValueCached(): Promise<unknown> | undefined {
     if (!this.isValid || !this.#probe.isOn || this.source.isValueCached()) return undefined;
     return this.#waits.waitFor(this.#probe, this.#waits.patience());
@@ -101,7 +101,7 @@ export class ScanIterator extends VisibleIterator {
     if (this.#probe.isOn) {
       const { keyBytes, keyStart, keyEnd } = this.source;
       this.#remember(keyBytes, keyStart, keyEnd);
-      // The smallest key behind this one.
+      // The smallest key after this one.
       if (this.isForward) this.#target[this.#targetLength++] = 0;
       this.#probe.isStepping = true;
     }

@@ -1,6 +1,6 @@
 /**
- * What a reader may see of a run: no deleted entries, and none that may have been replaced by what was lost. A move
- * blocks until it is done; `ScanIterator` has moves of bounded cost.
+ * The entries of a run that a reader may see: no deleted ones, and none that lost data may have replaced. A move blocks
+ * until it is done; `ScanIterator` has moves of bounded cost.
  */
 import { compareRanges } from "../../base/bytes.ts";
 import { type LostRange, lostRangeOf } from "../levels/lost-ranges.ts";
@@ -13,7 +13,7 @@ export class VisibleIterator extends EntryIterator {
   protected isForward = true;
   private readonly lostRanges: readonly LostRange[];
 
-  /** @param lostRanges entries in one of them are hidden, unless they are newer than all that it has lost */
+  /** @param lostRanges entries in such a range are hidden, unless they are newer than all its lost entries */
   constructor(source: EntryIterator, lostRanges: readonly LostRange[]) {
     super();
     this.source = source;

@@ -1,5 +1,5 @@
 /**
- * Which tables the store consists of, as one immutable value, and how an edit makes the next one.
+ * The SSTables of the store as one immutable value, and how an edit makes the next one.
  *
  *   level 0      tables as flushed, overlapping, newest first
  *   level 1..6   tables with disjoint key ranges in key order; an entry in level i is newer than one of the same key in
@@ -8,9 +8,9 @@
  * An edit shares the levels that it leaves alone with the value before it. Everything that is derived from a level
  * (its sums, its open tables) is kept by the identity of its array, so a flush costs level 0 and not all tables.
  *
- * A *lost range* (`lost-ranges.ts`) is a key range of which a damaged table held entries that could not be read. Until
- * something newer than `sequenceMax` is known of a key in it, or the range is healed, the truth about that key is
- * unknown: neither "absent" nor an older value may be answered.
+ * A *lost range* (`lost-ranges.ts`) is a key range in which a corrupt table held unreadable entries. The state of a key
+ * in it is unknown until the key has an entry newer than `sequenceMax` or the range is healed. Until then, neither
+ * "absent" nor an older value may be returned.
  */
 import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
@@ -32,7 +32,7 @@ export interface LevelsEdit {
   /** A table that is both removed and added moves to another level, and keeps its file. */
   readonly removed?: readonly number[];
   readonly lostRanges?: readonly LostRange[];
-  /** Known again up to their sequences; what the same edit loses is not. */
+  /** Ranges that are healed up to their sequence numbers. This does not apply to ranges that the same edit loses. */
   readonly healed?: readonly LostRange[];
 }
 

@@ -1,11 +1,11 @@
 /**
- * Which keys' truth is unknown: for each, up to which sequence entries may be missing.
+ * Lost ranges: the keys whose state is unknown, each with the sequence number up to which entries may be missing.
  *
  *   [start, end) @ sequenceMax      entries with keys in there and sequences up to that may have been lost
  *
- * A list of them is kept disjoint and in key order, with the highest sequence where several overlap, so that one is
- * found by bisection. At most `LOST_RANGES_MAX`: beyond that the two neighbours whose keys are nearest become one,
- * which calls a few readable keys lost and forgets none that is.
+ * A list of them is kept disjoint and in key order, with the highest sequence where several overlap, so that binary
+ * search finds one. At most `LOST_RANGES_MAX`: beyond that the two neighbours whose keys are nearest become one, which
+ * marks a few readable keys as lost but never misses a lost one.
  */
 import { bisect } from "../../base/bisect.ts";
 import { compareBytes, concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
@@ -19,7 +19,7 @@ export interface LostRange {
   readonly sequenceMax: number;
 }
 
-/** Frozen: replaying a manifest has to come to what its writer had. */
+/** Frozen: replaying a manifest must give the state that its writer had. */
 export const LOST_RANGES_MAX = 1024;
 
 /** Every key there can be. */
@@ -27,7 +27,7 @@ export function everyKey(sequenceMax: number): LostRange {
   return { start: EMPTY_BYTES, end: BEHIND_ALL_KEYS, sequenceMax };
 }
 
-/** What a table had from `start` on, up to `end` or to its last key. */
+/** The range of a table from `start` up to `end`, or to its last key. */
 export function rangeFrom(
   start: Uint8Array,
   end: Uint8Array | undefined,
@@ -41,7 +41,7 @@ export function keyBehind(key: Uint8Array): Uint8Array {
   return concatBytes(key, new Uint8Array(1));
 }
 
-/** `known`, which this made, and `more`, which may be in any order and overlap. */
+/** The union of `known`, an earlier result of this function, and `more`, which may be unordered and overlap. */
 export function addLostRanges(
   known: readonly LostRange[],
   more: readonly LostRange[],
@@ -50,7 +50,7 @@ export function addLostRanges(
   return bounded(disjoint([...known, ...more]));
 }
 
-/** `known` without what is healed: of the keys in [start, end) all that was lost up to its sequence. */
+/** `known` without the healed ranges. Each heals the keys in [start, end) up to its sequence number. */
 export function removeHealed(
   known: readonly LostRange[],
   healed: readonly LostRange[],
@@ -60,7 +60,7 @@ export function removeHealed(
   return left;
 }
 
-/** The range that makes the truth about `key` at `sequence` (-1: nothing found) unknown, if any. */
+/** The range that makes the state of `key` at `sequence` (-1: nothing found) unknown, if any. */
 export function lostRangeOf(
   ranges: readonly LostRange[],
   key: Uint8Array,
@@ -71,7 +71,7 @@ export function lostRangeOf(
   return isInside && sequence <= range.sequenceMax ? range : undefined;
 }
 
-/** What of `range` lies in [start, end), an `undefined` end being no bound; `undefined` for nothing. */
+/** The part of `range` in [start, end), or `undefined` if that is empty. An `undefined` end is unbounded. */
 export function clipRange(
   range: LostRange,
   start: Uint8Array,
@@ -121,7 +121,7 @@ function append(swept: LostRange[], range: LostRange): void {
   else swept.push(range);
 }
 
-/** Keys with the longer common start are nearer. */
+/** Keys with a longer common prefix count as nearer. */
 function bounded(ranges: readonly LostRange[]): readonly LostRange[] {
   const excess = ranges.length - LOST_RANGES_MAX;
   if (excess <= 0) return ranges;

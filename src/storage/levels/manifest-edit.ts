@@ -30,17 +30,17 @@ export interface ManifestEdit extends LevelsEdit {
   readonly addedWalIds?: readonly number[];
   readonly removedWalIds?: readonly number[];
   readonly verified?: readonly VerifiedTable[];
-  /** Of what the store holds from now on; left out for the first. */
+  /** The content format of the store from now on; omitted for format 1. */
   readonly format?: number;
 }
 
 /**
- * What this program can read in the values of a store; a later one is refused.
+ * The newest content format that this version can read. A later one is refused.
  *
- *   2   records with pieces of values that merge by themselves (`causality/parts.ts`)
+ *   2   records with pieces of CRDTs (`causality/parts.ts`)
  *   3   buckets for large values, which lie there in chunks
  *   4   tables that refer to blobs (`blobs/blob.ts`); none is written before 3, so that a cluster without large values
- *       can go back to the program before
+ *       can be downgraded to the previous version
  */
 export const CONTENT_FORMAT = 4;
 export const BLOB_FORMAT = 4;
@@ -152,7 +152,7 @@ const TAGS = {
   tableVersion: 13,
 } as const;
 
-/** A copy: the bytes of the manifest are let go of. */
+/** A copy, so that the bytes of the manifest can be freed. */
 const key: Field<Uint8Array> = { ...bytes, read: (reader) => reader.view().slice() };
 const LEVEL = between(varint, 0, LEVEL_COUNT - 1, "level");
 const TABLE_VERSION = between(varint, 2, TABLE_FORMAT_VERSION, "table version");
@@ -182,7 +182,7 @@ export function encodeEdit(writer: ByteWriter, edit: ManifestEdit): void {
     put(TAGS.added, LEVEL, [level]);
     TABLE.write(writer, table);
     put(TAGS.blob, BLOB, table.blobs);
-    // Programs that know only version 1 refuse this field, and with it the store.
+    // Releases that know only version 1 refuse this field, and with it the store.
     if (table.version > 1) put(TAGS.tableVersion, TABLE_VERSION, [table.version]);
   }
   put(TAGS.removed, varint, edit.removed);
@@ -194,7 +194,7 @@ export function encodeEdit(writer: ByteWriter, edit: ManifestEdit): void {
   put(TAGS.healed, RANGE, edit.healed);
   put(TAGS.lostRange, RANGE, edit.lostRanges);
   put(TAGS.verified, VERIFIED, edit.verified);
-  // Programs from before there was a second one refuse this field.
+  // Releases that know only format 1 refuse this field.
   const format = formatOf(edit);
   if (format > 1) put(TAGS.format, varint, [format]);
 }

@@ -41,10 +41,10 @@ import {
 const SMALL_MANIFEST_BYTES = 1024 * 1024;
 
 export interface LoadedManifest {
-  /** Of the file. */
+  /** The name of the file. */
   readonly name: string;
   readonly state: ManifestState;
-  /** Bytes of a last edit that did not reach the disk whole; nothing was done on the strength of it. */
+  /** The bytes of a torn last edit. Nothing was done that depends on it. */
   readonly tornBytes: number;
 }
 
@@ -130,7 +130,7 @@ export class Manifest {
   private log: OpenLog;
   private readonly edits = new OneByOne();
   private readonly smallBytes: number;
-  /** What the next start will read is unknown, and nothing may follow it. */
+  /** Set if the manifest's state on disk is unknown. No edit may follow then. */
   private failure: unknown;
 
   /** Writes `state` as a new manifest and makes CURRENT name it. */
@@ -157,8 +157,8 @@ export class Manifest {
   }
 
   /**
-   * Makes an edit durable when it is its turn, then calls `install` and lets the next edit follow. Rejects when the
-   * disk refuses: with a passing error where the edit has left no trace, and otherwise for ever.
+   * Makes an edit durable in its turn, then calls `install` and lets the next edit follow. Rejects on a disk error,
+   * which is transient if the edit has left no trace, and otherwise permanent.
    */
   append(edit: ManifestEdit, install: () => void = () => undefined): Promise<void> {
     return this.edits.run(() => this.appendNow(edit, install));
@@ -195,7 +195,7 @@ export class Manifest {
     }
   }
 
-  /** Takes off the rest of an edit that did not fit, durably: a power loss could bring back what was undone. */
+  /** Durably truncates a partly written edit, because a power loss could otherwise bring it back. */
   private cutBack(): void {
     try {
       this.log.file.truncate(this.log.bytes);
@@ -208,9 +208,8 @@ export class Manifest {
   }
 
   /**
-   * A disk without room or descriptors keeps the old one, whole as it is; the next edit tries again. From the renaming
-   * of CURRENT on there is no way back: which of the two the next start reads is then unknown until the directory is
-   * synced.
+   * Without disk space or descriptors the old manifest is kept, and the next edit retries. The rename of CURRENT is
+   * irreversible: until the directory is synced, it is unknown which manifest the next start reads.
    */
   private rewrite(): void {
     const { file } = this.log;
@@ -224,7 +223,7 @@ export class Manifest {
     file.close();
   }
 
-  /** Takes the next file number only where all goes well. */
+  /** Consumes the next file number only on success. */
   private writeNew(): OpenLog {
     const salt = this.random();
     const { name, bytes, state } = wholeManifest(this.state, this.owner, salt);
@@ -247,12 +246,12 @@ export class Manifest {
     return { file, salt, bytesMax, bytes: bytes.length, sequence: 2 };
   }
 
-  /** A start or a rewriting that was cut short may have used this number for a file that nothing refers to. */
+  /** An interrupted start or rewrite may have used this number for a file that nothing refers to. */
   private removeLeftover(name: string): void {
     if (this.disk.sizeOf(name) >= 0) this.disk.unlink(name);
   }
 
-  /** CURRENT names another now: what cannot be removed today goes with the next one. */
+  /** CURRENT names the new manifest now. Old ones that cannot be removed go at the next rewrite. */
   private removeOthers(name: string): void {
     try {
       for (const other of filesOf(this.disk, "manifest"))
@@ -268,7 +267,7 @@ function switchCurrent(disk: Disk, name: string): void {
   try {
     disk.syncDirectory("");
   } catch (cause) {
-    // Not a failure that passes, whatever its kind: edits may go to a file that the next start does not read.
+    // Never transient, whatever its kind, because edits could go to a file that the next start does not read.
     throw new HutchError("io-error", `Cannot switch "${CURRENT_FILE}": ${messageOf(cause)}`, {
       cause,
     });

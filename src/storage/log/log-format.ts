@@ -8,12 +8,12 @@
  *             | sequence u64 | durable sequence u64 | payload                                     = 29 + length bytes
  *
  * The crc covers everything after itself; it is masked because logs are copied into logs (LevelDB's reason). The salt
- * is random for each file and repeated in each record: bytes of an older file are never taken as valid, and nobody can
- * store a value that looks like a record when a torn log is searched.
+ * is random for each file and repeated in each record: bytes of an older file are never taken as valid, and no client
+ * can store a value that looks like a record when a torn log is searched.
  *
- * `durable sequence` is what makes damage distinguishable from a torn tail: it is the highest sequence that had been
- * synced when the record was appended. A damaged record at sequence s was acknowledged only if some later record proves
- * durable >= s (docs/decisions/torn-tail.md).
+ * `durable sequence` distinguishes corruption from a torn tail: it is the highest sequence that had been synced when
+ * the record was appended. A damaged record at sequence s was acknowledged only if some later record proves durable >=
+ * s (docs/decisions/torn-tail.md).
  */
 import { equalBytes, hex } from "../../base/bytes.ts";
 import { ByteReader, readU32 } from "../../base/byte-reader.ts";
@@ -79,7 +79,7 @@ export function encodeLogHeader(
   return writer.finish();
 }
 
-/** The header at the start of `bytes`, or a sentence that says why there is none. */
+/** The header at the start of `bytes`, or the reason why there is none. */
 export function decodeLogHeader(bytes: Uint8Array): LogHeader | string {
   if (bytes.length < LOG_HEADER_BYTES)
     return `file has ${bytes.length} bytes, a header has ${LOG_HEADER_BYTES}`;
@@ -104,7 +104,7 @@ export function decodeLogHeader(bytes: Uint8Array): LogHeader | string {
   };
 }
 
-/** Why the log with that header is not the one that it should be; "" where it is. */
+/** Why the log with that header is not the expected one; "" if it is. */
 export function whyRefused(
   header: LogHeader | string,
   kind: number,

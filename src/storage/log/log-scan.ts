@@ -1,9 +1,9 @@
 /**
- * Reads a log file and says where its sound part ends.
+ * Reads a log file and finds the end of its intact part.
  *
- * Records follow each other without gaps; the first one that does not verify ends the sound part. What lies behind it
- * is searched, byte by byte, for records that verify, only to learn which sequences they prove durable: with that the
- * caller tells a torn tail (nothing behind it proves the damaged record synced) from damage (something does).
+ * Records follow each other without gaps, and the first one that does not verify ends the intact part. The rest is
+ * searched byte by byte for valid records, only to learn which sequence numbers they prove durable. The caller then
+ * tells a torn tail (no later record proves that the bad one was synced) from corruption (one does).
  */
 import { type Disk, DiskError } from "../../ports/disk.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -21,18 +21,18 @@ import {
 export interface LogScan {
   readonly name: string;
   readonly bytes: Uint8Array;
-  /** Or why there is none. */
+  /** The header, or the reason why there is none. */
   readonly header: LogHeader | string;
   readonly records: readonly LogRecord[];
-  /** These and the ones behind the damage that verify, for those who take what there is. */
+  /** `records` and the valid records after the corruption, for callers that salvage. */
   readonly allRecords: readonly LogRecord[];
   /** Where the sound part ends; `bytes.length` when all of it is sound. */
   readonly soundEnd: number;
   /** Where the zeros at the end of the file begin, and at least `soundEnd`: a segment in use has prepared zeros. */
   readonly writtenEnd: number;
-  /** Highest sequence that any record, before or behind the damage, proves to have been synced; -1 for none. */
+  /** Highest sequence that any record, before or after the corruption, proves to have been synced; -1 for none. */
   readonly provenSequence: number;
-  /** The writer closed the file in order. */
+  /** The writer closed the file cleanly. */
   readonly isClosed: boolean;
 }
 
@@ -44,7 +44,7 @@ export function readWholeFile(disk: Disk, name: string): Uint8Array {
     const count = file.read(bytes, 0);
     return count === bytes.length ? bytes : bytes.subarray(0, count);
   } catch (cause) {
-    if (!(cause instanceof DiskError)) throw cause; // no memory for it, and no damage
+    if (!(cause instanceof DiskError)) throw cause; // lack of memory is not corruption
     throw new CorruptionError(`Cannot read "${name}": the disk reports an error`, name, -1, cause);
   } finally {
     file.close();
@@ -96,7 +96,7 @@ function withoutHeader(name: string, bytes: Uint8Array, header: string): LogScan
   return { name, bytes, header, writtenEnd: bytes.length, ...nothing };
 }
 
-/** Looks for records byte by byte. The salt, which nobody outside knows, keeps stored values from posing as records. */
+/** Searches for records byte by byte. The salt is secret, so stored values cannot pose as records. */
 function* searchRecords(bytes: Uint8Array, from: number, salt: number): Generator<LogRecord> {
   let offset = from;
   while (offset <= bytes.length - RECORD_HEADER_BYTES) {

@@ -10,8 +10,8 @@
  * - `durableSequence` only grows, and only after the sync that covers it returned 0 (mode `os`: after the write);
  * - a group is settled only after every segment before its own is trimmed, synced and in the manifest too;
  * - after a failed sync nothing is acknowledged any more: the outcome of what was waiting is unknown and stays so;
- * - a group whose *write* failed for want of space leaves no trace: the file is cut back, `onRollback` takes it out of
- *   the memtable, nobody was told otherwise.
+ * - a group whose *write* failed for lack of space leaves no trace: the file is truncated, `onRollback` removes the
+ *   group from the memtable, and it was never acknowledged.
  */
 import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -24,10 +24,10 @@ import { type WriteBatch, encodeBatch, encodedBatchBytes } from "../write-batch.
 import { beginRecord, endRecord, RECORD_HEADER_BYTES, RECORD_TYPES } from "./log-format.ts";
 import { isFull, SegmentTail } from "./segment-tail.ts";
 
-/** Buffers above this are given back after use, so that one large batch does not stay in memory. */
+/** Buffers above this are released after use, so that one large batch does not stay in memory. */
 const KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
 const GROUP_BYTES = 16 * 1024;
-/** Within `syncStuckMs`. */
+/** The number of checks within `syncStuckMs`. */
 const STUCK_LOOKS = 10;
 /** The content of every group whose bytes are in a segment: later batches belong to another one. */
 const WRITTEN = new ByteWriter(0);
@@ -36,7 +36,7 @@ export interface LogSegment {
   readonly id: number;
   readonly salt: number;
   readonly file: DiskFile;
-  /** Settles when the segment is in the manifest and its name on disk: nothing in it counts as durable before. */
+  /** Resolves when the segment is in the manifest and its name is durable. Nothing in it counts as durable before. */
   readonly registered: Promise<void>;
 }
 
@@ -46,7 +46,7 @@ export interface WriteAheadLogOptions {
   readonly clock: Clock;
   /** Entries above this sequence are gone, because of `cause`; called before their writers learn of it. */
   readonly onRollback: (sequenceMax: number, cause: DiskError) => void;
-  /** The disk cannot be trusted any more; called once. */
+  /** The disk has failed; called once. */
   readonly onFailure: (error: HutchError) => void;
 }
 
@@ -81,7 +81,7 @@ export class WriteAheadLog {
   private isCommitting = false;
   private committing: CommitGroup | undefined;
   private failure: HutchError | undefined;
-  /** The sync under way. */
+  /** The sync in flight. */
   private syncing: { looks: number; reject(error: Error): void } | undefined;
   private stuckTimer: Timer | undefined;
   private idle: (() => void)[] = [];
@@ -125,8 +125,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * A promise that settles with the group that holds `sequence`; `undefined` when that is durable already. Rejects, as
-   * the group has, where the disk had no room for it.
+   * A promise that settles with the group that holds `sequence`, or `undefined` if that is already durable. It rejects
+   * if the group hit a full disk.
    */
   whenDurable(sequence: number): Promise<void> | undefined {
     if (sequence <= this.durableSequence) return undefined;
@@ -176,7 +176,7 @@ export class WriteAheadLog {
     return new Promise((resolve) => this.idle.push(resolve));
   }
 
-  /** With room for so many bytes: where there is no memory for them, no part of a record stays behind. */
+  /** Reserves `bytes` first, so that a failed allocation leaves no partial record. */
   private openGroup(bytes: number): CommitGroup {
     const last = this.groups[this.groups.length - 1];
     if (last !== undefined && last.content !== WRITTEN && this.options.fsync !== "always") {
@@ -200,7 +200,7 @@ export class WriteAheadLog {
     try {
       while (this.groups.length > 0 && this.failure === undefined) await this.commitNext();
     } catch (error) {
-      // Nobody expects any; without this writers would wait for ever.
+      // No error is expected here, but without this the writers would wait for ever.
       this.fail(error, undefined);
     }
     this.isCommitting = false;
@@ -260,7 +260,7 @@ export class WriteAheadLog {
     for (const group of unwritten) group.durable.reject(full);
   }
 
-  /** Takes a partly written group off the end of the file again. */
+  /** Truncates a partly written group off the end of the file. */
   private cutBack(): boolean {
     try {
       this.tail.cutBack();
@@ -271,9 +271,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * What is written counts when its segments are synced and in the manifest, and those that are full are let go.
+   * Written data is durable once its segments are synced and in the manifest. Full segments are closed.
    *
-   * @param isSynced false in mode `os`, but for the end
+   * @param isSynced false in mode `os`, except at close
    */
   private async settleSegments(isSynced: boolean): Promise<void> {
     // Taken now: a rotation during the waits below continues in a segment that this group is not in.
@@ -308,15 +308,18 @@ export class WriteAheadLog {
     });
   }
 
-  /** One timer watches all syncs, and is off while there is none: one for each would cost more than the rest of it. */
+  /**
+   * One timer watches all syncs, and is off while there is none. A timer per sync would cost more than the rest of the
+   * sync path.
+   */
   private lookSoon(): void {
     const { clock, syncStuckMs } = this.options;
     this.stuckTimer ??= clock.after(syncStuckMs / STUCK_LOOKS, () => this.lookForStuck());
   }
 
   /**
-   * Looks are counted, and not the time that has passed: a process that stood still finds the answer of the disk only
-   * after its timers. The first look may come at any time after the sync has begun.
+   * Counts checks rather than elapsed time, because a paused process sees the disk's response only after its timers.
+   * The first check may come at any time after the sync has begun.
    */
   private lookForStuck(): void {
     const { syncing } = this;
@@ -358,7 +361,7 @@ export class WriteAheadLog {
     if (this.options.fsync !== "os") this.appendControl(RECORD_TYPES.mark);
   }
 
-  /** False where the disk does not take it: no room for it is no harm, and anything else a failure. */
+  /** Returns false if the write fails. A full disk is harmless, and any other error fails the log. */
   private appendControl(type: number): boolean {
     const writer = new ByteWriter(64);
     endRecord(
@@ -383,7 +386,7 @@ export class WriteAheadLog {
 const diskFull = (cause?: unknown): HutchError =>
   new HutchError("disk-full", "Cannot write to the log: no space left on the disk", { cause });
 
-/** A promise that nobody needs to handle. */
+/** A rejected promise that needs no handler. */
 function rejected(error: HutchError): Promise<void> {
   const promise = Promise.reject<void>(error);
   promise.catch(() => undefined);

@@ -1,9 +1,9 @@
 /**
- * The flush job: a frozen memtable's arena in, one level-0 table out. Runs in a worker on the shared memory itself.
+ * The flush job: a frozen memtable's arena in, one level-0 SSTable out. Runs in a worker on the shared memory itself.
  *
  *   walk the arena -> the newest version of each key, sorted by key -> write them
  *
- * Invariant: the arena is frozen; what the loop still reads from it never changes.
+ * Invariant: the arena is frozen, so the bytes that the event loop still reads from it never change.
  */
 import type { JobEnvironment } from "../../ports/workers.ts";
 import type { DueOf } from "../table/block-summary.ts";
@@ -32,7 +32,7 @@ export interface FlushJob {
   readonly tableVersion: number;
 }
 
-/** Has `memtable` written as a table for a store of that format; `undefined` as below. */
+/** Flushes `memtable` in a worker, for a store of that format. Returns `undefined` as `flushMemtable` does. */
 export function flushInWorker(
   { workers }: StorePorts,
   options: StoreOptions,
@@ -104,7 +104,8 @@ function newestVersionsInOrder(
 ): readonly number[] {
   const offsets: number[] = [];
   for (let offset = 1; offset < usedWords; offset = entryEnd(words, offset)) {
-    // Of a first version that word is the newest one, of any other the first; 0 where the key was rolled back.
+    // In a first version this word is the newest version, or 0 if the key was rolled back. In any other it is the
+    // first.
     const first = words[offset + 1]!;
     if (first <= offset && words[first + 1] === offset) offsets.push(offset);
   }

@@ -2,7 +2,7 @@
  * The entries of a memtable in key order, as of one sequence: later writes do not show.
  *
  * Walks group by group; a group is sorted when the iterator enters it. Keys that have no version at that sequence are
- * passed over.
+ * skipped.
  */
 import { bisect } from "../../base/bisect.ts";
 import { compareRanges } from "../../base/bytes.ts";

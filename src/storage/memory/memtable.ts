@@ -3,8 +3,8 @@
  *
  * Entries are appended to an arena of shared memory, so that the flush worker reads the very same bytes without a copy.
  * A hash index over distinct keys answers point reads with one probe. Order is made on demand: distinct keys are kept
- * in groups by their first two bytes (in hutch: the partition), and a group is sorted when somebody iterates over it;
- * puts never pay for order.
+ * in groups by their first two bytes (in hutch: the partition), and a group is sorted when it is iterated; puts never
+ * pay for order.
  *
  *   arena, in 32-bit words, one entry:
  *     0 older    the version of the same key before this one, 0 for none
@@ -16,7 +16,7 @@
  *     7.. key, value, padding to a word
  *
  * Invariants: offsets are in words, word 0 is never an entry; `newest` chains go strictly back in sequence; an entry is
- * never changed after `put` but for `newest` and `link`.
+ * never changed after `put` except for `newest` and `link`.
  */
 import { assert } from "../../base/assert.ts";
 import { DELETE_ENTRY, type EntryKind, type EntryLookup } from "../iterators/entry-iterator.ts";
@@ -29,7 +29,7 @@ const GROUPS = 65_536;
 const EXPECTED_ENTRY_BYTES = 128;
 const SLACK_BYTES = 64 * 1024;
 
-/** How much address space a memtable takes: its threshold, and room for the last batches and the one at hand. */
+/** The address space of a memtable: its threshold, plus slack for the last batches and the current one. */
 export function memtableCapacity(
   options: StoreOptions,
   entryCount: number,
@@ -69,7 +69,7 @@ export class Memtable {
   /**
    * `capacityBytes` of address space are taken; pages are used as they fill.
    *
-   * @param used the arena of a memtable that nobody reads any more; taken where it is large enough
+   * @param used the arena of a memtable without readers, which is reused if it is large enough
    * @param expectedKeys what the index is first sized for
    */
   constructor(
@@ -107,7 +107,7 @@ export class Memtable {
     return this.usedWords + words <= this.words.length;
   }
 
-  /** Makes room for so many keys in the index. Where there is no memory for it, nothing has changed. */
+  /** Grows the index for `count` more keys. If the allocation fails, nothing has changed. */
   reserveKeys(count: number): void {
     while ((this.keyCount + count) * 10 > this.slots.length * 7) this.growIndex();
   }
@@ -147,7 +147,7 @@ export class Memtable {
     return true;
   }
 
-  /** Of the key whose first version is `first`: the newest version visible at `sequenceMax`, 0 for none. */
+  /** The newest version visible at `sequenceMax` of the key whose first version is `first`; 0 for none. */
   versionAt(first: number, sequenceMax: number): number {
     let offset = this.words[first + 1]!;
     while (offset !== 0 && sequenceAt(this.words, offset) > sequenceMax)
@@ -156,7 +156,8 @@ export class Memtable {
   }
 
   /**
-   * Takes back every version with a sequence above `sequenceMax`: their log write failed and nobody was told otherwise.
+   * Rolls back every version with a sequence number above `sequenceMax`. Their log write failed, and none was
+   * acknowledged.
    */
   rollback(sequenceMax: number): void {
     const { words } = this;
@@ -282,7 +283,7 @@ export function groupOf(key: Uint8Array): number {
   return (key[0]! << 8) | (key.length > 1 ? key[1]! : 0);
 }
 
-/** The offset right behind the entry at `offset` of an arena. */
+/** The offset right after the entry at `offset` of an arena. */
 export function entryEnd(words: Int32Array, offset: number): number {
   const content = (words[offset + 3]! & 0xffff) + words[offset + 4]!;
   return offset + ENTRY_HEADER_WORDS + ((content + 3) >>> 2);

@@ -1,10 +1,10 @@
 /**
- * The arena of the last memtable that nobody reads any more, for the next one. A node that writes fills one after the
- * other, and as garbage they would take several times their number.
+ * Keeps the arena of the last released memtable for the next one. A busy node fills one after the other, and as garbage
+ * they would take several times the memory.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
 
-/** A node that writes less needs none soon. */
+/** A node that writes more slowly than this needs no spare arena. */
 const KEPT_MS = 10_000;
 
 export class UsedArena {

@@ -2,15 +2,15 @@
  * The heap cache of blocks that were decompressed or read by `pread`; every block in it has passed its checksum.
  * Uncompressed blocks of mapped tables never come here: the page cache holds them already.
  *
- * A block larger than an eighth of the cache is not kept: one large value must not drive out everything else. Its stub
- * is (`block-stub.ts`).
+ * A block larger than an eighth of the cache is not kept, so that one large value cannot evict everything else. Its
+ * stub is kept instead (`block-stub.ts`).
  */
 import { assert } from "../../base/assert.ts";
 import { SecondChanceCache } from "../../base/second-chance.ts";
 
 /** Blocks per table that get a key of their own; a table of 64 MiB has about 16,000. */
 const BLOCKS_PER_TABLE_MAX = 2 ** 24;
-/** What a block costs besides its bytes: array, map slot, object. */
+/** The overhead of a cached block: array, map slot, object. */
 const BLOCK_OVERHEAD_BYTES = 200;
 
 export class BlockCache {
@@ -35,7 +35,7 @@ export class BlockCache {
     return this.blocks.get(tableKey + blockIndex);
   }
 
-  /** Keeps `bytes`, which the caller has verified and nobody will change. */
+  /** Caches `bytes`, which the caller has verified and which must not change. */
   add(tableKey: number, blockIndex: number, bytes: Uint8Array): void {
     assert(blockIndex < BLOCKS_PER_TABLE_MAX, "a table has fewer than 2^24 blocks");
     this.keep(tableKey + blockIndex, bytes);

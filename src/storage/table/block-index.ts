@@ -41,7 +41,7 @@ export class BlockIndex {
 
   /** Throws `DecodeError` unless `content`, kept from now on, describes `blockCount` blocks that end at `dataEnd`. */
   static decode(content: Uint8Array, blockCount: number, dataEnd: number): BlockIndex {
-    // Each block takes two bytes at least, so a damaged count cannot make us allocate.
+    // Each block takes at least two bytes, so a corrupt count cannot cause a large allocation.
     if (blockCount < 1 || blockCount > content.length / 2) throw damaged(`${blockCount} blocks`);
     const index = new BlockIndex(blockCount);
     index.load(content, false, blockCount, 0, dataEnd);
@@ -77,7 +77,7 @@ export class BlockIndex {
         byte = content[at++]!;
         blockBytes += (byte & 127) * scale;
       }
-      // What lies behind the end reads as 0, and ends every number.
+      // Bytes past the end read as 0, which ends every varint.
       if (at > contentEnd) throw damaged(`it ends within block ${index}`);
       if (blockBytes <= TRAILER_BYTES) throw damaged(`block of ${blockBytes} bytes`);
       blockEnd += blockBytes;
@@ -103,7 +103,7 @@ export class BlockIndex {
     return at + length;
   }
 
-  /** Lets go of the content. */
+  /** Releases the content. */
   clear(): void {
     this.content = EMPTY_BYTES;
     this.blockCount = 0;

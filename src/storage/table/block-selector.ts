@@ -2,8 +2,8 @@
  * Chooses the blocks of one table that a forward scan reads, by their summaries (`block-summary.ts`).
  *
  * Invariant: no block that the selection wants is skipped. Other blocks may be read too, and two kinds are on purpose,
- * so that one move of the scan has a bounded cost: the first block behind the selection's upper key, and, where keys
- * are selected by tag, the first block of every 16th run.
+ * so that one move of the scan has a bounded cost: the first block after the selection's upper key, and, where keys are
+ * selected by tag, the first block of every 16th run.
  */
 import type { CacheProbe } from "../cold/cache-probe.ts";
 import type { Selection } from "./block-summary.ts";
@@ -18,7 +18,7 @@ export class BlockSelector {
   readonly #table: Table;
   readonly #selection: Selection;
   readonly #probe: CacheProbe | undefined;
-  /** The first run behind the selection's upper key. */
+  /** The first run after the selection's upper key. */
   readonly #endRun: number;
   #run = -1;
   /** The selected blocks of `#run`. */
@@ -56,7 +56,7 @@ export class BlockSelector {
     return Math.min(Math.max(block, this.#endRun * RUN_BLOCKS), blockCount);
   }
 
-  /** False where the run's summaries are not in the page cache. */
+  /** False if the run's summaries are not in the page cache. */
   #load(run: number): boolean {
     if (run === this.#run) return true;
     const table = this.#table;

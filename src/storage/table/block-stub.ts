@@ -5,17 +5,20 @@
  *   block   | key, kind, sequence | value of many MiB          | restart |    in the table
  *   stub    | key, kind, sequence | value start u32, end u32   | restart |    in the block cache, never written
  *
- * A seek meets large blocks in every table and needs their keys only. A stub is made from the first bytes of the
- * block, once the section has passed its checksum; the rest is unpacked where somebody reads the value.
+ * A seek hits large blocks in every table and needs only their keys. A stub is made from the first bytes of the block,
+ * once the section has passed its checksum. The rest is decompressed only if the value is read.
  */
 import { ByteReader, readU32 } from "../../base/byte-reader.ts";
 import { attempt } from "../../base/errors.ts";
 import { BlockBuilder } from "../../kernels/block-kernels.ts";
 import { type Compression, contentBytesOf, startOfContent } from "./compression.ts";
 
-/** Of content. Smaller ones unpack faster than a stub helps; above the block size, a block holds one entry. */
+/**
+ * The content size from which a block is large. Smaller ones decompress faster than a stub helps, and above the block
+ * size a block holds one entry.
+ */
 export const LARGE_BLOCK_BYTES = 128 * 1024;
-/** Behind the entry: the offset of the only restart, and how many there are. */
+/** After the entry: the offset of the only restart, and the restart count. */
 const RESTARTS_BYTES = 8;
 const PLACE_BYTES = 8;
 
@@ -28,7 +31,7 @@ export function isLargeBlock(bytes: Uint8Array, start: number, end: number): boo
 export function stubOf(section: Uint8Array, compression: Compression): Uint8Array | undefined {
   const contentBytes = contentBytesOf(section, 0, section.length);
   if (contentBytes < LARGE_BLOCK_BYTES) return undefined;
-  // Where that fails, unpacking all of it says what is wrong with it, if anything is.
+  // If this fails, decompressing the whole block reports any real error.
   return attempt(Error, () => stubFrom(startOfContent(compression, section), contentBytes));
 }
 

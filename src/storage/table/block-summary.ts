@@ -30,13 +30,13 @@ export type DueOf = (
 /** For a program that says nothing about its values: no scan skips them. */
 export const alwaysDue: DueOf = () => 0;
 
-/** The blocks that a scan needs. Both questions must be answered with yes for a block to be read. */
+/** The blocks that a scan needs. A block is read only if both predicates accept it. */
 export interface Selection {
-  /** Asked about runs and blocks, with the earliest due time and the highest sequence of their entries. */
+  /** Called for runs and blocks, with the earliest due time and the highest sequence number of their entries. */
   wants(dueMs: number, sequenceMax: number): boolean;
-  /** Asked about each key of a block; `undefined` wants every key. */
+  /** Called for each key of a block; `undefined` selects every key. */
   readonly wantsTag?: (tag: number) => boolean;
-  /** The scan ends before this key, so no summary behind it is looked at. */
+  /** The scan ends before this key, so no later summary is read. */
   readonly upper?: Uint8Array;
 }
 

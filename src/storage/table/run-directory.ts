@@ -41,7 +41,7 @@ export class Pieces {
     return crc32(piece) === this.words[2 * run + 1];
   }
 
-  /** Reads the next run's length and checksum. Throws `DecodeError` for a piece that ends behind `sectionBytes`. */
+  /** Reads the next run's length and checksum. Throws `DecodeError` for a piece that ends beyond `sectionBytes`. */
   read(reader: ByteReader, run: number, sectionBytes: number): void {
     const end = this.start(run) + reader.varint();
     if (end > sectionBytes)
@@ -94,7 +94,7 @@ export class RunDirectory {
     return this.runs.blockCount;
   }
 
-  /** False where the run holds nothing that `selection` wants. */
+  /** False if the run holds nothing that `selection` wants. */
   maySelect(run: number, selection: Selection): boolean {
     return selection.wants(this.facts[2 * run]!, this.facts[2 * run + 1]!);
   }

@@ -1,5 +1,5 @@
 /**
- * Sections: the checksummed pieces that a table file is made of. Data blocks, index, bloom filter and properties are
+ * Sections: the checksummed pieces that a table file is made of. Data blocks, index, Bloom filter and properties are
  * all one section each:
  *
  *   content (n) | type u8 | checksum u32
@@ -58,8 +58,8 @@ export function endSection(
 }
 
 /**
- * True where the section in `bytes[start, end)`, trailer included, is the one that belongs at `fileOffset`.
- * One view, no other allocation: it runs once for every block that is read.
+ * True if the section in `bytes[start, end)`, trailer included, is the one that belongs at `fileOffset`. One view, no
+ * other allocation: it runs once for every block that is read.
  */
 export function isSectionIntact(
   bytes: Uint8Array,

@@ -96,7 +96,7 @@ export class SparseIndex {
     }
   }
 
-  /** Lets go of the map. */
+  /** Releases the map. */
   close(): void {
     this.map = EMPTY_BYTES;
     this.piece.clear();

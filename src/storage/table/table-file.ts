@@ -1,7 +1,7 @@
 /**
- * An open table file below the level of keys: footer and verified sections, always by `pread`, so that a bad sector is
- * an exception and not a signal. What cannot be read or does not verify is a `CorruptionError` that names file
- * and offset; errors that say nothing about the data (no descriptors left, no permission) stay `DiskError`.
+ * An open SSTable file below the level of keys: footer and verified sections, always by `pread`, so that a bad sector
+ * is an exception and not a signal. Data that is unreadable or does not verify is a `CorruptionError` that names file
+ * and offset. Errors that say nothing about the data (no descriptors, no permission) stay `DiskError`.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -158,7 +158,7 @@ export class TableFile {
     return this.decoding(offset, () => decodeProperties(content));
   }
 
-  /** What the manifest says of the table. Data blocks are not read. */
+  /** The table's metadata, as the manifest has it. Data blocks are not read. */
   readMetadata(): TableMetadata {
     const { footer, path } = this;
     const properties = this.readProperties();
@@ -187,8 +187,8 @@ export class TableFile {
 }
 
 /**
- * What a manifest would say about table `id`, from the table itself: how `hutch repair` gets back what a manifest lost.
- * Throws `CorruptionError` where footer or properties do not verify.
+ * Reads the metadata of table `id` from the table itself, which is how `hutch repair` rebuilds a manifest. Throws
+ * `CorruptionError` if footer or properties do not verify.
  */
 export function readTableMetadata(disk: Disk, id: number): TableMetadata {
   const tableFile = TableFile.openPath(disk, fileName("table", id), id);
@@ -213,12 +213,12 @@ export function unpackBlock(
     if (type !== ZSTD) throw new DecodeError(`Cannot read block: type ${type}`);
     return decompressContent(compression, content);
   } catch (thrown) {
-    // Whatever a codec throws for a block that has passed its checksum: it is not readable.
+    // Any codec error for a block that has passed its checksum means that the block is unreadable.
     throw damagedSection(path, offset, thrown);
   }
 }
 
-/** The error for a section that is not what was written. */
+/** The error for a corrupt section. */
 export function damagedSection(path: string, offset: number, cause?: unknown): CorruptionError {
   const state = cause === undefined ? "checksum mismatch" : "content does not decode";
   return new CorruptionError(`Cannot read "${path}" at ${offset}: ${state}`, path, offset, cause);
@@ -236,7 +236,7 @@ export function readBytes(file: DiskFile, offset: number, length: number): Uint8
   );
 }
 
-/** The file was only read: whatever closing it fails with says nothing about the data, and must not hide what does. */
+/** The file was only read, so an error on close says nothing about the data, and must not hide one that does. */
 export function closeQuietly(file: DiskFile): void {
   attempt(DiskError, () => file.close());
 }

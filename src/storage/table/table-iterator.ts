@@ -4,9 +4,9 @@
  * Forward it moves a cursor through the block. Prefix compression has no way back, so for `previous` the whole block is
  * decoded once into arrays (`DecodedBlock`), in which the position then moves freely in both directions.
  *
- * Values are ranges of the block itself: of the map, or of a heap copy that no other block will overwrite. It reads
- * past the cache without filling it: one scan must not drive out the hot blocks. Large values are loaded when they are
- * read, and go when the position moves on: those in blobs, and those in blocks of their own, as older tables have them
+ * Values are ranges of the block itself: of the map, or of a heap copy that no other block will overwrite. The iterator
+ * does not fill the block cache, so that a scan cannot evict the hot blocks. Large values are loaded lazily and
+ * released at the next move: those in blobs, and those in blocks of their own, as older tables have them
  * (`block-stub.ts`).
  */
 import { assert } from "../../base/assert.ts";
@@ -42,9 +42,9 @@ export class TableIterator extends EntryIterator {
   private blockStart = 0;
   private blockEnd = 0;
   private isStub = false;
-  /** Where the value is, if that is a blob. */
+  /** The location of the value, if it is in a blob. */
   private reference: BlobReference | undefined = undefined;
-  /** What the value lies in, once it was asked for, if that is not the loaded block. */
+  /** The bytes of a value outside the loaded block, once it has been read. */
   private farBytes: Uint8Array | undefined = undefined;
   /** The position in `decoded`, or -1 while the cursor is the position. */
   private decodedAt = -1;
@@ -77,7 +77,7 @@ export class TableIterator extends EntryIterator {
     return this.table.blobs.isCached(reference, probe);
   }
 
-  /** About the piece of the index that a seek to `key` searches. */
+  /** Is the piece of the index cold that a seek to `key` searches? */
   private isIndexCold(key: Uint8Array, find: "find" | "findBefore"): boolean {
     const { probe, table } = this;
     if (probe?.isOn !== true) return false;
@@ -156,7 +156,7 @@ export class TableIterator extends EntryIterator {
     else this.firstOfBlock(this.blockIndex + 1);
   }
 
-  /** Stands on the first entry of block `index`, or of the next selected one. */
+  /** Moves to the first entry of block `index`, or of the next selected one. */
   private firstOfBlock(index: number): void {
     this.enter(this.selector?.from(index) ?? index);
   }
@@ -223,7 +223,7 @@ export class TableIterator extends EntryIterator {
     this.takeValue(cursor.kind, cursor.valueStart, cursor.valueEnd);
   }
 
-  /** Stands on entry `at` of the decoded block, or, where `at` is -1, on the last entry of the block before. */
+  /** Moves to entry `at` of the decoded block or, if `at` is -1, to the last entry of the previous block. */
   private takeDecoded(at: number): void {
     if (at < 0) {
       if (this.blockIndex === 0 || this.isBlockCold(this.blockIndex - 1)) return this.end();
@@ -241,7 +241,7 @@ export class TableIterator extends EntryIterator {
     this.takeValue(decoded.kinds[at]!, decoded.valueStarts[at]!, decoded.valueEnds[at]!);
   }
 
-  /** What the loaded block has at `[start, end)`: the value, or in a stub or a reference where it is. */
+  /** `[start, end)` of the loaded block holds the value or, in a stub or a reference, its location. */
   private takeValue(kind: number, start: number, end: number): void {
     this.farBytes = undefined;
     this.reference = undefined;

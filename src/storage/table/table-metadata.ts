@@ -1,10 +1,12 @@
 import type { BlobUse } from "../blobs/blob.ts";
 
-/** What the manifest knows of one table; plain data, so that it travels to workers and back. */
+/** The manifest's record of one SSTable. It is plain data, so that it can be sent to workers and back. */
 export interface TableMetadata {
   /** Also the file's name, `fileName("table", id)`; never used twice in one data directory. */
   readonly id: number;
-  /** Of the table format (`footer.ts`). Programs that know only version 1 refuse a store with a later one. */
+  /**
+   * The version of the table format (`footer.ts`). Releases that know only version 1 refuse a store with a later one.
+   */
   readonly version: number;
   readonly fileBytes: number;
   readonly entryCount: number;
@@ -16,16 +18,16 @@ export interface TableMetadata {
   readonly largestSequence: number;
   /** CRC-32 of the whole file before the footer's own checksum fields; see FORMATS.md. */
   readonly checksum: number;
-  /** By id; its own, if it has one, is that of its own id. */
+  /** Sorted by id. The table's own blob, if it has one, has the table's id. */
   readonly blobs: readonly BlobUse[];
 }
 
-/** What the table takes on disk, with its values in blobs. */
+/** The table's disk space, including its values in blobs. */
 export function dataBytesOf({ fileBytes, blobs }: TableMetadata): number {
   return blobs.reduce((sum, { bytes }) => sum + bytes, fileBytes);
 }
 
-/** What was written to make the table. */
+/** The bytes that were written to make the table. */
 export function writtenBytesOf({ id, fileBytes, blobs }: TableMetadata): number {
   return fileBytes + (blobs.find((use) => use.id === id)?.bytes ?? 0);
 }

@@ -1,11 +1,11 @@
 /**
- * The properties section: what the manifest says about the table, once more, so that `repair` can rebuild a manifest
- * from the tables alone, and who made it.
+ * The properties section: the table's origin and a copy of its manifest entry, so that `repair` can rebuild a manifest
+ * from the tables alone.
  *
  *   version u8 = 1 | origin u8 | table id u64 | entry count u64 | deletion count u64 | smallest sequence u64 |
  *   largest sequence u64 | smallest key bytes | largest key bytes | uncompressed data bytes u64 | created, Unix ms u64
  *
- * Of a table that refers to blobs the version is 2, and there follows
+ * In a table that refers to blobs the version is 2, and this follows:
  *
  *   blob count varint | (blob id varint | bytes varint) for each
  */
@@ -22,12 +22,12 @@ const VERSION_WITH_BLOBS = 2;
 export const TABLE_ORIGINS = ["flush", "compaction", "salvage"] as const;
 export type TableOrigin = (typeof TABLE_ORIGINS)[number];
 
-/** All that the manifest says of the table but for what describes the file, and who made it. */
+/** The table's manifest entry without the fields that describe the file, plus its origin. */
 export interface TableProperties extends Omit<TableMetadata, "version" | "fileBytes" | "checksum"> {
   readonly origin: TableOrigin;
-  /** Of the data blocks before compression. */
+  /** The size of the data blocks before compression. */
   readonly contentBytes: number;
-  /** Unix time; for people, and for when it is read back as a whole for the first time. */
+  /** Unix time, for operators and for scheduling the first scrub. */
   readonly createdMs: number;
 }
 

@@ -1,10 +1,10 @@
 /**
- * Writes one table, key by key: data blocks as they fill up, then the other sections and the footer. Large values
- * go into a blob beside it. Table and blob are durable under their names before `finish` returns what the manifest may
- * refer to (`file-writer.ts`). Any error leaves the writer of no use: call `abandon`.
+ * Writes one SSTable, key by key: data blocks as they fill up, then the other sections and the footer. Large values go
+ * into a blob beside it. Table and blob are durable under their names before `finish` returns the metadata for the
+ * manifest (`file-writer.ts`). After any error the writer is unusable: call `abandon`.
  *
- * A block is closed before the entry that would take it past `blockBytes`, so a large value gets a block to itself
- * and does not make its small neighbours dear to read.
+ * A block is closed before the entry that would take it past `blockBytes`, so a large value gets a block to itself and
+ * does not make its small neighbours expensive to read.
  */
 import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -37,16 +37,18 @@ import type { TableMetadata } from "./table-metadata.ts";
 import { encodeProperties, type TableOrigin } from "./table-properties.ts";
 
 export interface TableWriterOptions {
-  /** Content of a data block before compression; 2 KiB. Larger: smaller files, dearer point reads. */
+  /** Content of a data block before compression; 2 KiB. Larger: smaller files, slower point reads. */
   readonly blockBytes: number;
-  /** For blocks where it saves an eighth; `undefined` stores all as they are, which is what a map serves fastest. */
+  /**
+   * Used for blocks that shrink by an eighth. `undefined` stores all blocks uncompressed, which a map serves fastest.
+   */
   readonly compression: Compression | undefined;
   readonly origin: TableOrigin;
-  /** Unix time for the properties; for people. */
+  /** Unix time, stored in the properties. */
   readonly createdMs: number;
-  /** From that length on a value lies in a blob. */
+  /** Values of at least this length are stored in a blob. */
   readonly blobValueBytes: number;
-  /** Of the table format. */
+  /** The version of the table format. */
   readonly version: number;
   /** For the block summaries. */
   readonly dueOf: DueOf;
@@ -84,7 +86,7 @@ export class TableWriter {
   private readonly checksums = new ByteWriter(4096);
   private readonly keyHash = new Uint32Array(HASH_WORDS);
   private hashes = new Uint32Array(1024 * HASH_WORDS);
-  /** Made for the first value that is to lie there. */
+  /** Created for the first large value. */
   private blob: BlobWriter | undefined;
   private readonly blobBytes = new Map<number, number>();
   private contentBytes = 0;
@@ -120,7 +122,7 @@ export class TableWriter {
     );
   }
 
-  /** What was written beside that file. */
+  /** The size of the table's own blob. */
   get ownBlobBytes(): number {
     return this.blob?.bytes ?? 0;
   }
@@ -205,8 +207,8 @@ export class TableWriter {
   }
 
   /**
-   * Writes the rest and makes the table durable under its name. Requires at least one entry. Throws `DiskError`;
-   * after a failed sync nothing is known about the file, and `abandon` is all that is left.
+   * Writes the rest and makes the table durable under its name. Requires at least one entry. Throws `DiskError`; after
+   * a failed sync nothing is known about the file, and only `abandon` may be called.
    */
   finish(): TableMetadata {
     assert(!this.isFinished && this.entryCount > 0, "a table is finished once, with entries");
@@ -220,7 +222,7 @@ export class TableWriter {
     return this.metadata(fileBytes, checksum);
   }
 
-  /** Removes what was written, as far as the disk lets us. Does nothing after `finish`. */
+  /** Removes what was written, as far as the disk allows. Does nothing after `finish`. */
   abandon(): void {
     if (this.isFinished) return;
     this.isFinished = true;

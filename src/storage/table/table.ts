@@ -1,5 +1,5 @@
 /**
- * The reading side of one table: point lookups and iterators over an immutable file, mapped or read.
+ * The reading side of one SSTable: point lookups and iterators over an immutable file, mapped or read.
  *
  *   get:  Bloom filter (heap) -> index (`sparse-index.ts`) -> one block, checksum verified -> search inside the block
  *
@@ -50,7 +50,9 @@ export type IsCached = (file: DiskFile, offset: number, length: number) => boole
 
 export class Table {
   readonly metadata: TableMetadata;
-  /** Bloom filter or run directory did not verify. The table answers rightly, but slowly, until it is rewritten. */
+  /**
+   * Bloom filter or run directory did not verify. The table serves reads correctly, but slowly, until it is rewritten.
+   */
   readonly needsRewrite: boolean;
   readonly index: SparseIndex;
   /** Unix ms. */
@@ -117,8 +119,8 @@ export class Table {
   }
 
   /**
-   * Serves uncompressed blocks from a map from now on; iterators and views on blocks stay good. Where the file cannot
-   * be mapped (a read-only file system), reading goes on: `isMapped` tells.
+   * Serves uncompressed blocks from a map from now on; iterators and views on blocks stay valid. If the file cannot be
+   * mapped (a read-only file system), reading goes on: `isMapped` tells.
    */
   switchToMap(): void {
     assert(this.isOpen, "the table is open");
@@ -134,14 +136,14 @@ export class Table {
     this.index.map = this.map;
   }
 
-  /** False only where the table has no entry of the key with these hash words. Reads nothing. */
+  /** False only if the table has no entry of the key with these hash words. Reads nothing. */
   mayContain(h0: number, h1: number, h2: number, h3: number): boolean {
     return bloomMayContain(this.bloom, h0, h1, h2, h3);
   }
 
   /**
-   * Goes the way of `get` behind the Bloom filter, as far as the page cache has the bytes: the piece of the index, the
-   * block, the blob. True where a lookup ends here, at the key or at cold bytes. Throws `CorruptionError`.
+   * Follows the path of `get` after the Bloom filter, as far as the page cache has the bytes: the piece of the index,
+   * the block, the blob. Returns true if a lookup ends here, at the key or at cold bytes. Throws `CorruptionError`.
    */
   probe(key: Uint8Array, probe: CacheProbe): boolean {
     const run = this.index.directory.runs.find(key);
@@ -165,7 +167,7 @@ export class Table {
     return run < 0 || this.isRangeCached(this.index.indexPieceOf(run), isCached);
   }
 
-  /** Asks about the block's piece of the index, and then about the block. Throws `CorruptionError`. */
+  /** Checks the block's piece of the index, and then the block. Throws `CorruptionError`. */
   isBlockCached(block: number, isCached: IsCached): boolean {
     return this.isRunCached(runOf(block), isCached) && this.isDataCached(block, isCached);
   }
@@ -209,7 +211,7 @@ export class Table {
     return true;
   }
 
-  /** Loads the block. True where the cursor is on `key`. */
+  /** Loads the block. Returns true if the cursor is on `key`. */
   private search(blockIndex: number, key: Uint8Array): boolean {
     this.loadBlock(blockIndex, true);
     const { cursor } = this;
@@ -235,7 +237,7 @@ export class Table {
     result.valueEnd = reference.valueBytes;
   }
 
-  /** What `decode` makes of the loaded block `index`. */
+  /** Runs `decode` on the loaded block `index`, and reports a decoding error as corruption. */
   decoding<T>(index: number, decode: () => T): T {
     try {
       return decode();
@@ -244,7 +246,7 @@ export class Table {
     }
   }
 
-  /** Releases the descriptor and the map. No lookup or iterator may be used afterwards; views on blocks stay good. */
+  /** Releases the descriptor and the map. No lookup or iterator may be used afterwards; views on blocks stay valid. */
   close(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
@@ -274,14 +276,14 @@ export class Table {
     this.setLoaded(content, 0, content.length);
   }
 
-  /** What was loaded last is kept until the next time: too long for a large block, once the caller has it. */
+  /** The last loaded block is normally kept until the next load. A large one is released once the caller has it. */
   letGoOfLarge(): void {
     if (this.loadedEnd - this.loadedStart < LARGE_BLOCK_BYTES) return;
     this.loadedBytes = EMPTY_BYTES;
     this.cursor.bytes = EMPTY_BYTES;
   }
 
-  /** As `loadBlock`, for a search that needs only keys: of a large block the stub will do. True where it is one. */
+  /** Like `loadBlock`, for a search that needs only keys, so a large block's stub suffices. Returns true for a stub. */
   loadKeys(index: number): boolean {
     const { cache, cacheKey, compression } = this;
     const offset = this.index.blockOffset(index);
@@ -302,7 +304,7 @@ export class Table {
     return stub !== undefined;
   }
 
-  /** The error to throw for what went wrong in block `index`: a `DecodeError` is damage. */
+  /** The error to throw for a failure in block `index`. A `DecodeError` is corruption. */
   blockError(index: number, thrown: unknown): unknown {
     if (!(thrown instanceof DecodeError)) return thrown;
     return damagedSection(this.tableFile.path, this.index.blockOffset(index), thrown);
