@@ -62,9 +62,9 @@ export class Amnesty {
 
   /** Was the dot only on lost disks? */
   private isBurnt(place: string, dot: string, byMs: number): boolean {
-    const givenOutMs = this.timeOf(dot);
+    const assignedMs = this.timeOf(dot);
     return this.options.losses.some(
-      ({ atMs, known }) => atMs >= givenOutMs && atMs <= byMs && !knows(known.get(place), dot),
+      ({ atMs, known }) => atMs >= assignedMs && atMs <= byMs && !knows(known.get(place), dot),
     );
   }
 

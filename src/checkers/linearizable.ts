@@ -81,9 +81,9 @@ export function checkRegister(
 
 export function linearize(calls: readonly RegisterCall[], budget: SearchBudget = {}): Verdict {
   const witnessed = withoutUnseen(witnesses(calls));
-  const purse = new Purse(budget);
-  const found = new Search(witnessed, purse).run();
-  if (found === "unknown") return { kind: "unknown", states: purse.states };
+  const meter = new BudgetMeter(budget);
+  const found = new Search(witnessed, meter).run();
+  if (found === "unknown") return { kind: "unknown", states: meter.states };
   if (found !== "none") return { kind: "linearizable", order: found };
   return { kind: "violation", core: coreOf(witnessed, budget) };
 }
@@ -113,12 +113,12 @@ function madeBy(call: RegisterCall): RegisterValue {
  * indeterminate.
  */
 function coreOf(calls: readonly RegisterCall[], budget: SearchBudget): RegisterCall[] {
-  const purse = new Purse({ ...budget, statesMax: EXPLAIN_STATES_MAX });
+  const meter = new BudgetMeter({ ...budget, statesMax: EXPLAIN_STATES_MAX });
   let core = [...calls];
   for (const call of calls.toSorted((a, b) => b.endMs - a.endMs)) {
     if (call.outcome !== "ok") continue;
     const rest = core.flatMap((other) => (other === call ? relaxed(call) : [other]));
-    if (new Search(withoutUnseen(rest), purse).run() === "none") core = rest;
+    if (new Search(withoutUnseen(rest), meter).run() === "none") core = rest;
   }
   const told = new Set(core.filter(({ outcome }) => outcome === "ok").flatMap(toldBy));
   const ids = new Set(
@@ -133,7 +133,7 @@ function relaxed(call: RegisterCall): RegisterCall[] {
 }
 
 /** The remaining search budget. */
-class Purse {
+class BudgetMeter {
   states = 0;
   private readonly statesMax: number;
   private readonly hasTimeLeft: () => boolean;
@@ -200,7 +200,7 @@ const BITS = 16;
 /** Events are numbered from 1 in the order of time; 0 is the head of their list and its end. */
 class Search {
   private readonly moves: readonly Move[];
-  private readonly purse: Purse;
+  private readonly meter: BudgetMeter;
   private readonly next: number[] = [0];
   private readonly previous: number[] = [0];
   /** Which move an event belongs to, and whether it starts it. */
@@ -217,9 +217,9 @@ class Search {
   /** Moves taken, in their order, each with the state it has found. */
   private readonly path: { readonly move: number; readonly before: number }[] = [];
 
-  constructor(calls: readonly RegisterCall[], purse: Purse) {
+  constructor(calls: readonly RegisterCall[], meter: BudgetMeter) {
     this.moves = movesOf(calls);
-    this.purse = purse;
+    this.meter = meter;
     this.taken = Array.from({ length: Math.ceil(calls.length / BITS) }, () => 0);
     this.layEvents();
   }
@@ -271,7 +271,7 @@ class Search {
       this.flip(move);
       return "not now";
     }
-    if (!this.purse.take()) return "unknown";
+    if (!this.meter.take()) return "unknown";
     this.met.add(key);
     this.path.push({ move, before: this.state });
     this.state = after;

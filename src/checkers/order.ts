@@ -161,7 +161,7 @@ function checkKey(
           message: `${name(read)} at a quorum does not know what ${name(before)} was told before`,
           key,
         });
-      if (before.kind === "delete" && read.versions.some(({ dot }) => isBack(before, dot)))
+      if (before.kind === "delete" && read.versions.some(({ dot }) => isResurrected(before, dot)))
         violations.push({
           invariant: "no resurrection",
           message: `${name(read)} at a quorum shows what ${name(before)} has deleted`,
@@ -192,5 +192,5 @@ function isQuorumRead(operation: Operation): boolean {
   );
 }
 
-const isBack = (deletion: Operation, dot: string): boolean =>
+const isResurrected = (deletion: Operation, dot: string): boolean =>
   dot !== deletion.dot && covers(replacedBy(deletion), dot);

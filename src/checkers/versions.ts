@@ -41,7 +41,7 @@ import type { Amnesty } from "./amnesty.ts";
 const STRAY_MS_MAX = 20_000;
 
 /** A node waits at least this long for a coordinator: the shortest timeout of a client. */
-const SECOND_MINTER_MS = 50;
+const SECOND_COORDINATOR_MS = 50;
 /** The longest timeout of a client. */
 const BUDGET_MS_MAX = 2000;
 
@@ -92,11 +92,11 @@ class KeyJudge {
     for (const write of this.writes) if (write.kind === "put") this.byValue.set(write.value, write);
   }
 
-  /** @param haveCopiesMet everything has healed */
-  read(read: Operation, haveCopiesMet = false): void {
+  /** @param hasConverged everything has healed */
+  read(read: Operation, hasConverged = false): void {
     const shown = new Set(read.versions.map(({ dot }) => dot));
     for (const version of read.versions) this.checkWritten(read, version);
-    for (const version of read.versions) this.checkNotReplaced(read, version, shown, haveCopiesMet);
+    for (const version of read.versions) this.checkNotReplaced(read, version, shown, hasConverged);
     this.checkDistinct(read);
     for (const write of this.writes)
       if (write.dot !== "" && covers(read.seen, write.dot) && !isShown(read, write, shown))
@@ -112,7 +112,7 @@ class KeyJudge {
     this.read(read, true);
     for (const write of this.writes) {
       if (write.outcome !== "ok") continue;
-      for (const { dot } of read.versions) this.checkNotBack(read, dot, write);
+      for (const { dot } of read.versions) this.checkNotResurrected(read, dot, write);
       if (covers(read.seen, write.dot) || isShown(read, write)) continue;
       if (!this.isCollected(read, write))
         this.report("S1", `acknowledged ${name(write)} is lost: the final state does not know it`);
@@ -126,7 +126,7 @@ class KeyJudge {
   }
 
   /** A deleted version is not resurrected after its tombstone is garbage-collected. */
-  private checkNotBack(read: Operation, dot: string, write: Operation): void {
+  private checkNotResurrected(read: Operation, dot: string, write: Operation): void {
     if (write.dot === dot || covers(read.seen, write.dot) || write.kind !== "delete") return;
     const isBack =
       write.bucket.conflicts === "lww"
@@ -166,12 +166,12 @@ class KeyJudge {
     read: Operation,
     { dot }: Version,
     shown: ReadonlySet<string>,
-    haveCopiesMet: boolean,
+    hasConverged: boolean,
   ): void {
     for (const write of this.writes) {
       if (write.outcome !== "ok" || write.dot === dot || !covers(read.seen, write.dot)) continue;
       if (!covers(this.replaced.get(write)!, dot)) continue;
-      if (!haveCopiesMet && this.mayBeHearsay(read, write, dot)) continue;
+      if (!hasConverged && this.mayBeHearsay(read, write, dot)) continue;
       const invariant = shown.has(write.dot) && write.kind === "put" ? "S4" : "S3";
       this.report(invariant, `${name(read)} shows ${dot}, which ${name(write)} has replaced`);
     }
@@ -280,7 +280,7 @@ function lastChanceMs(operation: Operation): number {
   if (attempts.length > 1) return endMs + BUDGET_MS_MAX;
   // Long enough for the node to have given up on one coordinator and tried the next. The first may have assigned a dot
   // too, but not after the second had the write.
-  return endMs - startMs >= SECOND_MINTER_MS ? endMs : -Infinity;
+  return endMs - startMs >= SECOND_COORDINATOR_MS ? endMs : -Infinity;
 }
 
 export function name({ id, client, kind, value }: Operation): string {

@@ -117,7 +117,7 @@ function checkGone(cluster: SimCluster): Violation[] {
  * Such a write gets HTTP 504 if one old replica drops its partition before the coordinator learns of that
  * (docs/limitations.md).
  */
-const wantsEverybody = (level: string): boolean => level === "ALL" || level.includes("w=3");
+const needsAllReplicas = (level: string): boolean => level === "ALL" || level.includes("w=3");
 
 /**
  * Without faults no request is refused. A layout change alone fails no request either, unless disks are lost with it.
@@ -132,7 +132,7 @@ function checkAvailable({ plan, history, changes }: Evidence): Violation[] {
   const failed = history.operations.filter(
     ({ attempts, client, level, kind }) =>
       client !== "judge" &&
-      !(plan.changes.length > 0 && kind !== "get" && wantsEverybody(level)) &&
+      !(plan.changes.length > 0 && kind !== "get" && needsAllReplicas(level)) &&
       attempts.some(({ status }) => status === 0 || status >= 500),
   );
   const told = failed.map(({ id, client, kind, level, attempts, bucket, key }) => ({

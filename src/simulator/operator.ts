@@ -6,7 +6,7 @@ import { Prng } from "../base/prng.ts";
 import type { Answer } from "./clients.ts";
 import type { SimCluster } from "./cluster.ts";
 
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 const LOOK_EVERY_MS = 100;
 const TRIES_MAX = 60;
 /**
@@ -51,7 +51,7 @@ export class SimOperator {
         );
         if (applied?.status === 202) return true;
       }
-      await this.cluster.sleep(AGAIN_MS);
+      await this.cluster.sleep(RETRY_MS);
     }
     return false;
   }
@@ -88,7 +88,7 @@ export class SimOperator {
       // An earlier request, whose response was lost, has succeeded.
       if (answer?.status === 404 || isOutside(answer)) return true;
       if (action === "leave" && cluster.gone.has(index)) return true;
-      await cluster.sleep(AGAIN_MS);
+      await cluster.sleep(RETRY_MS);
     }
     return false;
   }

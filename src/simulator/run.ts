@@ -267,9 +267,9 @@ class DisksWatch {
   private look(): void {
     const { cluster } = this;
     const started = new Set(cluster.present.filter((index) => cluster.isStarted(index)));
-    const isSomebodyBack = [...started].some((index) => !this.started.has(index));
+    const hasRestart = [...started].some((index) => !this.started.has(index));
     this.started = started;
-    if (!isSomebodyBack && cluster.nowMs < this.nextMs) return;
+    if (!hasRestart && cluster.nowMs < this.nextMs) return;
     this.nextMs = cluster.nowMs + LOOK_EVERY_MS;
     this.looks.push(holdingsOf(cluster));
   }

@@ -123,7 +123,7 @@ export class DiskSnapshots {
       refuseBadName(name);
       if (!snapshotNames(disk).includes(name))
         throw new HutchError("no-such-snapshot", `Cannot find snapshot "${name}": there is none`);
-      await this.takeName(name);
+      await this.unpublish(name);
       await this.clear(unfinishedPath(name));
     });
   }
@@ -155,7 +155,7 @@ export class DiskSnapshots {
       await ports.disk.syncDirectorySoon(SNAPSHOTS_DIRECTORY);
       return summary;
     } catch (error) {
-      await this.takeBack(name, isNamed);
+      await this.rollBack(name, isNamed);
       throw error;
     } finally {
       views.release(view);
@@ -209,9 +209,9 @@ export class DiskSnapshots {
   }
 
   /** Files that cannot be removed now are removed at the next start. */
-  private async takeBack(name: string, isNamed: boolean): Promise<void> {
+  private async rollBack(name: string, isNamed: boolean): Promise<void> {
     try {
-      if (isNamed) await this.takeName(name);
+      if (isNamed) await this.unpublish(name);
       await this.clear(unfinishedPath(name));
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
@@ -221,7 +221,7 @@ export class DiskSnapshots {
   }
 
   /** Durably renames the snapshot away, so that it no longer exists, even after a power loss. */
-  private async takeName(name: string): Promise<void> {
+  private async unpublish(name: string): Promise<void> {
     const { disk } = this.tables.ports;
     await this.clear(unfinishedPath(name));
     disk.rename(snapshotPath(name), unfinishedPath(name));

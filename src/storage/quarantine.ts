@@ -25,7 +25,7 @@ export interface Damage {
 export class Quarantine {
   private readonly tables: TableSet;
   private readonly listeners: ((damage: Damage) => void)[] = [];
-  private readonly inWork = new Map<string, Promise<void>>();
+  private readonly inFlight = new Map<string, Promise<void>>();
   private isStopped = false;
   quarantinedCount = 0;
 
@@ -51,8 +51,8 @@ export class Quarantine {
   replace(file: string): Promise<void> {
     if (this.isStopped) return Promise.resolve();
     const work =
-      this.inWork.get(file) ?? this.tryToReplace(file).finally(() => this.inWork.delete(file));
-    this.inWork.set(file, work);
+      this.inFlight.get(file) ?? this.tryToReplace(file).finally(() => this.inFlight.delete(file));
+    this.inFlight.set(file, work);
     return work;
   }
 

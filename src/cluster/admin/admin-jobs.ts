@@ -49,7 +49,7 @@ export class AdminJobs {
 
   /** Throws `overloaded` where too many jobs run. */
   begin(kind: Job["kind"], work: Work): Job {
-    this.#makeRoom(kind);
+    this.#evictFinished(kind);
     const id = this.#named(`${kind}-${++this.#count}`);
     const job: LiveJob = { id, kind, state: "running", progress: 0, detail: "" };
     this.#jobs.set(id, job);
@@ -77,7 +77,7 @@ export class AdminJobs {
     return `${id}.${this.#node.config.self.name}`;
   }
 
-  #makeRoom(kind: Job["kind"]): void {
+  #evictFinished(kind: Job["kind"]): void {
     for (const { id, state } of this.list()) {
       if (this.#jobs.size < JOBS_MAX) return;
       if (state !== "running") this.#jobs.delete(id);

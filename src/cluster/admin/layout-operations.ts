@@ -101,7 +101,7 @@ export class LayoutOperations {
   async changeNode(request: NodeChange, { isForced }: ChangeOptions): Promise<Job> {
     const layouts = this.#changeable();
     const wanted = this.#changesOf([request], "no-such-route");
-    const changes = [...this.#joinsPutOff(wanted, request.id), ...wanted];
+    const changes = [...this.#postponedJoins(wanted, request.id), ...wanted];
     const plan = this.#plan(this.#stateWith(changes))!; // a change is staged there
     refuse(plan.objections, isForced);
     await layouts.stage(changes);
@@ -119,7 +119,7 @@ export class LayoutOperations {
    * Unstages pending joins, because they may be waiting for a change that waits for the very node that is to be
    * removed. Joining nodes retry until they are in. Throws `layout-conflict` if anything else is staged.
    */
-  #joinsPutOff(changes: readonly LayoutChange[], name: string): LayoutChange[] {
+  #postponedJoins(changes: readonly LayoutChange[], name: string): LayoutChange[] {
     const own = new Set(changes.map(changedNode));
     const staged = [...this.#node.view.state.staged].filter(([node]) => !own.has(node));
     const others = staged.filter(([, { kind }]) => kind !== "join");

@@ -62,7 +62,7 @@ export class AntiEntropy implements Mechanism {
   readonly log: RepairLog;
   private readonly ending = new AbortController();
   /** Each exchange with the name of its peer and tree. One pair may have several exchanges. */
-  private readonly underWay = new Map<Promise<ExchangeResult>, string>();
+  private readonly inFlight = new Map<Promise<ExchangeResult>, string>();
   private current: RepairRound | undefined;
   /** The round that was requested while `current` was running. */
   private next: { readonly round: RepairRound; readonly finished: Promise<void> } | undefined;
@@ -97,7 +97,7 @@ export class AntiEntropy implements Mechanism {
     this.timer?.cancel();
     this.ending.abort();
     await this.finished;
-    await Promise.allSettled(this.underWay.keys());
+    await Promise.allSettled(this.inFlight.keys());
     await this.trees.close();
   }
 
@@ -161,7 +161,9 @@ export class AntiEntropy implements Mechanism {
     for (let i = 0; i < trees.length && !this.isStopped; i += ROOTS_MAX)
       try {
         const differing = await this.compareRoots(peer, trees.slice(i, i + ROOTS_MAX), round);
-        await forEachConcurrently(EXCHANGES_MAX, differing, (tree) => this.mend(peer, tree, round));
+        await forEachConcurrently(EXCHANGES_MAX, differing, (tree) =>
+          this.repairIfIdle(peer, tree, round),
+        );
       } catch (thrown) {
         if (!isExpected(thrown)) throw thrown;
         round.failed++;
@@ -199,9 +201,9 @@ export class AntiEntropy implements Mechanism {
     return differing;
   }
 
-  private async mend(peer: NodeId, tree: TreeId, round: RepairRound): Promise<void> {
+  private async repairIfIdle(peer: NodeId, tree: TreeId, round: RepairRound): Promise<void> {
     // Skip the tree if a requested repair is already exchanging it.
-    if (![...this.underWay.values()].includes(pairName(peer, tree))) {
+    if (![...this.inFlight.values()].includes(pairName(peer, tree))) {
       const result = await this.exchange(peer, tree, { direction: "both" });
       if (result.leavesDiffering > 0) round.differing++;
       if (!result.isComplete) round.failed++;
@@ -213,13 +215,13 @@ export class AntiEntropy implements Mechanism {
   async exchange(peer: NodeId, tree: TreeId, options: ExchangeOptions): Promise<ExchangeResult> {
     const calls = this.callsTo(peer);
     const exchange = new TreeExchange(this.side, calls, tree, options).run();
-    this.underWay.set(exchange, pairName(peer, tree));
+    this.inFlight.set(exchange, pairName(peer, tree));
     try {
       const result = await exchange;
       this.note(peer, tree, result);
       return result;
     } finally {
-      this.underWay.delete(exchange);
+      this.inFlight.delete(exchange);
     }
   }
 

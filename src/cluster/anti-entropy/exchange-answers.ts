@@ -110,7 +110,7 @@ export class ExchangeAnswers {
   private async compareRange(message: CompareMessage, budgetMs: number): Promise<CompareReply> {
     const { clock, pace } = this.side.node;
     const deadlineMs = clock.monoMs() + budgetMs * BUDGET_SHARE;
-    const asked = new AskedHashes(message.hashes);
+    const asked = new CallerHashes(message.hashes);
     const page = new RecordPage();
     const slices = new Slices(clock, pace);
     const { lower, upper, leaves } = message;
@@ -129,13 +129,13 @@ export class ExchangeAnswers {
     await scan.whenDurable(sequenceMax);
     const { isIncomplete } = scan;
     const ownedSince = this.side.facts.ownedSinceOf(message.partition);
-    return { isIncomplete, reached, ownedSince, lacking: asked.unmet(), records: page.records };
+    return { isIncomplete, reached, ownedSince, lacking: asked.unmatched(), records: page.records };
   }
 
   /** Returns false if the entry does not fit in the page. */
   private look(
     scan: TreeScan,
-    asked: AskedHashes,
+    asked: CallerHashes,
     page: RecordPage,
     { wantsRecords }: CompareMessage,
   ): boolean {
@@ -170,16 +170,16 @@ function isZero(root: Uint32Array): boolean {
 }
 
 /** The caller's entry hashes, and which of them match a local entry. */
-class AskedHashes {
+class CallerHashes {
   private readonly hashes: Uint32Array;
   /** Positions by the low 53 bits. A collision makes one hash look unmatched, which costs a needless transfer. */
   private readonly positions = new Map<number, number>();
-  private readonly isMet: Uint8Array;
+  private readonly isMatched: Uint8Array;
 
   constructor(hashes: Uint32Array) {
     this.hashes = hashes;
-    this.isMet = new Uint8Array(hashes.length / 2);
-    for (let i = 0; i < this.isMet.length; i++)
+    this.isMatched = new Uint8Array(hashes.length / 2);
+    for (let i = 0; i < this.isMatched.length; i++)
       this.positions.set(shortened(hashes[2 * i]!, hashes[2 * i + 1]!), i);
   }
 
@@ -187,13 +187,13 @@ class AskedHashes {
   meet(low: number, high: number): boolean {
     const position = this.positions.get(shortened(low, high));
     if (position === undefined || this.hashes[2 * position + 1] !== high) return false;
-    this.isMet[position] = 1;
+    this.isMatched[position] = 1;
     return true;
   }
 
-  unmet(): number[] {
+  unmatched(): number[] {
     const positions: number[] = [];
-    for (let i = 0; i < this.isMet.length; i++) if (this.isMet[i] === 0) positions.push(i);
+    for (let i = 0; i < this.isMatched.length; i++) if (this.isMatched[i] === 0) positions.push(i);
     return positions;
   }
 }

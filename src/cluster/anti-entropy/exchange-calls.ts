@@ -77,7 +77,7 @@ export class ExchangeCalls {
       try {
         return await this.askOnce(topic, body);
       } catch (thrown) {
-        if (attempt === ATTEMPTS_MAX || !isWorthAnother(thrown)) throw thrown;
+        if (attempt === ATTEMPTS_MAX || !isRetryable(thrown)) throw thrown;
       }
       await this.pause(PAUSE_MS * attempt);
     }
@@ -90,7 +90,7 @@ export class ExchangeCalls {
   }
 
   checkWanted(): void {
-    if (this.signal.aborted) throw calledOff();
+    if (this.signal.aborted) throw cancelled();
   }
 
   private async askOnce(topic: Topic, body: Uint8Array): Promise<Uint8Array> {
@@ -107,20 +107,20 @@ export class ExchangeCalls {
 /** Like `work`, but rejects as soon as the signal is aborted. */
 function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result> {
   return new Promise((resolve, reject) => {
-    const abort = (): void => reject(calledOff());
+    const abort = (): void => reject(cancelled());
     signal.addEventListener("abort", abort, { once: true });
     const end = (): void => signal.removeEventListener("abort", abort);
     work.then(resolve, reject).finally(end);
   });
 }
 
-function calledOff(): HutchError {
+function cancelled(): HutchError {
   return new HutchError("shutting-down", "Cannot go on with the exchange: it was called off", {
     retry: "no",
   });
 }
 
-function isWorthAnother(thrown: unknown): boolean {
+function isRetryable(thrown: unknown): boolean {
   if (thrown instanceof PeerError) return thrown.reason !== "closed";
   return thrown instanceof HutchError && thrown.retry === "safe";
 }

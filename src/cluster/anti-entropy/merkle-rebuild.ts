@@ -88,14 +88,14 @@ export class MerkleRebuilder {
    * Resolves when the partition has been built from a scan that began after this call. Rejects with the scan's error.
    */
   request(partition: number, reason: string): Promise<void> {
-    if (this.state === "stopped") return unlistened(Promise.reject(shuttingDown()));
+    if (this.state === "stopped") return markHandled(Promise.reject(shuttingDown()));
     const known = this.waiting.get(partition);
     if (known !== undefined) return known.done.promise;
     const done = Promise.withResolvers<void>();
     this.failed.delete(partition);
     this.waiting.set(partition, { reason, done });
     void this.run();
-    return unlistened(done.promise);
+    return markHandled(done.promise);
   }
 
   /** Rebuilds the partition at low priority. A failed refresh is logged and not retried automatically. */
@@ -306,7 +306,7 @@ function shuttingDown(): HutchError {
 }
 
 /** Avoids an unhandled rejection if the caller does not wait. The failure is logged elsewhere. */
-function unlistened(promise: Promise<void>): Promise<void> {
+function markHandled(promise: Promise<void>): Promise<void> {
   promise.catch(() => undefined);
   return promise;
 }

@@ -98,7 +98,7 @@ export class RangeCompare {
     const reply = await this.comparePage(cursor, page);
     const isLast = reply.reached.length === 0 && page.isLast;
     const next = reply.reached.length === 0 ? page.upper : reply.reached;
-    await this.goOnBeside(async () => {
+    await this.startTransfer(async () => {
       await this.sendLacking(page, reply);
       await this.mergeReceived(reply);
       if (!isLast) this.job.onPage(next);
@@ -107,7 +107,7 @@ export class RangeCompare {
   }
 
   /** Overlaps the transfer of one page with the scan of the next: one side's disk works while the other scans. */
-  private async goOnBeside(work: () => Promise<void>): Promise<void> {
+  private async startTransfer(work: () => Promise<void>): Promise<void> {
     await this.aside;
     this.aside = work();
     // The next `await` of it reports the failure.
@@ -244,7 +244,7 @@ export class RangeCompare {
   private async streamFrom(cursor: Uint8Array): Promise<Uint8Array | undefined> {
     const page = new RecordPage();
     const next = await this.fill(page, cursor);
-    await this.goOnBeside(async () => {
+    await this.startTransfer(async () => {
       await this.sendPage(page);
       if (next !== undefined) this.job.onPage(next);
     });

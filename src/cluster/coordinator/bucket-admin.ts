@@ -148,7 +148,7 @@ export class BucketAdmin {
       throw badProperty("n", "1, as a cache has one copy of each key");
     if (kindOf(wanted) !== kindOf(before) || (wanted.strong && wanted.n !== before.n))
       return (
-        (await this.hasCopiesFirst(name, before, wanted)) && this.setKind(setting, before, wanted)
+        (await this.changeNFirst(name, before, wanted)) && this.setKind(setting, before, wanted)
       );
     await this.node.fences.hold(name, async () => {
       await this.expectPossible(setting, before, wanted);
@@ -163,7 +163,7 @@ export class BucketAdmin {
    * Where only a layout version can change n, an empty bucket gets its n before it becomes strong. Returns false after
    * that change, since `before` is out of date then.
    */
-  private async hasCopiesFirst(
+  private async changeNFirst(
     name: string,
     before: BucketProperties,
     wanted: BucketProperties,
@@ -233,7 +233,7 @@ export class BucketAdmin {
       return false;
     // Caches are often created right after the nodes start, and the next writes must not be evicted.
     if (wanted.cache !== null) await this.caches.line.settled();
-    else if (!setsN && !wanted.strong) await this.changeCopiesAfterKind(name, wanted.n);
+    else if (!setsN && !wanted.strong) await this.changeNAfterKind(name, wanted.n);
     return true;
   }
 
@@ -244,7 +244,7 @@ export class BucketAdmin {
     return isInLayout || (buckets.entryOf(name)?.copiesSince ?? 0) > 0;
   }
 
-  private async changeCopiesAfterKind(name: string, n: number): Promise<void> {
+  private async changeNAfterKind(name: string, n: number): Promise<void> {
     if (n === this.propertiesOf(name).n) return;
     try {
       await this.node.fences.hold(name, async () => {
@@ -403,7 +403,7 @@ export class BucketAdmin {
     };
     const change = { bucket: name, base, allowed: "anything", propose } as const;
     if (!(await changeKind(this.node, this.voter, change))) return false;
-    await this.changeCopiesAfterKind(name, DEFAULT_BUCKET_PROPERTIES.n);
+    await this.changeNAfterKind(name, DEFAULT_BUCKET_PROPERTIES.n);
     return true;
   }
 

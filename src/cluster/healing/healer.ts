@@ -39,8 +39,8 @@ import type { Restorer } from "./restorer.ts";
 const RETRY_MS = 1000;
 const RETRY_MS_MAX = 60_000;
 /** The limits of one page of surviving entries: keys, and bytes of their values. */
-const LEFT_KEYS_MAX = 128;
-const LEFT_BYTES_MAX = 256 * 1024;
+const SURVIVOR_KEYS_MAX = 128;
+const SURVIVOR_BYTES_MAX = 256 * 1024;
 
 /** For operators. Times are Unix ms, 0 for none. */
 export interface HealerReport {
@@ -238,7 +238,7 @@ export class Healer {
     if (kind === "own") await this.restoreOwn(range);
     else if (!(await this.fetchPiece(partition, range))) return false;
     const isOffered = kind === "data" && restorer.holds(partition);
-    await this.settleLeft(range, isOffered);
+    await this.settleSurvivors(range, isOffered);
     if (this.isStopped) return false;
     await store.healed([range]);
     return true;
@@ -275,30 +275,30 @@ export class Healer {
    * Visits the surviving entries of the range that are still the newest of their keys, and deletes those that must not
    * return.
    */
-  private async settleLeft(range: LostRange, isOffered: boolean): Promise<void> {
+  private async settleSurvivors(range: LostRange, isOffered: boolean): Promise<void> {
     for (let from: Uint8Array | undefined = range.start; from !== undefined && !this.isStopped;) {
       const extent = { lower: from, upper: range.end };
       await this.store.whenPageCached({
         ...extent,
-        entriesMax: LEFT_KEYS_MAX,
-        bytesMax: LEFT_BYTES_MAX,
+        entriesMax: SURVIVOR_KEYS_MAX,
+        bytesMax: SURVIVOR_BYTES_MAX,
       });
       if (this.isStopped) return;
-      const page = this.leftIn({ ...range, start: from });
+      const page = this.survivorsIn({ ...range, start: from });
       for (const { key, value } of page.entries)
-        if (await this.settleOne(key, value, isOffered)) await this.deleteLeft(key);
+        if (await this.settleOne(key, value, isOffered)) await this.deleteSurvivor(key);
       from = page.next;
       await this.node.pace.rest(1, page.bytes);
     }
   }
 
   /** Checks again in the turn of the delete, because an entry merged meanwhile is newer. */
-  private async deleteLeft(key: Uint8Array): Promise<void> {
+  private async deleteSurvivor(key: Uint8Array): Promise<void> {
     const { store } = this;
     if (store.getOrLost(key) === "lost") await store.apply(new WriteBatch().delete(key));
   }
 
-  private leftIn(range: LostRange): LeftPage {
+  private survivorsIn(range: LostRange): SurvivorPage {
     using snapshot = this.store.snapshot();
     const iterator = snapshot.scan({ withLost: true });
     iterator.limit = range.end;
@@ -307,7 +307,8 @@ export class Healer {
     iterator.seek(range.start);
     for (let seen = 0; iterator.isInPage; iterator.next(), seen++) {
       const key = iterator.keyBytes.slice(iterator.keyStart, iterator.keyEnd);
-      if (seen >= LEFT_KEYS_MAX || bytes >= LEFT_BYTES_MAX) return { entries, bytes, next: key };
+      if (seen >= SURVIVOR_KEYS_MAX || bytes >= SURVIVOR_BYTES_MAX)
+        return { entries, bytes, next: key };
       if (iterator.sequence > range.sequenceMax) continue;
       const value = iterator.valueBytes.slice(iterator.valueStart, iterator.valueEnd);
       entries.push({ key, value });
@@ -333,7 +334,7 @@ function isComingBack({ before, after }: MemberChange): boolean {
   return after?.liveness === "alive" && (before === undefined || before.liveness === "down");
 }
 
-interface LeftPage {
+interface SurvivorPage {
   readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
   readonly bytes: number;
   /** The key at which to resume, or `undefined` at the end of the range. */

@@ -49,7 +49,7 @@ export class KeyCount {
   /** Concurrent callers share one count. If it is slow, they get the previous result. */
   async in(partitions: readonly number[]): Promise<number> {
     if (this.#last !== undefined && this.#holds(this.#last)) return this.#last.keys;
-    this.#counting ??= this.#countAnew(partitions).finally(() => (this.#counting = undefined));
+    this.#counting ??= this.#recount(partitions).finally(() => (this.#counting = undefined));
     const late = Promise.withResolvers<number>();
     const timer = this.#clock.after(WAIT_MS_MAX, () =>
       late.resolve(this.#last?.keys ?? this.#store.stats().entryCount),
@@ -67,7 +67,7 @@ export class KeyCount {
     return ageMs < VALID_MS_MAX && sequence === this.#store.stats().lastSequence;
   }
 
-  async #countAnew(partitions: readonly number[]): Promise<number> {
+  async #recount(partitions: readonly number[]): Promise<number> {
     const { lastSequence: sequence, entryCount } = this.#store.stats();
     const startMs = this.#clock.monoMs();
     const keys = (await this.#count(partitions)) ?? entryCount;

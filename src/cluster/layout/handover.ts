@@ -8,7 +8,7 @@
  *                 the union of their data. A node begins with the partitions of which it is the first live replica. By
  *                 the time it gets to the rest, other nodes have moved most of that data.
  *   dropForeign   Deletes, in chunks, the partitions that this node replicates in no active layout, and likewise single
- *                 buckets with a lower replication factor. Nothing is stored there until that is done, so that leftovers
+ *                 buckets with a lower replication factor. Nothing is stored there until that is done, so leftovers
  *                 never mix with new data if the partition returns.
  *
  * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with a Merkle exchange, which alone decides
@@ -79,10 +79,10 @@ export class Handover {
     this.total = pushes.length;
     this.done = 0;
     this.bytesSent = 0;
-    const mayGoOn = (): boolean => isWanted() && !this.isStopped;
+    const mayContinue = (): boolean => isWanted() && !this.isStopped;
     for (const isFirst of [true, false]) {
       const open = pushes.filter((push) => push.isFirst === isFirst);
-      if (!(await this.pushAll(open, mayGoOn))) return false;
+      if (!(await this.pushAll(open, mayContinue))) return false;
     }
     return this.areHintsDelivered(version);
   }
@@ -115,17 +115,17 @@ export class Handover {
     return [...pushes.values()];
   }
 
-  private async pushAll(pushes: readonly Push[], mayGoOn: () => boolean): Promise<boolean> {
+  private async pushAll(pushes: readonly Push[], mayContinue: () => boolean): Promise<boolean> {
     let isComplete = true;
     await forEachConcurrently(PUSHES_MAX, pushes, async (push) => {
-      if (mayGoOn() && isComplete && !(await this.push(push, mayGoOn))) isComplete = false;
+      if (mayContinue() && isComplete && !(await this.push(push, mayContinue))) isComplete = false;
     });
-    return isComplete && mayGoOn();
+    return isComplete && mayContinue();
   }
 
-  private async push({ partition, target }: Push, mayGoOn: () => boolean): Promise<boolean> {
+  private async push({ partition, target }: Push, mayContinue: () => boolean): Promise<boolean> {
     try {
-      if (!(await this.ship(partition, target, mayGoOn))) return false;
+      if (!(await this.ship(partition, target, mayContinue))) return false;
       const { isComplete, bytesSent } = await this.antiEntropy.push(partition, target);
       if (isComplete) await handOverTerms(this.node, partition, target);
       this.bytesSent += bytesSent;
@@ -140,7 +140,11 @@ export class Handover {
   }
 
   /** Ships the trees of which `target` is a new replica. Returns false if that must be retried. */
-  private async ship(partition: number, target: NodeId, mayGoOn: () => boolean): Promise<boolean> {
+  private async ship(
+    partition: number,
+    target: NodeId,
+    mayContinue: () => boolean,
+  ): Promise<boolean> {
     const { view, copies } = this.node;
     for (const n of copies.all()) {
       const tree = { partition, n };
@@ -152,12 +156,12 @@ export class Handover {
         calls,
         tree,
         view.layout.version,
-        mayGoOn,
+        mayContinue,
       );
       const hasEnded = await this.shipments.run(() => sender.run());
       this.bytesSent += calls.result.bytesSent;
       this.bytesSentEver += calls.result.bytesSent;
-      if (!hasEnded || !mayGoOn()) return false;
+      if (!hasEnded || !mayContinue()) return false;
     }
     return true;
   }

@@ -30,13 +30,13 @@ import { saveLayouts } from "./layout-store.ts";
 import { LayoutVotes, type Proposal } from "./layout-vote.ts";
 
 /** The interval between checks for a due step. Every state change also triggers a check. */
-const LOOK_EVERY_MS = 500;
+const CHECK_EVERY_MS = 500;
 /** The interval at which one of the nodes that seem down is contacted. */
 const ASK_EVERY_MS = 2000;
 /** The minimum time from leaving to gone: two health checks of a load balancer. */
 const LINGER_MS = 2000;
 /** The pause after a failed step. */
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 export class LayoutManager {
   readonly votes: LayoutVotes;
@@ -271,12 +271,12 @@ export class LayoutManager {
   private async step(): Promise<void> {
     if (this.isStepping || this.isStopped) return;
     this.isStepping = true;
-    let pauseMs = LOOK_EVERY_MS;
+    let pauseMs = CHECK_EVERY_MS;
     try {
       await this.save();
       while (!this.isStopped && (await this.stepOnce()));
     } catch (thrown) {
-      pauseMs = AGAIN_MS;
+      pauseMs = RETRY_MS;
       this.node.store.reportDamage(thrown);
       this.node.logger.warn("layout_step_failed", { reason: messageOf(thrown) });
     }

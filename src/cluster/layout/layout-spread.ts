@@ -19,8 +19,8 @@ export class LayoutSpread {
   private readonly learn: LearnLayouts;
   /** Nodes that gossip has reported as different, and that have not responded yet. */
   private readonly asked = new Set<NodeId>();
-  private underWay: Promise<boolean> | undefined;
-  private isNews = false;
+  private inFlight: Promise<boolean> | undefined;
+  private hasUpdate = false;
 
   constructor(node: LocalNode, learn: LearnLayouts) {
     this.node = node;
@@ -37,9 +37,9 @@ export class LayoutSpread {
 
   /** Returns true if another node has the state, or there is no other node. Never rejects. */
   tell(): Promise<boolean> {
-    this.isNews = true;
-    this.underWay ??= this.tellAll().finally(() => (this.underWay = undefined));
-    return this.underWay;
+    this.hasUpdate = true;
+    this.inFlight ??= this.tellAll().finally(() => (this.inFlight = undefined));
+    return this.inFlight;
   }
 
   /** Gives members a state that this node does not use yet. Rejects with `layout-conflict` if none has accepted it. */
@@ -57,8 +57,8 @@ export class LayoutSpread {
   /** Changes that happen meanwhile are sent in another round. */
   private async tellAll(): Promise<boolean> {
     let isKnown = false;
-    while (this.isNews) {
-      this.isNews = false;
+    while (this.hasUpdate) {
+      this.hasUpdate = false;
       const targets = this.targets();
       const answers = await Promise.all(targets.map((node) => this.tellOne(node)));
       // If no other node is up, this node may be the one behind a network partition, so that is no success.

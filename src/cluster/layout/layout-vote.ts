@@ -252,8 +252,8 @@ export class LayoutVotes {
     // The voters that reported nothing, including this one, are not a majority.
     const doEnoughRemember = voters.length - kept.length <= voters.length / 2;
     const haveAllAnswered = answers.every(({ isGranted }) => isGranted);
-    const hasNobodyWon = hadAllAnswered && haveAllAnswered;
-    if (!doEnoughRemember && !hasNobodyWon) return this.recoverLater(version, haveAllAnswered);
+    const hasNoWinner = hadAllAnswered && haveAllAnswered;
+    if (!doEnoughRemember && !hasNoWinner) return this.recoverLater(version, haveAllAnswered);
     let ballot = NO_BALLOT;
     for (const { promised } of kept) if (order(promised, ballot) > 0) ballot = promised;
     await this.turns.run(async () => {

@@ -29,7 +29,7 @@ export class ShipSender {
   private readonly calls: ExchangeCalls;
   private readonly tree: TreeId;
   private readonly version: number;
-  private readonly mayGoOn: () => boolean;
+  private readonly mayContinue: () => boolean;
 
   /** @param version the layout version that makes the peer of `calls` a replica */
   constructor(
@@ -37,13 +37,13 @@ export class ShipSender {
     calls: ExchangeCalls,
     tree: TreeId,
     version: number,
-    mayGoOn: () => boolean,
+    mayContinue: () => boolean,
   ) {
     this.side = side;
     this.calls = calls;
     this.tree = tree;
     this.version = version;
-    this.mayGoOn = mayGoOn;
+    this.mayContinue = mayContinue;
   }
 
   /**
@@ -83,7 +83,7 @@ export class ShipSender {
     let wantedMs = clock.monoMs();
     let progress = await this.ask(undefined);
     let ahead: ShipPage | undefined = first;
-    while (progress.state !== "done" && this.mayGoOn()) {
+    while (progress.state !== "done" && this.mayContinue()) {
       if (progress.state === "busy") {
         const waitedMs = clock.monoMs() - wantedMs;
         if (waitedMs > BUSY_MS_MAX) return;

@@ -249,7 +249,7 @@ export class BucketScan implements KeyScan {
   }
 
   /** Releases the record of a waiting run if the scan holds too many bytes. */
-  private letGoOfMuch(run: Run): void {
+  private releaseIfOverBudget(run: Run): void {
     if (this.heldBytes <= this.heldBytesMax) return;
     this.heldBytes -= run.heldBytes;
     this.spare = run.leave();
@@ -310,7 +310,7 @@ export class BucketScan implements KeyScan {
     if (!iterator.isValid) return void (this.spare = iterator);
     const run = new Run(partition);
     this.hold(run, iterator);
-    this.letGoOfMuch(run);
+    this.releaseIfOverBudget(run);
     this.push(run);
   }
 
@@ -320,7 +320,7 @@ export class BucketScan implements KeyScan {
     if (iterator.isValid) {
       this.hold(run, iterator);
       this.sink(0);
-      if (this.heap[0] !== run) this.letGoOfMuch(run);
+      if (this.heap[0] !== run) this.releaseIfOverBudget(run);
       return;
     }
     this.heldBytes -= run.heldBytes;

@@ -41,7 +41,7 @@ export class ClusterScan implements KeyScan {
   /** Sources that hold the current key. */
   private holders: ScanSource[] = [];
   private readonly failed = new Set<NodeId>();
-  private readonly stoodInFor = new Set<ScanSource>();
+  private readonly replaced = new Set<ScanSource>();
   private isSettled = false;
   private hasGap = false;
 
@@ -80,7 +80,7 @@ export class ClusterScan implements KeyScan {
       if (dry.length === 0) break;
       await Promise.all(dry.map((source) => source.fill()));
       for (const source of dry) if (source.hasFailed) this.failed.add(source.node);
-      for (const source of dry) this.standInFor(source);
+      for (const source of dry) this.replaceSource(source);
     }
     this.choose();
   }
@@ -141,21 +141,21 @@ export class ClusterScan implements KeyScan {
    * Reads the range that `source` could not return from one more replica of each partition, which has not been asked
    * yet.
    */
-  private standInFor(source: ScanSource): void {
-    if (source.unanswered === undefined || this.stoodInFor.has(source)) return;
-    this.stoodInFor.add(source);
+  private replaceSource(source: ScanSource): void {
+    if (source.unanswered === undefined || this.replaced.has(source)) return;
+    this.replaced.add(source);
     const { view } = this;
     const coverage = cover(view, {
       n: view.copiesOf(this.plan.bucket),
       partitions: source.partitions.members(),
       copies: 1,
-      mayAsk: (node, partition) => this.mayStandIn(node, partition),
+      mayAsk: (node, partition) => this.mayReplace(node, partition),
     });
     if (!coverage.missing.isEmpty) this.hasGap = true;
     this.addSources(coverage.nodes, source.unanswered);
   }
 
-  private mayStandIn(node: NodeId, partition: number): boolean {
+  private mayReplace(node: NodeId, partition: number): boolean {
     if (this.failed.has(node) || !this.isReachable(node)) return false;
     return !this.sources.some((source) => source.node === node && source.partitions.has(partition));
   }

@@ -42,7 +42,7 @@ import { readRefusal, uncertified } from "../peers/peer-refusal.ts";
 const ASK_EVERY_MS = 200;
 const ASK_TIMEOUT_MS = 1000;
 /** How often a waiting node logs that it waits. */
-const SAY_EVERY_ROUNDS = 50;
+const LOG_EVERY_ROUNDS = 50;
 const VERSION = 1;
 const ID_BYTES = 16;
 const FORK_NAME_BYTES_MAX = 63;
@@ -158,7 +158,7 @@ export class Formation {
           `${seeds[0]}: this node answers, and elsewhere it may be another one; want the first ` +
           `seed as others reach it, such as ${self.peerAddress} (advertise)`;
       }
-      if (round % SAY_EVERY_ROUNDS === 0) {
+      if (round % LOG_EVERY_ROUNDS === 0) {
         const answered = fresh.filter(({ id }) => id !== self.id).length;
         logger.info("waiting_for_cluster", { seeds: seeds.length, answered, reason });
       }

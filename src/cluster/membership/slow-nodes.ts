@@ -29,7 +29,7 @@ const ASK_TIMEOUT_MS = 3000;
  * A very slow node often has its circuit breaker open. The request is then retried, this often and at this interval.
  */
 const TRIES_MAX = 30;
-const AGAIN_MS = 100;
+const RETRY_MS = 100;
 /** Nodes that are being asked, or have been within `ASK_EVERY_MS`. A further one waits for its next late reply. */
 const ASKED_MAX = 16;
 const DRAIN_MS_MAX = 1000;
@@ -94,7 +94,7 @@ export class SlowNodes implements Mechanism {
   async #ask(peer: NodeId): Promise<boolean> {
     const { aside, clock, peers, view } = this.#node;
     for (let tries = 0; tries < TRIES_MAX && view.isUp(peer) && !this.#isStopped; tries++) {
-      if (tries > 0) await clock.sleep(AGAIN_MS);
+      if (tries > 0) await clock.sleep(RETRY_MS);
       if (!peers.isReachable(peer)) continue;
       const sentMs = clock.monoMs();
       const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#delay.recentMs) });
@@ -117,9 +117,9 @@ export class SlowNodes implements Mechanism {
   }
 
   /** A caller that is not much faster gets the remainder of the lease that another node obtained. */
-  async #answer(askersDelayMs: number): Promise<Uint8Array> {
+  async #answer(callerDelayMs: number): Promise<Uint8Array> {
     const { aside, clock, id } = this.#node;
-    const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * askersDelayMs);
+    const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * callerDelayMs);
     if (isSlow) {
       if (!aside.has(id)) this.#stepAside();
       aside.set(id, { untilMs: clock.monoMs() + LEASE_MS, hasDoubts: false });

@@ -276,7 +276,7 @@ export class Replica {
     const bytes = this.encode(after);
     refuseOversized(bytes.length, side?.value.length ?? 0, siblingCount(after));
     const durable = this.writer.write(place, stored?.value, bytes, side, plan);
-    if (plan.actor === undefined) this.watchName(durable);
+    if (plan.actor === undefined) this.taintOnRollback(durable);
     this.counters.minted++;
     this.counters.conflictsDropped += conflictDropped;
     if (isUnread) this.counters.replacedUnread++;
@@ -284,7 +284,7 @@ export class Replica {
   }
 
   /** A rolled-back write taints the actor. All writes of one group commit share a handler. */
-  private watchName(durable: Promise<void>): void {
+  private taintOnRollback(durable: Promise<void>): void {
     if (durable === this.minting) return;
     this.minting = durable;
     durable.catch(() => this.name.taint());
@@ -363,7 +363,7 @@ export class Replica {
     if (preparing !== undefined)
       return preparing.then(() => this.mergeLate(place, incoming, options));
     try {
-      return this.mergeUnasked(place, incoming, options);
+      return this.mergeUnverified(place, incoming, options);
     } catch (thrown) {
       return this.consider(thrown, place, incoming, options);
     }
@@ -389,7 +389,7 @@ export class Replica {
     const preparing = untilStorable(this.store, incoming);
     if (preparing !== undefined) await preparing;
     try {
-      return { durable: this.mergeUnasked(place, incoming, options) };
+      return { durable: this.mergeUnverified(place, incoming, options) };
     } catch (thrown) {
       await this.consider(thrown, place, incoming, options);
       return { durable: undefined };
@@ -397,7 +397,7 @@ export class Replica {
   }
 
   /** Throws `suspect-state` if the other replicas have to verify the state. */
-  private mergeUnasked(
+  private mergeUnverified(
     place: KeyPlace,
     incoming: Record,
     options: MergeOptions,

@@ -63,14 +63,14 @@ export class CollectionRound {
     const own = await this.ask(id, "compare", records);
     const candidates = records.filter((_, i) => own[i] === "equal");
     const agreed = await this.keepAgreed(candidates, (node, some) => this.ensure(node, some));
-    const free = await this.freeElsewhere(agreed);
+    const free = await this.releasedElsewhere(agreed);
     const dropped = await this.keepAgreed(free, (node, some) => this.ask(node, "drop", some));
     const gone = await this.ask(id, "drop", dropped);
     return gone.filter((verdict) => verdict === "gone").length;
   }
 
   /** Returns no records if the other clusters cannot be consulted. */
-  private async freeElsewhere(records: readonly DeadRecord[]): Promise<readonly DeadRecord[]> {
+  private async releasedElsewhere(records: readonly DeadRecord[]): Promise<readonly DeadRecord[]> {
     if (this.linkedBucket === undefined || records.length === 0) return records;
     return (await this.elsewhere?.doneWith(this.linkedBucket, records)) ?? [];
   }
@@ -81,7 +81,7 @@ export class CollectionRound {
     const owners = this.isOwner ? [id, ...this.others] : this.others;
     if (!owners.every((node) => view.isServing(node))) return items.map(() => false);
     const answers = await Promise.all(owners.map((node) => this.ask(node, "compare", items)));
-    return items.map((_, i) => areAgreed(answers, i));
+    return items.map((_, i) => allAgree(answers, i));
   }
 
   /** The records for which every other replica responds `equal` or `gone`. */
@@ -91,7 +91,7 @@ export class CollectionRound {
   ): Promise<readonly DeadRecord[]> {
     if (records.length === 0) return records;
     const answers = await Promise.all(this.others.map((node) => ask(node, records)));
-    return records.filter((_, i) => areAgreed(answers, i));
+    return records.filter((_, i) => allAgree(answers, i));
   }
 
   /** Phase 1 at one replica. Records that it lacks are sent to it once, and compared again. */
@@ -139,6 +139,6 @@ export class CollectionRound {
 }
 
 /** @param at the index of the record in each response */
-function areAgreed(answers: readonly (readonly CollectVerdict[])[], at: number): boolean {
+function allAgree(answers: readonly (readonly CollectVerdict[])[], at: number): boolean {
   return answers.every((verdicts) => verdicts[at] === "equal" || verdicts[at] === "gone");
 }

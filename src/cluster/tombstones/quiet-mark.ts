@@ -12,7 +12,7 @@ const NOTES = 8;
 /** Extra clock skew to allow for, because the handshake cannot measure it more precisely. */
 const MEASURE_MS = 3000;
 
-interface Note {
+interface Sample {
   readonly monoMs: number;
   readonly sequence: number;
 }
@@ -21,7 +21,7 @@ export class QuietMark {
   readonly #node: LocalNode;
   readonly #quietMs: number;
   /** In order of time. The first is the newest sample that is old enough, once there is one. */
-  #notes: Note[] = [];
+  #notes: Sample[] = [];
 
   constructor(node: LocalNode) {
     const { linkTimeoutMs, driftMaxMs } = node.config;

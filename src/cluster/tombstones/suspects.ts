@@ -133,7 +133,7 @@ export class Suspects implements MergeGate {
       this.counters.open++;
       return "open";
     }
-    if (doubtful.length > 0) return this.setAside(place, doubtful, options.source);
+    if (doubtful.length > 0) return this.quarantineRecord(place, doubtful, options.source);
     if (having("superseded").length === 0) this.counters.confirmed++;
     else this.counters.superseded++;
     return having("real").length > 0 ? "merged" : "superseded";
@@ -208,7 +208,7 @@ export class Suspects implements MergeGate {
     await this.node.replica.merge(place, record, how);
   }
 
-  private async setAside(
+  private async quarantineRecord(
     place: KeyPlace,
     record: Record,
     source: StateSource | undefined,

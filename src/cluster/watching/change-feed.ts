@@ -39,7 +39,7 @@ import { SequenceClock } from "./sequence-clock.ts";
 const NOTES_MAX = 16_384;
 const NOTED_BYTES_MAX = 4 * 1024 * 1024;
 /** After this long without a request, changes are no longer noted. */
-const UNASKED_MS = 30_000;
+const IDLE_MS = 30_000;
 /** Keys per response. A batch of writes is never split. */
 const KEYS_MAX = 1024;
 /** The longest wait of a long poll, whatever the request says. */
@@ -136,12 +136,12 @@ export class ChangeFeed implements RecordObserver {
     this.#askedMs = clock.monoMs();
     if (this.#notes.isOn || this.#isStopped) return;
     this.#notes.begin(store.lastSequence);
-    this.#idle = clock.after(UNASKED_MS, () => this.#rest());
+    this.#idle = clock.after(IDLE_MS, () => this.#rest());
   }
 
   #rest(): void {
     const { clock } = this.#node;
-    const leftMs = this.#askedMs + UNASKED_MS - clock.monoMs();
+    const leftMs = this.#askedMs + IDLE_MS - clock.monoMs();
     if (leftMs > 0) this.#idle = clock.after(leftMs, () => this.#rest());
     else this.#notes.end();
   }
@@ -177,7 +177,7 @@ export class ChangeFeed implements RecordObserver {
     const { keys, end } = this.#notes.since(since, prefix);
     const fetching = this.#node.store.whenAllCached([...keys]);
     if (fetching !== undefined) await fetching;
-    const news = new News(this.#node, this.#node.store);
+    const news = new ChangedKeys(this.#node, this.#node.store);
     for (const internalKey of keys) {
       const stored = this.#node.store.get(internalKey);
       // Skip a change that the disk has refused, or the key would be reported again and again.
@@ -198,7 +198,7 @@ export class ChangeFeed implements RecordObserver {
     const endMs = clock.monoMs() + SCAN_MS_MAX;
     const turn = new ScanTurn();
     using scan = new ChangeScan(store, since, prefix, after);
-    const news = new News(this.#node, scan);
+    const news = new ChangedKeys(this.#node, scan);
     try {
       for (; await scan.hasEntry(); scan.next()) {
         const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
@@ -233,7 +233,7 @@ export class ChangeFeed implements RecordObserver {
 }
 
 /** The keys of one response. */
-class News {
+class ChangedKeys {
   readonly #node: LocalNode;
   readonly #source: Pick<Store, "whenDurable">;
   readonly #oldestMs: number;
@@ -254,13 +254,13 @@ class News {
   /** @param key a view, as is `value` */
   add(key: Uint8Array, value: Uint8Array, sequence: number): void {
     const record = decodeStored(value);
-    if (newestMs(record) < this.#oldestMs && !this.#mayHaveComeLate(key, record)) return;
+    if (newestMs(record) < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) return;
     this.#sequenceMax = Math.max(this.#sequenceMax, sequence);
     this.#keys.push({ internalKey: key.slice(), etag: etagOf(record) });
   }
 
   /** Links may have been down for any time, and a backup may be of any age. */
-  #mayHaveComeLate(key: Uint8Array, record: Record): boolean {
+  #mayHaveArrivedLate(key: Uint8Array, record: Record): boolean {
     const { buckets, floors, view } = this.#node;
     const bucket = bucketNameOf(key);
     if (wallMsOfHlc(floors.of(bucket).baselineHlc) >= this.#oldestMs) return true;

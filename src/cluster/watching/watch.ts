@@ -31,7 +31,7 @@ const WAITING_MAX = 10_000;
 /** Concurrent reads. With values, keys are read one at a time, because each may be large. */
 const READS_MAX = 16;
 /** How long a poll waits for a change. Its response also reports the node's position. */
-const QUESTION_WAIT_MS = 2000;
+const POLL_WAIT_MS = 2000;
 /** The pause between two polls, which batches changes and lets other work run. */
 const GATHER_MS = 2;
 const MARKER_EVERY_MS = 1000;
@@ -75,7 +75,7 @@ export class Watch implements WatchEvents {
   async open(since: Marker | undefined): Promise<void> {
     const { view } = this.#nodes.node;
     for (const node of view.planned.keys()) this.#follow(node, since?.of(node));
-    while (!this.#isOpened) await this.#untilNews();
+    while (!this.#isOpened) await this.#untilWoken();
     if (this.#failure === undefined) return;
     this.close();
     throw this.#failure;
@@ -162,7 +162,7 @@ export class Watch implements WatchEvents {
         yield [{ kind: "ready" }];
       }
       const leftMs = markedMs + MARKER_EVERY_MS - clock.monoMs();
-      if (this.#waiting.size === 0 && leftMs > 0) await this.#untilNews(leftMs);
+      if (this.#waiting.size === 0 && leftMs > 0) await this.#untilWoken(leftMs);
     }
   }
 
@@ -258,7 +258,7 @@ export class Watch implements WatchEvents {
   async #run(follower: FeedFollower): Promise<void> {
     const { clock } = this.#nodes.node;
     while (!this.#isClosed && this.#followers.get(follower.node) === follower) {
-      const question = follower.question(this.#prefix, QUESTION_WAIT_MS);
+      const question = follower.question(this.#prefix, POLL_WAIT_MS);
       const changes = await this.#nodes.ask(follower.node, question);
       if (changes === undefined) follower.failed();
       else {
@@ -302,7 +302,7 @@ export class Watch implements WatchEvents {
     this.#news.resolve();
   }
 
-  async #untilNews(waitMs = Infinity): Promise<void> {
+  async #untilWoken(waitMs = Infinity): Promise<void> {
     const { clock } = this.#nodes.node;
     const timer = waitMs === Infinity ? undefined : clock.after(waitMs, () => this.#wake());
     await this.#news.promise;

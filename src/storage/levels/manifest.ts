@@ -190,13 +190,13 @@ export class Manifest {
     try {
       this.log.file.append(edit);
     } catch (error) {
-      this.cutBack();
+      this.truncateTornEdit();
       throw error;
     }
   }
 
   /** Durably truncates a partly written edit, because a power loss could otherwise bring it back. */
-  private cutBack(): void {
+  private truncateTornEdit(): void {
     try {
       this.log.file.truncate(this.log.bytes);
       this.log.file.syncNow();
