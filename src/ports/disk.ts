@@ -18,7 +18,7 @@ export interface Disk {
   /** Opens an existing file; `not-found` when there is none. */
   open(path: string, mode: "read" | "read-write"): DiskFile;
   /**
-   * A read-only map of a whole, immutable, non-empty file. The caller has checked the size; nobody truncates
+   * A read-only map of a whole, immutable, non-empty file. The caller has checked the size; no code truncates
    * or rewrites a mapped file; unlink is fine. The map ends when the array is garbage.
    */
   map(path: string): Uint8Array;
@@ -52,7 +52,7 @@ export interface Disk {
   /** Free and total bytes of the file system that holds the directory. */
   space(): { readonly freeBytes: number; readonly totalBytes: number };
   /**
-   * Takes the exclusive, process-wide lock `path`; `locked` when somebody else has it. `note` is written into the file
+   * Takes the exclusive, process-wide lock `path`; `locked` if another process has it. `note` is written into the file
    * for people.
    */
   lock(path: string, note: string): DiskLock;
@@ -82,7 +82,7 @@ export interface DiskFile {
    */
   write(bytes: Uint8Array, offset: number): void;
   truncate(size: number): void;
-  /** fdatasync off the loop. After a rejection nobody knows the file's unsynced bytes, and the disk is given up. */
+  /** fdatasync off the loop. After a rejection the file's unsynced bytes are unknown, and the disk is given up. */
   sync(): Promise<void>;
   /** fdatasync on this thread, for start-up and workers. */
   syncNow(): void;
@@ -123,7 +123,7 @@ export class DiskError extends Error {
   }
 }
 
-/** Somebody else has the lock `path`. */
+/** Another process has the lock `path`. */
 export class LockedError extends DiskError {
   /** For people: `node n1, pid 2761`; empty where the file does not say. */
   readonly holder: string;

@@ -9,7 +9,7 @@
  *
  * While the loop runs, the globals that would let the real world in are trapped (traps.ts). Simulated code that never
  * stops is caught by two counters: events without time going on, and calls of ports within one event; a loop of bare
- * microtasks that calls no port cannot be caught from inside. A rejection that nobody handles fails the run like that
+ * microtasks that calls no port cannot be caught from inside. An unhandled rejection fails the run like that
  * of any program: at the next turn of the real loop Bun ends the process, and `bun test` the test.
  *
  * Time is whole microseconds, exact in a double for 285 years.

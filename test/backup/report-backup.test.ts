@@ -87,7 +87,7 @@ describe("reportBackup()", () => {
       withDirectory(async (directory) => {
         const checkout = await checkOut(RELEASE, join(directory, "released"));
         const run = async <Result>(
-          options: { readonly checkout?: string },
+          options: { readonly checkout?: string; readonly args?: readonly string[] },
           body: (node: NodeProcess) => Promise<Result>,
         ): Promise<Result> => {
           const node = await NodeProcess.start(join(directory, "n1"), options);
@@ -100,7 +100,7 @@ describe("reportBackup()", () => {
         await run({ checkout }, (node) =>
           fetch(node.key("demo", "key"), { method: "PUT", body: "value" }),
         );
-        const seconds = await run({}, async ({ url }) => {
+        const seconds = await run({ args: ["--table-version", "1"] }, async ({ url }) => {
           expect(await warningsOf("export", { url })).toBe("");
           return lastSuccessSeconds(url, "export");
         });

@@ -1,6 +1,6 @@
 /**
  * Has this machine slept? The monotonic clock stands still meanwhile, the wall clock does not. Where the two have come
- * apart, the time since boot tells sleep from somebody who has set the clock.
+ * apart, the time since boot tells a sleep from a change of the clock.
  */
 import type { Clock } from "../../ports/clock.ts";
 

@@ -41,7 +41,7 @@ const SWEEP_EVERY_MS_MIN = 1000;
 const SWEEP_EVERY_MS_MAX = 3_600_000;
 
 /**
- * How often somebody looks for what is older than gc-delay: what is kept that much longer costs little, reading
+ * How often a sweep looks for records older than gc-delay: keeping them that much longer costs little, reading
  * everything all the time would cost much.
  */
 export function sweepEveryMs(gcDelayMs: number): number {

@@ -1,5 +1,5 @@
 /**
- * Cuts work on many entries into slices of about a millisecond, with a rest after each, so that nobody else waits long
+ * Cuts work on many entries into slices of about a millisecond, with a rest after each, so that no request waits long
  * for the event loop.
  */
 import type { Clock } from "../../ports/clock.ts";
