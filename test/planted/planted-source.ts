@@ -6,7 +6,7 @@ const SOURCE = new URL("../../src/", import.meta.url).pathname;
 export function bugOf(name: string): PlantedBug {
   const bug = BUGS.find((own) => own.name === name);
   if (bug !== undefined) return bug;
-  throw new Error(`no bug has the name "${name}", want ${BUGS.map((own) => own.name).join()}`);
+  throw new Error(`no bug has the name "${name}", want one of those in test/planted/*bugs.ts`);
 }
 
 /** Edits by the full path of their file. */

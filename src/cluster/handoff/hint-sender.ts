@@ -19,7 +19,7 @@ import type { Random } from "../../ports/random.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { Deliveries } from "./deliveries.ts";
-import { SendWindow } from "./send-window.ts";
+import { AWAITED_COUNT_MIN, SendWindow, WINDOW_COUNT_MIN } from "./send-window.ts";
 import { Pace } from "../pacing/pace.ts";
 import { encodeState } from "../replica/join-states.ts";
 import type { StoredHint } from "../hints/hint-format.ts";
@@ -153,8 +153,10 @@ export class HintSender {
   private async untilTurnOf(bytes: number): Promise<boolean> {
     if (!this.isAwaited) {
       const nowMs = this.shared.node.clock.monoMs();
-      await this.pause(this.pace.spend(bytes, this.bytesPerSecond(), nowMs));
+      await this.pause(this.pace.spend(bytes, BYTES_PER_SECOND / this.senderCount(), nowMs));
     }
+    const share = this.isAwaited ? Math.floor(AWAITED_COUNT_MIN / this.senderCount()) : 0;
+    this.window.countMin = Math.max(WINDOW_COUNT_MIN, share);
     await this.window.untilRoomFor(bytes);
     return this.maySend;
   }
@@ -173,14 +175,14 @@ export class HintSender {
     this.flights.add(flight);
   }
 
-  /** All nodes that may hold hints for the target send at the same time, and share the rate. */
-  private bytesPerSecond(): number {
+  /** All nodes that may hold hints for the target send at the same time, and share its limits. */
+  private senderCount(): number {
     const { view } = this.shared.node;
     if (this.senders?.view !== view) {
       const ids = [...view.planned.keys()].filter((id) => id !== this.target && view.isUp(id));
       this.senders = { view, count: Math.max(1, ids.length) };
     }
-    return BYTES_PER_SECOND / this.senders.count;
+    return this.senders.count;
   }
 
   private async deliver(stored: StoredHint): Promise<void> {

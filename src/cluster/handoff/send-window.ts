@@ -6,16 +6,21 @@
  *
  * An acknowledgement is late when it took `QUEUE_MS_MAX` longer than the quickest one. All senders see the same queue
  * at the target, so together they keep it busy without delaying its gossip or the writes of clients for long.
+ * Writes of clients do not back off, so where they alone fill that queue the window stays at its `countMin`.
  */
 import type { Clock } from "../../ports/clock.ts";
 
 export const WINDOW_COUNT_MIN = 4;
+/** Of all senders together, for a target that does not serve until it has its hints. */
+export const AWAITED_COUNT_MIN = 64;
 export const WINDOW_COUNT_MAX = 512;
 /** A larger record is sent alone. */
 export const WINDOW_BYTES_MAX = 1024 * 1024;
 const QUEUE_MS_MAX = 50;
 
 export class SendWindow {
+  /** The window is never smaller than this. */
+  countMin = WINDOW_COUNT_MIN;
   readonly #clock: Clock;
   #countMax = WINDOW_COUNT_MIN;
   #count = 0;
@@ -35,7 +40,10 @@ export class SendWindow {
 
   #hasRoomFor(bytes: number): boolean {
     if (this.#count === 0) return true;
-    return this.#count < this.#countMax && this.#bytes + bytes <= WINDOW_BYTES_MAX;
+    return (
+      this.#count < Math.max(this.#countMax, this.countMin) &&
+      this.#bytes + bytes <= WINDOW_BYTES_MAX
+    );
   }
 
   /** Counts the record as in flight until `send` settles. */
