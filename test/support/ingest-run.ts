@@ -95,7 +95,16 @@ export class IngestRun {
   }
 
   #open(machine: SimNode): OpenStore {
-    const { disk, clock, random, workers } = machine;
+    const { disk, clock, random } = machine;
+    // A slow flush lets a table be installed while a snapshot waits for its own.
+    const flushMs = this.#prng.pick([0, 30]);
+    const workers = {
+      prepare: () => machine.workers.prepare(),
+      run: async (kind, job) => {
+        if (kind === "flush" && flushMs > 0) await clock.sleep(flushMs);
+        return machine.workers.run(kind, job);
+      },
+    };
     return this.#world.runUntil(
       openStore({ disk, clock, random, workers }, this.#options),
       LIMIT_MS,
