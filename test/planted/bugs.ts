@@ -39,6 +39,8 @@ export type OwnRun =
   | "uneven copies"
   | "deletions"
   | "summaries"
+  | "crash maps"
+  | "damaged index"
   | "mirrors"
   | "hot key"
   | "merging"

@@ -32,6 +32,8 @@ import { MirrorRun } from "../support/mirror-run.ts";
 import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
 import { runStrong, runStrongCommands } from "../support/strong-run.ts";
+import { runDamagedIndex } from "../support/damaged-index-run.ts";
+import { runCrashMaps } from "../support/crash-maps-run.ts";
 import { runSummaries } from "../support/summary-run.ts";
 import { runTold } from "../support/told-run.ts";
 import { runUneven } from "../support/uneven-run.ts";
@@ -99,6 +101,8 @@ const OWN_RUNS = {
   "uneven copies": runUneven,
   deletions: runDeletions,
   summaries: runSummaries,
+  "crash maps": runCrashMaps,
+  "damaged index": runDamagedIndex,
   mirrors: (seed) => new MirrorRun(seed).run(),
   "hot key": runHotKey,
   merging: (seed) => new MergingRun(seed).run(),

@@ -5,6 +5,18 @@ const SUMMARY = "storage/table/block-summary.ts";
 
 export const SUMMARIES: readonly PlantedBug[] = [
   {
+    name: "piece-unverified",
+    what: "A piece of the index or of the summaries is used without its checksum.",
+    foundBy: "damaged index",
+    edits: [
+      {
+        file: "storage/table/run-directory.ts",
+        find: "return crc32(piece) === this.words[2 * run + 1];",
+        replace: "return true;",
+      },
+    ],
+  },
+  {
     name: "summary-has-last-expiry",
     what: "A block's summary has the expiry of its last entry, not the earliest.",
     foundBy: "summaries",

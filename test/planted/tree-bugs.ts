@@ -5,6 +5,18 @@ const JOURNAL = "cluster/anti-entropy/merkle-journal.ts";
 
 export const TREES: readonly PlantedBug[] = [
   {
+    name: "mapped-after-crash",
+    what: "A start after a crash maps its SSTables before they are verified.",
+    foundBy: "crash maps",
+    edits: [
+      {
+        file: "storage/store.ts",
+        find: 'owner.wasClean ? options.readMode : "read"',
+        replace: "options.readMode",
+      },
+    ],
+  },
+  {
     name: "journal-replayed-twice",
     what: "A start replays the changes that a saved tree contains already.",
     foundBy: "trees",

@@ -6,10 +6,15 @@ import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { RUN_BLOCKS } from "../../../src/storage/table/run-directory.ts";
 import { TableFile } from "../../../src/storage/table/table-file.ts";
 import { TableIterator } from "../../../src/storage/table/table-iterator.ts";
+import { runDamagedIndex } from "../../support/damaged-index-run.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
 import { backwards, forwards, openTable, randomEntries, showAll, writeTable } from "./support.ts";
 
 const seed = freshSeed();
+
+test(`a flipped bit behind the data blocks never gives a wrong answer (seed ${seed})`, () => {
+  expect(runDamagedIndex(seed)).toBe("");
+});
 
 function tagOf(key) {
   const words = new Uint32Array(4);

@@ -1,0 +1,6 @@
+import { expect, test } from "bun:test";
+import { runCrashMaps } from "../support/crash-maps-run.ts";
+
+test("after a crash a bad sector is an error, because no unverified table is mapped", () => {
+  expect(runCrashMaps(1)).toBe("");
+});
