@@ -30,6 +30,11 @@ import type { VersionRange } from "./peer-protocol.ts";
 import { callTraced, isTraceable } from "./peer-trace.ts";
 
 const EXPIRE_EVERY_MS = 10;
+/**
+ * A refused connection shows that the peer is down for this long. Attempts start only on demand, so the refusal of an
+ * idle link may be older than the peer's process. Under traffic, the next attempt follows within 2 s.
+ */
+const REFUSAL_MS_MAX = 4000;
 
 export interface PeerClientOptions extends ConnectionPorts {
   /** See `FlushTurn`. */
@@ -124,7 +129,9 @@ export class PeerClient implements Peers {
   }
 
   isConnectionRefused(node: NodeId): boolean {
-    return this.links.get(node)?.connection.isRefused ?? false;
+    const connection = this.links.get(node)?.connection;
+    if (connection?.isRefused !== true) return false;
+    return this.options.clock.monoMs() - connection.dialedMs < REFUSAL_MS_MAX;
   }
 
   versionsOf(node: NodeId): VersionRange | undefined {
@@ -150,7 +157,9 @@ export class PeerClient implements Peers {
   /** A returning node is tried at once. A link to its earlier process is dropped, even if it looks open. */
   membersChanged(changes: readonly MemberChange[]): void {
     for (const { id, before, after } of changes) {
-      const wasUp = before !== undefined && before.liveness !== "down";
+      // A member with incarnation 0 is only named by the layout, and has not been heard yet.
+      const wasUp =
+        before !== undefined && before.liveness !== "down" && before.record.incarnation > 0;
       if (isNewLife(before, after)) this.forget(id);
       else if (after?.liveness === "alive" && !wasUp) this.links.get(id)?.retryNow();
     }

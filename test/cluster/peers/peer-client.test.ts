@@ -214,6 +214,30 @@ describe("peer client", () => {
     expect(await pair.outcome()).toBe("record");
   });
 
+  test("a peer that gossip hears for the first time is tried at once", async () => {
+    const pair = new PeerPair();
+    pair.stop();
+    await pair.outcome();
+    pair.server = pair.serve();
+    const after = memberOf(B);
+    const before = { ...after, record: { ...after.record, incarnation: 0 } };
+    expect(pair.client.isConnectionRefused(B)).toBe(true);
+    pair.client.membersChanged([{ id: B, before, after }]);
+    expect(pair.client.isConnectionRefused(B)).toBe(false);
+  });
+
+  test("the refusal of an idle link expires, and that of a used link does not", async () => {
+    const pair = new PeerPair();
+    pair.stop();
+    for (let i = 0; i < 20; i++) {
+      await pair.outcome();
+      pair.clock.advance(1000);
+      expect(pair.client.isConnectionRefused(B)).toBe(true);
+    }
+    pair.clock.advance(4000);
+    expect(pair.client.isConnectionRefused(B)).toBe(false);
+  });
+
   test("a peer that has moved is asked where it is now", async () => {
     const pair = new PeerPair();
     await pair.call();
