@@ -29,6 +29,26 @@ function withSlowDisks(...slow: number[]) {
   return { cluster, write, aside };
 }
 
+test("a strong read that races with a write does not wait for the slow disk", () => {
+  const { cluster, aside } = withSlowDisks(2);
+  expect(aside).toEqual([2]);
+  cluster.request(0, "/v1/buckets/strong", { method: "PUT", body: `{"strong":true}` });
+  const timed = async (node: number, init: RequestInit, waitMs = 0) => {
+    await cluster.sleep(waitMs);
+    const startMs = cluster.nowMs;
+    expect(await cluster.send(node, "/v1/kv/strong/k", init)).toHaveProperty("status");
+    return cluster.nowMs - startMs;
+  };
+  cluster.world.run(500);
+  cluster.world.runUntil(timed(0, { method: "PUT", body: "first" }));
+  const readMs = Array.from({ length: 60 }, (_, at) => {
+    const reads = [0, 1].map((node) => timed(node, {}, (at % 20) / 20));
+    const write = timed(at % 2, { method: "PUT", body: `${at}` });
+    return cluster.world.runUntil(Promise.all([write, ...reads])).slice(1);
+  });
+  expect(Math.max(...readMs.flat())).toBeLessThan(20);
+});
+
 test("where all nodes are slow, none stands aside", () => {
   expect(withSlowDisks(0, 1, 2).aside).toEqual([]);
 });

@@ -88,19 +88,23 @@ export class StrongReads {
     return !payload.isTombstone && isDead(payload, this.node.nowMs());
   }
 
-  /** Normally asks two of three replicas, this node first if it is one. The others are asked only if these differ. */
+  /**
+   * Normally asks two of three replicas, this node first if it is one. The others are asked only if these differ. If a
+   * majority has responded and one of the others stands aside, the leader decides sooner than that slow replica would.
+   */
   private async agreed(
     place: KeyPlace,
     sets: OwnerSets,
     deadlineMonoMs: number,
   ): Promise<Shown | undefined> {
-    const { clock } = this.node;
+    const { clock, aside } = this.node;
     const startedMs = clock.monoMs();
     const candidates = this.node.quickestFirst(holdersOf(sets));
     const firstCount = sets.length > 1 ? candidates.length : (candidates.length >> 1) + 1;
     const answers: Shown[] = [];
     for (const asked of [candidates.slice(0, firstCount), candidates.slice(firstCount)]) {
       if (asked.length === 0) break;
+      if (answers.length === firstCount && asked.some((node) => aside.has(node))) break;
       const heard = await this.look(place, asked, deadlineMonoMs);
       for (const [from, word] of heard) answers.push(this.shownIn(place, from, word));
       const agreed = agreedOn(sets, answers);
