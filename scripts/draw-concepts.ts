@@ -14,7 +14,7 @@ import { levelConsistency } from "../src/quorum/parse-consistency.ts";
 import { assignLayout } from "../src/ring/assignment.ts";
 import { addressOf, bucketPrefix, partitionBitsOf } from "../src/ring/partition.ts";
 import { preferenceList } from "../src/ring/preference-list.ts";
-import { KNOBS } from "../src/config.ts";
+import { SETTINGS } from "../src/config.ts";
 import { Svg } from "./svg.ts";
 
 export const IMAGES = join(import.meta.dir, "..", "docs", "images");
@@ -271,7 +271,10 @@ function merkle(): Svg {
 
 /** What a write goes through on one node, with the default sizes. */
 function lsm(): Svg {
-  const [memtableBytes, level0Trigger] = [KNOBS.memtableBytes.default, KNOBS.level0Trigger.default];
+  const [memtableBytes, level0Trigger] = [
+    SETTINGS.memtableBytes.default,
+    SETTINGS.level0Trigger.default,
+  ];
   const mib = (bytes: number): string =>
     bytes >= 2 ** 30 ? `${Math.round((bytes / 2 ** 30) * 10) / 10} GiB` : `${bytes / 2 ** 20} MiB`;
   const svg = new Svg(

@@ -1,10 +1,10 @@
 /**
- * Every setting (knob) of a node: its meaning, default, trade-offs and relation to other settings.
+ * Every setting of a node: its meaning, default, trade-offs and relation to other settings.
  *
- * This one table defines all four ways to set a knob, and their validation (`config/load-config.ts`). The knob
+ * This one table defines all four ways to set a setting, and their validation (`config/load-config.ts`). The setting
  * `memtableAgeMs` is the flag `--memtable-age`, the variable `HUTCH_MEMTABLE_AGE` and the line `memtable-age = "1h"` of
  * the file. The order of precedence is flag, variable, file, preset, and the default written here. Durations and sizes
- * are written as in `base/spellings.ts`: `500ms 5min 1h30m`, `4096 64MiB 1gb`. Relations between knobs:
+ * are written as in `base/spellings.ts`: `500ms 5min 1h30m`, `4096 64MiB 1gb`. Relations between settings:
  * `config/relations.ts`.
  */
 
@@ -24,33 +24,33 @@ import {
   size,
   text,
   toggle,
-} from "./config/knob-kinds.ts";
+} from "./config/setting-kinds.ts";
 import { parseDurationMs, parseSizeBytes } from "./base/spellings.ts";
 
-/** The headings under which help and `config print` show the knobs. */
-export type KnobGroup =
+/** The headings under which help and `config print` show the settings. */
+export type SettingGroup =
   "node" | "replication" | "requests" | "security" | "storage" | "cluster" | "logging";
 
-export interface Knob<Value> {
-  readonly group: KnobGroup;
+export interface Setting<Value> {
+  readonly group: SettingGroup;
   readonly kind: Kind<Value>;
   readonly default: Value;
-  /** The knob's meaning, trade-offs, relation to other knobs, and the meaning of zero. */
+  /** The setting's meaning, trade-offs, relation to other settings, and the meaning of zero. */
   readonly about: string;
   /** The name in kebab-case where it does not follow from the property's. */
   readonly name?: string;
 }
 
-/** A knob whose kind of value does not matter. */
-export type AnyKnob = Knob<unknown>;
+/** A setting whose kind of value does not matter. */
+export type AnySetting = Setting<unknown>;
 
-function knob<Value>(
-  group: KnobGroup,
+function setting<Value>(
+  group: SettingGroup,
   kind: Kind<Value>,
   defaultValue: Value,
   about: string,
   name?: string,
-): Knob<Value> {
+): Setting<Value> {
   return { group, kind, default: defaultValue, about, ...(name === undefined ? {} : { name }) };
 }
 
@@ -92,251 +92,251 @@ const originOf = (text: string): string | undefined => {
 const loopback = (port: number) => ({ host: "127.0.0.1", port });
 
 // prettier-ignore
-export const KNOBS = {
-  preset: knob("node", choice("local", "lan", "wan"), "lan",
+export const SETTINGS = {
+  preset: setting("node", choice("local", "lan", "wan"), "lan",
     "Defaults for the timings between nodes: local (one machine), lan (one site) or wan (several sites). An " +
     "explicit setting overrides the preset."),
-  nodeId: knob("node", label("ID"), "n1",
+  nodeId: setting("node", label("ID"), "n1",
     "The node's unique name. It appears in X-Node and in /v1/cluster/nodes."),
-  cluster: knob("node", label("NAME"), "hutch",
+  cluster: setting("node", label("NAME"), "hutch",
     "The name of the cluster. Nodes with different cluster names refuse each other."),
-  listen: knob("node", address(), loopback(7001),
+  listen: setting("node", address(), loopback(7001),
     "The HTTP address for clients. An address other than loopback needs auth-tokens or insecure-bind-public."),
-  peer: knob("node", address(), loopback(7101),
+  peer: setting("node", address(), loopback(7101),
     "The address for other nodes. TCP and UDP use the same port, which must differ from that of listen. An address " +
     "other than loopback needs cluster-key-file or insecure-bind-public."),
-  redisPort: knob("node", count(0, 65_535), 0,
+  redisPort: setting("node", count(0, 65_535), 0,
     "The port for Redis clients (RESP), usually 6379. It uses the host, tokens and certificate of listen. 0 turns " +
     "it off."),
-  redisBuckets: knob("node", list("BUCKET,...", 1024, bucketOf, "the name of a bucket"), "",
+  redisBuckets: setting("node", list("BUCKET,...", 1024, bucketOf, "the name of a bucket"), "",
     "The buckets that Redis clients see as databases 0, 1, 2 and so on. Empty means app, and app.db1 to app.db15."),
-  advertise: knob("node", optionalAddress(), "",
+  advertise: setting("node", optionalAddress(), "",
     "The address at which other nodes reach this node, for example behind NAT or in a container. Empty means the " +
     "address of peer."),
-  advertiseClient: knob("node", optionalAddress(), "",
+  advertiseClient: setting("node", optionalAddress(), "",
     "The address at which clients reach this node, as /v1/cluster/nodes reports it. Empty means the address of " +
     "listen."),
-  insecureBindPublic: knob("node", toggle(), false,
+  insecureBindPublic: setting("node", toggle(), false,
     "Allows a non-loopback listen without auth-tokens, and a non-loopback peer without cluster-key-file. Anyone who " +
     "reaches the port can then read and delete all data. The node logs a warning every minute."),
-  dataDir: knob("node", text("DIR", /^[^\0]*$/, "a path"), "",
+  dataDir: setting("node", text("DIR", /^[^\0]*$/, "a path"), "",
     "The data directory. Only one process can use it at a time. The node creates it if its parent exists. Empty " +
     "means .hutch/NODE-ID in the working directory."),
-  cores: knob("node", coreCount, 1,
+  cores: setting("node", coreCount, 1,
     "Nodes to run on this machine. Each uses one core. All accept clients at listen, and each has its own ports " +
     "above those of listen and peer. With auto, there is one node for each core."),
-  seeds: knob("node", addresses(64), [],
+  seeds: setting("node", addresses(64), [],
     "Peer addresses of the cluster. Give all nodes the same list. The first seed creates a new cluster once all " +
     "seeds have responded. Empty means a single-node cluster."),
-  dc: knob("node", label("NAME"), "dc1",
+  dc: setting("node", label("NAME"), "dc1",
     "The data centre of this node. Replicas are spread over data centres first."),
-  rack: knob("node", label("NAME"), "rack1",
+  rack: setting("node", label("NAME"), "rack1",
     "The rack of this node. Replicas are spread over racks second."),
-  host: knob("node", machineName, "host1",
+  host: setting("node", machineName, "host1",
     "The machine of this node. Replicas of a key are placed on different machines if there are enough. Give all " +
     "nodes on one machine the same name."),
-  weight: knob("node", count(1, 1000), 1,
+  weight: setting("node", count(1, 1000), 1,
     "This node's share of the partitions, relative to the other nodes. A higher weight means more data and more " +
     "requests."),
-  partitions: knob("node", powerOfTwo(16, 65_536), 256,
+  partitions: setting("node", powerOfTwo(16, 65_536), 256,
     "The number of partitions, which is fixed when the cluster is created. More partitions balance a large cluster " +
     "better, and cost more bookkeeping."),
-  rejoin: knob("node", choice("refuse", "rebuild"), "refuse",
+  rejoin: setting("node", choice("refuse", "rebuild"), "refuse",
     "What a node does after it was down for longer than max-absence: refuse to start, or rebuild from the other " +
     "replicas. A rebuild treats the node's own data as unconfirmed."),
-  forkCluster: knob("node", text("NAME", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/,
+  forkCluster: setting("node", text("NAME", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/,
     "1 to 63 letters, digits, dots, dashes or underscores"), "",
     "Starts a copied data directory as part of a separate cluster, for example to rehearse a restore. Copies with " +
     "the same NAME find each other through seeds, never contact the original nodes, and have no links. It is " +
     "refused on a directory that is not a copy. Empty keeps the node in the cluster of its data directory."),
-  replace: knob("node", text("NODE", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/, "a node's name"), "",
+  replace: setting("node", text("NODE", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/, "a node's name"), "",
     "The dead node whose partitions this new node takes over."),
-  joins: knob("node", choice("apply", "stage"), "apply",
+  joins: setting("node", choice("apply", "stage"), "apply",
     "What happens when a node joins: the new layout is applied at once, or staged until an operator runs `hutch " +
     "layout apply`."),
 
-  n: knob("replication", count(1, 15), 3,
+  n: setting("replication", count(1, 15), 3,
     "The number of replicas for which the layout is balanced. It does not set the replication factor, which is the " +
     "bucket property n and 3 by default."),
-  r: knob("replication", count(0, 15), 0,
+  r: setting("replication", count(0, 15), 0,
     "Has no effect, and is accepted so that existing configurations still load. Set the read quorum with the bucket " +
     "property consistency or the header X-Consistency."),
-  w: knob("replication", count(0, 15), 0,
+  w: setting("replication", count(0, 15), 0,
     "Has no effect, and is accepted so that existing configurations still load. Set the write quorum with the " +
     "bucket property consistency or the header X-Consistency."),
 
-  requestTimeoutMs: knob("requests", duration("1ms", "10m"), ms("2s"),
+  requestTimeoutMs: setting("requests", duration("1ms", "10m"), ms("2s"),
     "The time limit of a request without X-Timeout. A longer one tolerates slow disks, but delays errors. It must " +
     "not exceed request-timeout-max."),
-  replicaTimeoutMs: knob("requests", duration("1ms", "10m"), ms("500ms"),
+  replicaTimeoutMs: setting("requests", duration("1ms", "10m"), ms("500ms"),
     "The time that a replica has for one read or write, per MiB of a larger value. A shorter one makes a stalled " +
     "node cost less, but can make a slow disk look like a failure. The request's own time limit caps it."),
-  requestTimeoutMaxMs: knob("requests", duration("1ms", "10m"), ms("60s"),
+  requestTimeoutMaxMs: setting("requests", duration("1ms", "10m"), ms("60s"),
     "The longest X-Timeout that a client may ask for. It limits how short gc-delay can be."),
-  keyBytesMax: knob("requests", size("1", "1KiB"), 256,
+  keyBytesMax: setting("requests", size("1", "1KiB"), 256,
     "The maximum length of a new key. Existing longer keys stay usable. Longer keys make indexes larger."),
-  redisKeyBytesMax: knob("requests", size("1", "1KiB"), 1024,
+  redisKeyBytesMax: setting("requests", size("1", "1KiB"), 1024,
     "The maximum length of a key that a Redis command writes. If only key-bytes-max is set, that limit applies to " +
     "Redis commands too."),
-  valueBytesMax: knob("requests", size("1", "1TiB"), bytes("1TiB"),
+  valueBytesMax: setting("requests", size("1", "1TiB"), bytes("1TiB"),
     "The upper bound for the bucket property valueBytesMax, which is 1 MiB by default. A request holds a value of " +
     "up to 16 MiB in memory. Buckets that allow more stream values above 1 MiB in chunks."),
-  idleTimeoutMs: knob("requests", duration("1s", "255s"), ms("75s"),
+  idleTimeoutMs: setting("requests", duration("1s", "255s"), ms("75s"),
     "A connection that sends nothing for this long is closed, even during a request. Keep it above the idle timeout " +
     "of any proxy in front, which is often 60 s. It counts in whole seconds."),
-  memoryLimitBytes: knob("requests", size("0", "100TiB"), 0,
+  memoryLimitBytes: setting("requests", size("0", "100TiB"), 0,
     "The memory available to the process, without mapped files. A large request body that would take usage above 80 " +
     "% of it gets HTTP 503 overloaded. Beyond that, all bodies and reads of large values do. 0 means the limit of " +
     "the cgroup or the machine.", "memory-limit"),
-  shutdownTimeoutMs: knob("requests", duration("0", "10m"), ms("10s"),
+  shutdownTimeoutMs: setting("requests", duration("0", "10m"), ms("10s"),
     "How long a stopping node waits for requests in flight. 0 closes them at once."),
 
-  authTokens: knob("security", path("FILE"), "",
+  authTokens: setting("security", path("FILE"), "",
     "The file of client tokens. `hutch token create` writes it, and only its owner may read it. Every request then " +
     "needs a token, except for health checks, the OpenAPI document and the dashboard's files. SIGHUP reloads it. " +
     "Empty turns authentication off."),
-  linkTokens: knob("security", path("FILE"), "",
+  linkTokens: setting("security", path("FILE"), "",
     "The file of tokens for linked clusters, with one line `HOST:PORT TOKEN` for each. Only its owner may read it. " +
     "SIGHUP reloads it. It is not needed for clusters without authentication."),
-  tlsCert: knob("security", path("FILE"), "",
+  tlsCert: setting("security", path("FILE"), "",
     "The certificate chain (PEM) for clients. It needs tls-key, and clients must then use HTTPS. SIGHUP reloads it. " +
     "Empty turns TLS off."),
-  tlsKey: knob("security", path("FILE"), "",
+  tlsKey: setting("security", path("FILE"), "",
     "The private key (PEM) of tls-cert. Only its owner may read the file."),
-  auditLog: knob("security", path("FILE"), "",
+  auditLog: setting("security", path("FILE"), "",
     "A file that gets one JSON line for each administrative action and each refused request, in addition to the " +
     "log. SIGHUP reopens it."),
-  clusterKeyFile: knob("security", path("FILE"), "",
+  clusterKeyFile: setting("security", path("FILE"), "",
     "The file of cluster keys from `hutch keys new`, with the same keys on all nodes. Gossip and connections " +
     "between nodes are then encrypted and authenticated. Only its owner may read it. SIGHUP reloads it. Empty " +
     "trusts every process that reaches the peer port."),
-  peerCert: knob("security", path("FILE"), "",
+  peerCert: setting("security", path("FILE"), "",
     "This node's certificate chain (PEM) for mutual TLS between nodes, version 1.2 or later. It must name node-id, " +
     "and needs peer-key and peer-ca. Gossip does not use TLS, so set cluster-key-file too."),
-  peerKey: knob("security", path("FILE"), "",
+  peerKey: setting("security", path("FILE"), "",
     "The private key (PEM) of peer-cert. Only its owner may read the file."),
-  peerCa: knob("security", path("FILE"), "",
+  peerCa: setting("security", path("FILE"), "",
     "The CA certificates (PEM) that sign the certificates of nodes. The system's CAs are not trusted for this."),
-  hostNames: knob("security", list("NAME,...", 32, hostName, "a host name such as kv.example.org"), "",
+  hostNames: setting("security", list("NAME,...", 32, hostName, "a host name such as kv.example.org"), "",
     "The host names that clients may use besides localhost and the hosts of listen and advertise-client. Other " +
     "names get HTTP 421, which prevents DNS rebinding."),
-  allowedOrigins: knob("security", list("ORIGIN,...", 32, originOf, "an origin such as https://admin.example"), "",
+  allowedOrigins: setting("security", list("ORIGIN,...", 32, originOf, "an origin such as https://admin.example"), "",
     "The origins whose web pages may use the node (CORS), besides its own. Pages of other origins cannot read " +
     "responses, and their writes get HTTP 403."),
 
-  fsync: knob("storage", choice("always", "group", "os"), "group",
+  fsync: setting("storage", choice("always", "group", "os"), "group",
     "When a write is acknowledged. With group, one fsync covers all waiting writes (group commit). With always, " +
     "each batch has its own, which is slower and no safer. With os, nothing waits for an fsync, and a power loss " +
     "can take the last seconds of writes."),
-  memtableBytes: knob("storage", size("4KiB", "4GiB"), bytes("64MiB"),
+  memtableBytes: setting("storage", size("4KiB", "4GiB"), bytes("64MiB"),
     "The size at which the memtable is flushed to an SSTable, at most a sixteenth of memory-limit. A larger one " +
     "makes fewer SSTables, uses up to three times this much memory, and lengthens crash recovery."),
-  memtableAgeMs: knob("storage", duration("100ms", "7d"), ms("1h"),
+  memtableAgeMs: setting("storage", duration("100ms", "7d"), ms("1h"),
     "The age at which a memtable is flushed, whatever its size. A shorter one leaves less write-ahead log to " +
     "replay, but makes more small SSTables."),
-  walSegmentBytes: knob("storage", size("4KiB", "8GiB"), bytes("128MiB"),
+  walSegmentBytes: setting("storage", size("4KiB", "8GiB"), bytes("128MiB"),
     "The size of the write-ahead log at which the memtable is flushed too. Overwrites grow the log without growing " +
     "the memtable."),
-  blockBytes: knob("storage", size("512", "1MiB"), bytes("2KiB"),
+  blockBytes: setting("storage", size("512", "1MiB"), bytes("2KiB"),
     "The uncompressed size of an SSTable block. Larger blocks compress better and need a smaller index, but slow " +
     "down point reads."),
-  blobValueBytes: knob("storage", size("32", "64MiB"), bytes("64KiB"),
+  blobValueBytes: setting("storage", size("32", "64MiB"), bytes("64KiB"),
     "Values of this size or more are stored in blob files, which compaction does not copy. It applies only on nodes " +
     "with a bucket for large values. A smaller size lowers write amplification, but slows down reads of such " +
     "values."),
-  tableVersion: knob("storage", count(1, 2), 2,
+  tableVersion: setting("storage", count(1, 2), 2,
     "Version of the SSTable format that the node writes. Set 1 during an upgrade to keep the way back to the " +
     "previous release open; repair and tombstone collection then read whole partitions."),
-  tableBytes: knob("storage", size("4KiB", "4GiB"), bytes("32MiB"),
+  tableBytes: setting("storage", size("4KiB", "4GiB"), bytes("32MiB"),
     "The size at which compaction starts the next SSTable. In a level of more than 512 SSTables they grow beyond " +
     "it, up to 256 MiB. A larger one means fewer files and coarser compactions."),
-  level0Trigger: knob("storage", count(1, 100), 4,
+  level0Trigger: setting("storage", count(1, 100), 4,
     "The number of level-0 SSTables that starts a compaction. A higher one lowers write amplification, but slows " +
     "down reads. It must be below level0-slowdown."),
-  level0Slowdown: knob("storage", count(2, 200), 12,
+  level0Slowdown: setting("storage", count(2, 200), 12,
     "The number of level-0 SSTables at which each write is delayed by milliseconds. It must be below level0-stop."),
-  level0Stop: knob("storage", count(3, 400), 20,
+  level0Stop: setting("storage", count(3, 400), 20,
     "The number of level-0 SSTables at which writes get HTTP 503 overloaded until compaction catches up."),
-  levelBaseBytes: knob("storage", size("64KiB", "1TiB"), bytes("256MiB"),
+  levelBaseBytes: setting("storage", size("64KiB", "1TiB"), bytes("256MiB"),
     "The largest size of the level that level 0 is merged into. Each level is about a fifth of the next one. A " +
     "larger base means fewer levels and larger compactions."),
-  compactionBytesPerSecond: knob("storage", size("0", "100GiB"), bytes("64MiB"),
+  compactionBytesPerSecond: setting("storage", size("0", "100GiB"), bytes("64MiB"),
     "The I/O rate limit of compaction and scrub while level 0 is below half of level0-slowdown. A lower one " +
     "disturbs reads less, but compaction catches up more slowly. 0 removes the limit."),
-  scrubBytesPerSecond: knob("storage", size("64KiB", "10GiB"), bytes("8MiB"),
+  scrubBytesPerSecond: setting("storage", size("64KiB", "10GiB"), bytes("8MiB"),
     "The rate at which the scrub reads SSTables to verify them, and at which SSTables of an earlier version are " +
     "upgraded. A higher one finds damage sooner and keeps the disk busier."),
-  scrubIntervalMs: knob("storage", duration("1s", "365d"), ms("14d"),
+  scrubIntervalMs: setting("storage", duration("1s", "365d"), ms("14d"),
     "The period in which the scrub aims to verify every SSTable."),
-  blockCacheBytes: knob("storage", size("0", "1TiB"), bytes("32MiB"),
+  blockCacheBytes: setting("storage", size("0", "1TiB"), bytes("32MiB"),
     "The memory for decompressed SSTable blocks, in addition to the operating system's page cache. More speeds up " +
     "reads of compressible data."),
-  cacheBytes: knob("storage", size("0", "1TiB"), bytes("256MiB"),
+  cacheBytes: setting("storage", size("0", "1TiB"), bytes("256MiB"),
     "The memory for all cache buckets on this node, in addition to the rest of the node's memory. Each cache also " +
     "has its own limit. 0 allows no caches."),
-  readMode: knob("storage", choice("map", "read"), "map",
+  readMode: setting("storage", choice("map", "read"), "map",
     "How SSTables are read: map uses memory maps, and read uses read calls. The latter is slower, but suits network " +
     "file systems."),
-  diskReserveBytes: knob("storage", size("0", "100TiB"), 0,
+  diskReserveBytes: setting("storage", size("0", "100TiB"), 0,
     "The free disk space below which writes get HTTP 507 disk-full, while reads continue. 0 means 5 % of the disk, " +
     "or the space that flush and compaction need if that is more.", "disk-reserve"),
-  syncStuckMs: knob("storage", duration("100ms", "1h"), ms("30s"),
+  syncStuckMs: setting("storage", duration("100ms", "1h"), ms("30s"),
     "If an fsync takes longer, the node treats its disk as failed and stops with exit code 75. A longer time " +
     "tolerates slow disks, but writes hang meanwhile.", "sync-stuck"),
 
-  gossipIntervalMs: knob("cluster", duration("10ms", "1m"), ms("1s"),
+  gossipIntervalMs: setting("cluster", duration("10ms", "1m"), ms("1s"),
     "The time between two gossip probes. A shorter one detects failures sooner and causes more traffic."),
-  hintWindowMs: knob("cluster", duration("0", "30d"), ms("3h"),
+  hintWindowMs: setting("cluster", duration("0", "30d"), ms("3h"),
     "How long after a node went down its writes are still kept as hints (hinted handoff). A longer one leaves less " +
     "for anti-entropy and takes more disk space. 0 turns hints off."),
-  hintTtlMs: knob("cluster", duration("1s", "30d"), ms("3h"),
+  hintTtlMs: setting("cluster", duration("1s", "30d"), ms("3h"),
     "The age at which an undelivered hint is dropped, if this node is itself a replica of the key. A hint on a " +
     "fallback node stays until it is delivered. It limits how short gc-delay can be."),
-  hintBytesMax: knob("cluster", size("0", "1TiB"), bytes("256MiB"),
+  hintBytesMax: setting("cluster", size("0", "1TiB"), bytes("256MiB"),
     "The most hint data that is kept for one node. Anti-entropy delivers the writes beyond it."),
-  hintReplayDelayMs: knob("cluster", duration("0", "1h"), ms("2s"),
+  hintReplayDelayMs: setting("cluster", duration("0", "1h"), ms("2s"),
     "How long a serving node must be up again before its hints are sent. A syncing node asks for its hints and gets " +
     "them at once."),
-  repairIntervalMs: knob("cluster", duration("1s", "90d"), ms("1h"),
+  repairIntervalMs: setting("cluster", duration("1s", "90d"), ms("1h"),
     "The period in which anti-entropy aims to compare every partition with its other replicas. A shorter one makes " +
     "replicas converge sooner and causes more background reads."),
-  driftMaxMs: knob("cluster", duration("100ms", "1h"), ms("10s"),
+  driftMaxMs: setting("cluster", duration("100ms", "1h"), ms("10s"),
     "The largest tolerated clock skew between two nodes. Beyond it they refuse each other's messages. It limits how " +
     "short gc-delay can be."),
-  linkCheckMs: knob("cluster", duration("100ms", "1h"), ms("1m"),
+  linkCheckMs: setting("cluster", duration("100ms", "1h"), ms("1m"),
     "The time between two checks for writes that a linked cluster lacks. A shorter one delivers lost writes sooner " +
     "and causes more reads."),
-  linkTimeoutMs: knob("cluster", duration("1s", "10m"), ms("30s"),
+  linkTimeoutMs: setting("cluster", duration("1s", "10m"), ms("30s"),
     "How long a message to a linked cluster may be in transit before that cluster refuses it. Raise it for slow " +
     "connections."),
-  gcDelayMs: knob("cluster", duration("1s", "365d"), ms("24h"),
+  gcDelayMs: setting("cluster", duration("1s", "365d"), ms("24h"),
     "The age at which a tombstone may be garbage-collected. It must exceed request-timeout-max + hint-ttl + " +
     "drift-max, or a delayed write could resurrect deleted data."),
-  maxAbsenceMs: knob("cluster", duration("0", "365d"), 0,
+  maxAbsenceMs: setting("cluster", duration("0", "365d"), 0,
     "The longest downtime after which a node rejoins with its data (see rejoin). It must not exceed gc-delay. 0 " +
     "means gc-delay."),
 
-  logLevel: knob("logging", choice("debug", "info", "warn", "error"), "info",
+  logLevel: setting("logging", choice("debug", "info", "warn", "error"), "info",
     "The lowest severity that is logged."),
-  logFormat: knob("logging", choice("auto", "human", "json"), "auto",
+  logFormat: setting("logging", choice("auto", "human", "json"), "auto",
     "The format of log lines. With auto, it is human on a terminal and json elsewhere."),
-  slowRequestMs: knob("logging", duration("0", "10m"), ms("1s"),
+  slowRequestMs: setting("logging", duration("0", "10m"), ms("1s"),
     "A single-key operation that takes longer is logged with the cause of its wait, at most five times a second. 0 " +
     "turns this off."),
-  tracesUrl: knob("logging", text("URL", /^(https?:\/\/[^\s@]+)?$/, "an http or https address without a user"), "",
+  tracesUrl: setting("logging", text("URL", /^(https?:\/\/[^\s@]+)?$/, "an http or https address without a user"), "",
     "The endpoint for OpenTelemetry traces (OTLP over HTTP, JSON), such as http://127.0.0.1:4318/v1/traces. The " +
     "variable OTEL_EXPORTER_OTLP_HEADERS adds headers, such as an API key. Empty turns tracing off."),
-  tracesRatio: knob("logging", text("SHARE", /^(0(\.\d{1,6})?|1(\.0{1,6})?)$/, "a number from 0 to 1"), "0",
+  tracesRatio: setting("logging", text("SHARE", /^(0(\.\d{1,6})?|1(\.0{1,6})?)$/, "a number from 0 to 1"), "0",
     "The sampled share of requests without traceparent, from 0 to 1. A request with traceparent is traced if its " +
     "sampled flag is set."),
-} as const satisfies Record<string, AnyKnob>;
+} as const satisfies Record<string, AnySetting>;
 
-export type KnobKey = keyof typeof KNOBS;
+export type SettingKey = keyof typeof SETTINGS;
 
-type ValueOf<K> = K extends Knob<infer Value> ? Value : never;
+type ValueOf<K> = K extends Setting<infer Value> ? Value : never;
 
-/** A node's configuration: a value for each knob, with all relations checked. */
-export type Config = { readonly [Key in KnobKey]: ValueOf<(typeof KNOBS)[Key]> };
+/** A node's configuration: a value for each setting, with all relations checked. */
+export type Config = { readonly [Key in SettingKey]: ValueOf<(typeof SETTINGS)[Key]> };
 
 /** Values that presets change; `lan` is the table above. */
 export const PRESETS: Readonly<Record<Config["preset"], Partial<Config>>> = {
@@ -350,22 +350,22 @@ export const PRESETS: Readonly<Record<Config["preset"], Partial<Config>>> = {
 };
 
 /** `memtableAgeMs` is `memtable-age`. */
-export function knobName(key: KnobKey): string {
-  const knob: AnyKnob = KNOBS[key];
+export function settingName(key: SettingKey): string {
+  const setting: AnySetting = SETTINGS[key];
   return (
-    knob.name ?? key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+    setting.name ?? key.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
   );
 }
 
 /** `memtableAgeMs` is `HUTCH_MEMTABLE_AGE`. */
-export function variableName(key: KnobKey): string {
-  return `HUTCH_${knobName(key).replaceAll("-", "_").toUpperCase()}`;
+export function variableName(key: SettingKey): string {
+  return `HUTCH_${settingName(key).replaceAll("-", "_").toUpperCase()}`;
 }
 
-export const KNOB_KEYS = Object.keys(KNOBS) as readonly KnobKey[];
+export const SETTING_KEYS = Object.keys(SETTINGS) as readonly SettingKey[];
 
 /** The text of one value, as a flag or the file would take it. */
-export function showValue<Key extends KnobKey>(key: Key, value: Config[Key]): string {
+export function showValue<Key extends SettingKey>(key: Key, value: Config[Key]): string {
   // The table pairs each key with the kind of its own value, which TypeScript cannot follow through an index.
-  return (KNOBS[key].kind as unknown as Kind<Config[Key]>).show(value);
+  return (SETTINGS[key].kind as unknown as Kind<Config[Key]>).show(value);
 }

@@ -2,7 +2,7 @@
 import { hex } from "./base/bytes.ts";
 import type { NodeConfig } from "./cluster/node/node-config.ts";
 import type { Config } from "./config.ts";
-import { formatAddress } from "./config/knob-kinds.ts";
+import { formatAddress } from "./config/setting-kinds.ts";
 
 export function nodeConfigOf(config: Config, nodeId: Uint8Array): NodeConfig {
   const { dc, rack, host, weight, advertiseClient, listen } = config;

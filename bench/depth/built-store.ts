@@ -15,7 +15,7 @@ import { hlcOfWallMs } from "../../src/causality/hlc.ts";
 import { plainValue } from "../../src/causality/payload.ts";
 import { encodeSingle } from "../../src/causality/record.ts";
 import { dueOfEntry } from "../../src/causality/retention.ts";
-import { KNOBS } from "../../src/config.ts";
+import { SETTINGS } from "../../src/config.ts";
 import { EntryHasher } from "../../src/merkle/entry-hash.ts";
 import { MerkleForest } from "../../src/merkle/merkle-forest.ts";
 import { leafCountFor } from "../../src/merkle/merkle-tree.ts";
@@ -35,7 +35,7 @@ import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { BUCKET, SESSION_BUCKET, SESSION_COUNT, VALUE_BYTES, keyOf, valueOf } from "./records.ts";
 import { type StorageCode, loadStorageCode } from "./storage-code.ts";
 
-const PARTITION_COUNT = KNOBS.partitions.default;
+const PARTITION_COUNT = SETTINGS.partitions.default;
 /** A little more than the factor between the targets of two levels, so that each level is just below its target. */
 const LEVEL_GROWTH = 12;
 /** About one memtable under the memory limit. */
@@ -129,7 +129,7 @@ class Tables {
   add(level: number, key: Uint8Array, sequence: number, value: Uint8Array): void {
     const writer = this.#writers.get(level) ?? this.#open(level);
     writer.add(key, 0, key.length, PUT_ENTRY, sequence, value, 0, value.length);
-    if (level > 0 && writer.fileBytes >= KNOBS.tableBytes.default) this.#finish(level);
+    if (level > 0 && writer.fileBytes >= SETTINGS.tableBytes.default) this.#finish(level);
   }
 
   finishAll(): void {
@@ -138,7 +138,7 @@ class Tables {
 
   #open(level: number): TableWriter {
     const writer = new this.code.TableWriter(this.#disk, this.nextId++, {
-      blockBytes: KNOBS.blockBytes.default,
+      blockBytes: SETTINGS.blockBytes.default,
       // Compaction would try zstd on each block, and store these random values as they are. The files are the same.
       compression: undefined,
       origin: level === 0 ? "flush" : "compaction",
@@ -218,7 +218,7 @@ function writeTrees(
 
 /** The levels from the deepest to level 0. Each key has a place in [0, 1), and each level takes a range of places. */
 function shapeOf(keyCount: number): { level: number; placeEnd: number }[] {
-  const baseKeys = KNOBS.levelBaseBytes.default / (1.1 * VALUE_BYTES);
+  const baseKeys = SETTINGS.levelBaseBytes.default / (1.1 * VALUE_BYTES);
   const deepest = 1 + Math.max(0, Math.ceil(Math.log10(keyCount / baseKeys)));
   const belowLevel0 = 1 - Math.min(LEVEL_0_KEYS_MAX / keyCount, 1 / LEVEL_GROWTH);
   const shape = Array.from({ length: deepest }, (_, age) => {

@@ -3,7 +3,7 @@ import type { Command, Option } from "commander";
 import { clientCommand } from "../../src/cli/commands/command-parts.ts";
 import { HutchCommand } from "../../src/cli/console/hutch-command.ts";
 import { buildProgram } from "../../src/cli/program.ts";
-import { KNOBS, KNOB_KEYS, knobName } from "../../src/config.ts";
+import { SETTINGS, SETTING_KEYS, settingName } from "../../src/config.ts";
 import { code, page, table } from "./markdown.ts";
 
 const INTRO = `\`hutch\` without a command runs one node. \`hutch help COMMAND\` prints a short help, and \`--help-all\` the whole one where there is more. Every command ends with one of the [exit codes](exit-codes.md).`;
@@ -65,8 +65,8 @@ function optionsOf(command: Command): Option[] {
 }
 
 function isSetting({ long, description }: Option): boolean {
-  return KNOB_KEYS.some(
-    (key) => long === `--${knobName(key)}` && description.startsWith(KNOBS[key].about),
+  return SETTING_KEYS.some(
+    (key) => long === `--${settingName(key)}` && description.startsWith(SETTINGS[key].about),
   );
 }
 

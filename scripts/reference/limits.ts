@@ -22,7 +22,7 @@ import { HINTS_BYTES_MAX } from "../../src/cluster/hints/hint-store.ts";
 import * as listing from "../../src/cluster/listing/listing.ts";
 import * as keyRing from "../../src/cluster/peers/sealed/key-ring.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../src/cluster/replica/idempotency.ts";
-import { KNOBS } from "../../src/config.ts";
+import { SETTINGS } from "../../src/config.ts";
 import { N_MAX } from "../../src/http/admin/bucket-routes.ts";
 import { BODY_BOUNDS } from "../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../src/http/exchange/key-path.ts";
@@ -70,7 +70,7 @@ const REDIS_ERROR = "an error reply";
 // prettier-ignore
 const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   "Keys and values": [
-    ["key", `${size(KNOBS.keyBytesMax.default)}; up to ${size(KEY_BYTES_MAX)} with the setting \`key-bytes-max\``, problem("key-too-long")],
+    ["key", `${size(SETTINGS.keyBytesMax.default)}; up to ${size(KEY_BYTES_MAX)} with the setting \`key-bytes-max\``, problem("key-too-long")],
     ["value", `${size(bucket.valueBytesMax)}; up to ${size(properties.VALUE_BYTES_MAX_MAX)} with the property \`valueBytesMax\``, TOO_LARGE],
     ["value in a batch, an import, a `PATCH` or a Redis command", `the bucket's limit, and at most ${size(WHOLE_VALUE_BYTES_MAX)}`, TOO_LARGE],
     ["metadata of a value, names included", size(http.metadataBytesMax), problem("metadata-too-large")],
@@ -88,7 +88,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["bucket deletions within `gc-delay`", count(buckets.DELETED_BUCKETS_MAX), problem("too-many-buckets")],
     ["clusters linked to one bucket", String(properties.LINKS_MAX), problem("bad-property")],
     ["memory of one cache on a node", `${size(properties.CACHE_BYTES_MIN)} to ${size(properties.CACHE_BYTES_MAX)}`, problem("bad-property")],
-    ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(KNOBS.cacheBytes.default)} (\`cache-bytes\`)`, `a write to a further cache is ${problem("cache-full")}`],
+    ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(SETTINGS.cacheBytes.default)} (\`cache-bytes\`)`, `a write to a further cache is ${problem("cache-full")}`],
   ],
   "HTTP requests": [
     ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
@@ -100,14 +100,14 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["time in which a retry is recognised by its `Idempotency-Key`", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
     ["ETags in one condition", String(headers.ETAGS_MAX), BAD_REQUEST],
     ["keys that a session token tracks one by one", String(SESSION_KEYS_MAX), "one timestamp stands for the older keys"],
-    ["duration of a request without `X-Timeout`", `${duration(KNOBS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
-    ["`X-Timeout`", `${duration(KNOBS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
+    ["duration of a request without `X-Timeout`", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
+    ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
     ["JSON body, except that of a batch, an import or a `PATCH` of a key", size(http.jsonBytesMax), TOO_LARGE],
     ["values in such a body", count(BODY_BOUNDS.valuesMax!), TOO_LARGE],
     ["nesting of a JSON body", `${JSON_DEPTH_MAX} levels`, problem("bad-json")],
     ["upload rate", `at least ${size(http.bodyBytesPerSecondMin)} a second on average, after ${duration(http.bodyGraceMs)}`, problem("body-timeout")],
     ["slow uploads at once", `${count(http.slowBodiesPerAddressMax)} from one address, ${count(http.slowBodiesMax)} in all`, problem("body-timeout")],
-    ["idle connection", `${duration(KNOBS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
+    ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
   ],
   "Batches, listings and imports": [
     ["batch", `${count(http.batchOperationsMax)} operations and ${size(http.batchBytesMax)}`, TOO_LARGE],
@@ -129,7 +129,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
   ],
   Redis: [
-    ["key", `${size(KNOBS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],
+    ["key", `${size(SETTINGS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],
     ["string, hash, list, set or sorted set", `the bucket's limit for a value, ${size(bucket.valueBytesMax)} by default`, REDIS_ERROR],
     ["arguments of a command", count(WORDS_MAX), "a protocol error"],
     ["reply", size(REPLY_BYTES_MAX), REDIS_ERROR],
@@ -153,13 +153,13 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   "Cluster and operations": [
     ["nodes in a cluster", `${count(LAYOUT_MEMBERS_MAX)} by the format of the layout; far fewer have been run`, "the layout change is refused"],
     ["nodes on one machine", `${CORES_MAX} with \`--cores\`, ${LOCAL_NODES_MAX} with \`hutch cluster\``, "the command is refused"],
-    ["partitions", `${count(KNOBS.partitions.default)} by default; ${PARTITION_COUNT_MIN} to ${count(PARTITION_COUNT_MAX)}, fixed when the cluster is created`, "exit code 78"],
+    ["partitions", `${count(SETTINGS.partitions.default)} by default; ${PARTITION_COUNT_MIN} to ${count(PARTITION_COUNT_MAX)}, fixed when the cluster is created`, "exit code 78"],
     ["layout versions in use at once", String(ACTIVE_LAYOUTS_MAX), problem("layout-conflict")],
-    ["hints on a node", `${size(KNOBS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
-    ["downtime for which hints are kept", `${duration(KNOBS.hintWindowMs.default)} (\`hint-window\`)`, "the same"],
-    ["downtime after which a node rejoins with its data", `${duration(KNOBS.gcDelayMs.default)} (\`max-absence\`, \`gc-delay\`)`, "the node needs `--rejoin rebuild`"],
-    ["history that a watch can replay", `${duration(KNOBS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
-    ["clock skew between nodes", `${duration(KNOBS.driftMaxMs.default)} (\`drift-max\`)`, problem("clock-skew")],
+    ["hints on a node", `${size(SETTINGS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
+    ["downtime for which hints are kept", `${duration(SETTINGS.hintWindowMs.default)} (\`hint-window\`)`, "the same"],
+    ["downtime after which a node rejoins with its data", `${duration(SETTINGS.gcDelayMs.default)} (\`max-absence\`, \`gc-delay\`)`, "the node needs `--rejoin rebuild`"],
+    ["history that a watch can replay", `${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
+    ["clock skew between nodes", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, problem("clock-skew")],
     ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],
     ["access tokens", `${count(TOKENS_MAX)}, each with ${SCOPES_MAX} scopes`, "the token file is refused"],
     ["cluster keys", String(keyRing.KEYS_MAX), "`hutch keys install` is refused"],

@@ -1,11 +1,11 @@
 /** docs/settings.md, from the table in `src/config.ts`. */
 import {
-  type AnyKnob,
-  KNOBS,
-  KNOB_KEYS,
-  type KnobKey,
+  type AnySetting,
+  SETTINGS,
+  SETTING_KEYS,
+  type SettingKey,
   PRESETS,
-  knobName,
+  settingName,
   variableName,
 } from "../../src/config.ts";
 import { OTHER_VARIABLES } from "../../src/config/load-config.ts";
@@ -15,9 +15,9 @@ const INTRO = `A setting configures one node and is read when the node starts. [
 
 Each setting has three forms. The first one that is present wins, then the [preset](#presets), then the default.
 
-1. A flag of \`hutch serve\`: \`--${knobName("memtableAgeMs")} 1h\`
+1. A flag of \`hutch serve\`: \`--${settingName("memtableAgeMs")} 1h\`
 2. An environment variable: \`${variableName("memtableAgeMs")}=1h\`
-3. A line in the TOML or JSON file that \`--config\` names: \`${knobName("memtableAgeMs")} = "1h"\`
+3. A line in the TOML or JSON file that \`--config\` names: \`${settingName("memtableAgeMs")} = "1h"\`
 
 \`hutch config print --origin\` shows each value and its source. A node with an invalid value, or with settings that contradict each other, exits with [code 78](exit-codes.md) before it opens its data.
 
@@ -34,7 +34,7 @@ const VARIABLES: Readonly<Record<string, string>> = {
 };
 
 export function settingsPage(): string {
-  const groups = Map.groupBy(KNOB_KEYS, (key) => KNOBS[key].group);
+  const groups = Map.groupBy(SETTING_KEYS, (key) => SETTINGS[key].group);
   return page(
     "src/config.ts",
     "# Settings",
@@ -51,18 +51,20 @@ export function settingsPage(): string {
   );
 }
 
-function settingRow(key: KnobKey): Row {
-  const { kind, about, default: value }: AnyKnob = KNOBS[key];
+function settingRow(key: SettingKey): Row {
+  const { kind, about, default: value }: AnySetting = SETTINGS[key];
   const values = kind.range ?? code(kind.placeholder || "true|false");
-  return [code(knobName(key)), code(kind.show(value)) || "empty", values, about];
+  return [code(settingName(key)), code(kind.show(value)) || "empty", values, about];
 }
 
 function presetTable(): string {
   const presets = Object.values(PRESETS);
-  const changed = KNOB_KEYS.filter((key) => presets.some((preset) => key in preset));
+  const changed = SETTING_KEYS.filter((key) => presets.some((preset) => key in preset));
   const rows = changed.map((key) => {
-    const { kind, default: value }: AnyKnob = KNOBS[key];
-    return [knobName(key), ...presets.map((preset) => kind.show(preset[key] ?? value))].map(code);
+    const { kind, default: value }: AnySetting = SETTINGS[key];
+    return [settingName(key), ...presets.map((preset) => kind.show(preset[key] ?? value))].map(
+      code,
+    );
   });
   return table(["setting", ...Object.keys(PRESETS)], rows);
 }

@@ -13,9 +13,9 @@
 import { HutchError } from "../base/errors.ts";
 import { atHome, isPathPlaceholder } from "../base/home.ts";
 import { withoutSecrets } from "../base/secrets.ts";
-import type { AnyKnob, Config, KnobKey } from "../config.ts";
-import { KNOB_KEYS, knobName, KNOBS, PRESETS, variableName } from "../config.ts";
-import { Complaint } from "./knob-kinds.ts";
+import type { AnySetting, Config, SettingKey } from "../config.ts";
+import { SETTING_KEYS, settingName, SETTINGS, PRESETS, variableName } from "../config.ts";
+import { Complaint } from "./setting-kinds.ts";
 import { breachesOf } from "./relations.ts";
 import { parseVariable } from "../base/spellings.ts";
 import { nearest } from "../base/nearest.ts";
@@ -31,7 +31,7 @@ export interface ConfigFile {
 /** All sources of the configuration. */
 export interface ConfigSources {
   /** By property name, as the command line gave them. */
-  readonly flags: Partial<Readonly<Record<KnobKey, unknown>>>;
+  readonly flags: Partial<Readonly<Record<SettingKey, unknown>>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file?: ConfigFile | undefined;
   /** The home folder of the user who runs the process: what `~` stands for in paths. */
@@ -41,7 +41,7 @@ export interface ConfigSources {
 export interface LoadedConfig {
   readonly config: Config;
   /** For each setting: `default`, `preset wan`, `file PATH`, `HUTCH_X` or `--flag`. */
-  readonly origins: Readonly<Record<KnobKey, string>>;
+  readonly origins: Readonly<Record<SettingKey, string>>;
   /** Sentences for the operator that do not stop the start. */
   readonly warnings: readonly string[];
 }
@@ -69,8 +69,8 @@ const MEANT_NAMES: ReadonlyMap<string, string> = new Map([
 ]);
 const SECRET_NAMES: readonly string[] = ["auth-token", "cluster-key"];
 
-interface Setting {
-  readonly key: KnobKey;
+interface GivenSetting {
+  readonly key: SettingKey;
   readonly raw: unknown;
   readonly origin: string;
 }
@@ -81,8 +81,8 @@ interface Findings {
   readonly warnings: string[];
 }
 
-const keyByName = new Map(KNOB_KEYS.map((key) => [knobName(key), key]));
-const keyByVariable = new Map(KNOB_KEYS.map((key) => [variableName(key), key]));
+const keyByName = new Map(SETTING_KEYS.map((key) => [settingName(key), key]));
+const keyByVariable = new Map(SETTING_KEYS.map((key) => [variableName(key), key]));
 
 /**
  * @throws HutchError `bad-config`; its message has one line per error, its data has them as `errors`.
@@ -116,7 +116,7 @@ function replicationWarnings(config: Config, origins: LoadedConfig["origins"]): 
     w: "w has no effect; use `hutch buckets set BUCKET --consistency LEVEL`",
   };
   return (["n", "r", "w"] as const)
-    .filter((key) => config[key] !== KNOBS[key].default)
+    .filter((key) => config[key] !== SETTINGS[key].default)
     .map((key) => `${origins[key]}: ${advice[key]}`);
 }
 
@@ -129,14 +129,14 @@ function badConfig(errors: readonly string[]): HutchError {
   return new HutchError("bad-config", shown.join("\n"), { data: { errors: shown } });
 }
 
-function errorLine(origin: string, key: KnobKey, message: string): string {
+function errorLine(origin: string, key: SettingKey, message: string): string {
   return origin.startsWith("--") || origin.startsWith("HUTCH_")
     ? `${origin}: ${message}`
-    : `${origin.replace(/^file /, "")}: ${knobName(key)}: ${message}`;
+    : `${origin.replace(/^file /, "")}: ${settingName(key)}: ${message}`;
 }
 
-function fileSettings(file: ConfigFile, findings: Findings): Setting[] {
-  const settings: Setting[] = [];
+function fileSettings(file: ConfigFile, findings: Findings): GivenSetting[] {
+  const settings: GivenSetting[] = [];
   for (const [name, raw] of Object.entries(file.content)) {
     const key = keyByName.get(name);
     // `null` in JSON means that the setting was not given.
@@ -168,8 +168,8 @@ function meantName(file: ConfigFile, name: string, findings: Findings): void {
 function variableSettings(
   environment: ConfigSources["environment"],
   findings: Findings,
-): Setting[] {
-  const settings: Setting[] = [];
+): GivenSetting[] {
+  const settings: GivenSetting[] = [];
   for (const [name, text] of Object.entries(environment)) {
     if (!name.startsWith("HUTCH_") || OTHER_VARIABLES.includes(name)) continue;
     const raw = parseVariable(text ?? "");
@@ -194,11 +194,11 @@ function reportVariable(name: string, findings: Findings): void {
   else findings.warnings.push(`${name}: unknown variable, ignored`);
 }
 
-function flagSettings(flags: ConfigSources["flags"]): Setting[] {
-  return KNOB_KEYS.filter((key) => flags[key] !== undefined).map((key) => ({
+function flagSettings(flags: ConfigSources["flags"]): GivenSetting[] {
+  return SETTING_KEYS.filter((key) => flags[key] !== undefined).map((key) => ({
     key,
     raw: flags[key],
-    origin: `--${knobName(key)}`,
+    origin: `--${settingName(key)}`,
   }));
 }
 
@@ -211,10 +211,10 @@ function suggestion(name: string, candidates: Iterable<string>): string {
  * For each key, the strongest of the settings, which come weakest first; else that of the preset;
  * else the default.
  */
-function resolve(settings: readonly Setting[], home: string | undefined, findings: Findings) {
-  const given = new Map<KnobKey, { readonly value: unknown; readonly origin: string }>();
+function resolve(settings: readonly GivenSetting[], home: string | undefined, findings: Findings) {
+  const given = new Map<SettingKey, { readonly value: unknown; readonly origin: string }>();
   for (const { key, raw, origin } of settings) {
-    const { kind }: AnyKnob = KNOBS[key];
+    const { kind }: AnySetting = SETTINGS[key];
     const isPath = isPathPlaceholder(kind.placeholder) && typeof raw === "string";
     const value = kind.read(isPath && home !== undefined ? atHome(raw, home) : raw);
     if (value instanceof Complaint) findings.errors.push(errorLine(origin, key, value.message));
@@ -224,18 +224,18 @@ function resolve(settings: readonly Setting[], home: string | undefined, finding
   if (keyBytesMax !== undefined && !given.has("redisKeyBytesMax"))
     given.set("redisKeyBytesMax", keyBytesMax);
   // The setting's kind has just read it.
-  const preset = (given.get("preset")?.value ?? KNOBS.preset.default) as Config["preset"];
-  const values = new Map<KnobKey, unknown>();
-  const origins = new Map<KnobKey, string>();
-  for (const key of KNOB_KEYS) {
+  const preset = (given.get("preset")?.value ?? SETTINGS.preset.default) as Config["preset"];
+  const values = new Map<SettingKey, unknown>();
+  const origins = new Map<SettingKey, string>();
+  for (const key of SETTING_KEYS) {
     const usual = PRESETS[preset][key];
     const origin = usual === undefined ? "default" : `preset ${preset}`;
-    values.set(key, given.get(key)?.value ?? usual ?? KNOBS[key].default);
+    values.set(key, given.get(key)?.value ?? usual ?? SETTINGS[key].default);
     origins.set(key, given.get(key)?.origin ?? origin);
   }
   // Every setting has a value of its own kind, or there is an error.
   return {
     config: Object.fromEntries(values) as unknown as Config,
-    origins: Object.fromEntries(origins) as Record<KnobKey, string>,
+    origins: Object.fromEntries(origins) as Record<SettingKey, string>,
   };
 }

@@ -10,7 +10,7 @@
 
 import { isEverywhere, isLoopback, numericHost } from "../base/this-machine.ts";
 import type { Config } from "../config.ts";
-import { type Address, formatAddress } from "./knob-kinds.ts";
+import { type Address, formatAddress } from "./setting-kinds.ts";
 import { formatDurationMs } from "../base/spellings.ts";
 
 /** A violated constraint: the setting to name first, and the message. */

@@ -2,7 +2,7 @@
  * The configuration of simulated nodes. Sizes are small, so that flushes, compactions and other slow events happen
  * within seconds.
  */
-import type { Config, KnobKey } from "../config.ts";
+import type { Config, SettingKey } from "../config.ts";
 import { loadConfig } from "../config/load-config.ts";
 import type { NodePorts } from "../node-ports.ts";
 import type { SimClockOptions } from "../simulated-world/clock.ts";
@@ -10,7 +10,7 @@ import type { SimNode, SimWorld } from "../simulated-world/world.ts";
 import type { Tap } from "./wiretap.ts";
 import type { ColdDisk } from "../simulated-world/page-cache.ts";
 
-export type Flags = Partial<Record<KnobKey, string>>;
+export type Flags = Partial<Record<SettingKey, string>>;
 
 export interface SimClusterOptions {
   /** The number of founding nodes. `SimCluster.add` adds more. */

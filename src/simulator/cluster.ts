@@ -18,7 +18,7 @@ import { zstdCompression } from "../bun/compression.ts";
 import { messageOf } from "../base/errors.ts";
 import { dueOfEntry, retainEntries } from "../causality/retention.ts";
 import type { Config } from "../config.ts";
-import { formatAddress } from "../config/knob-kinds.ts";
+import { formatAddress } from "../config/setting-kinds.ts";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { type Node, startNode } from "../node.ts";
 import type { PeerPorts, PeerAddress } from "../ports/transport.ts";

@@ -14,7 +14,7 @@
  */
 import { z } from "zod";
 import { HutchError } from "../base/errors.ts";
-import { KNOB_KEYS } from "../config.ts";
+import { SETTING_KEYS } from "../config.ts";
 import { isTrigger } from "./triggers.ts";
 
 export const PLAN_FORMAT = 1;
@@ -209,7 +209,7 @@ export const planSchema = z.strictObject({
   /** Nodes that are killed, or whose disk is lost, at the same time. */
   downAtOnceMax: count,
   /** In the form of flags. */
-  knobs: z.partialRecord(z.enum(KNOB_KEYS), z.string()),
+  knobs: z.partialRecord(z.enum(SETTING_KEYS), z.string()),
   buckets: z.array(bucketSchema).min(1),
   clients: z.array(clientSchema),
   counters: z.array(counterSchema).optional(),

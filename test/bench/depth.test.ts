@@ -4,7 +4,7 @@ import { BuiltStore } from "../../bench/depth/built-store.ts";
 import { DepthNode } from "../../bench/depth/depth-node.ts";
 import { SESSION_BUCKET, keyOf } from "../../bench/depth/records.ts";
 import { THIS_CHECKOUT } from "../../bench/depth/storage-code.ts";
-import { KNOBS } from "../../src/config.ts";
+import { SETTINGS } from "../../src/config.ts";
 import { eachKeyOnce } from "../../src/load/workload.ts";
 import { runThrough } from "../../bench/support/run-load.ts";
 
@@ -18,6 +18,6 @@ test("a node serves every key of a built store, and loads its Merkle trees", asy
   const tally = await runThrough(node.load(eachKeyOnce("read", KEY_COUNT)));
   expect(tally.succeeded).toBe(KEY_COUNT);
   expect((await node.fetch(`/v1/kv/${SESSION_BUCKET}/${keyOf(0).toString()}`)).status).toBe(404);
-  expect(await node.metric("hutch_merkle_loaded_total")).toBe(KNOBS.partitions.default);
+  expect(await node.metric("hutch_merkle_loaded_total")).toBe(SETTINGS.partitions.default);
   expect(await node.metric("hutch_store_compaction_written_bytes_total")).toBe(0);
 }, 30_000);

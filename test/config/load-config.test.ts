@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { HutchError } from "../../src/base/errors.ts";
 import { isPathPlaceholder } from "../../src/base/home.ts";
-import type { Config, KnobKey } from "../../src/config.ts";
-import { KNOBS, KNOB_KEYS, knobName, showValue, variableName } from "../../src/config.ts";
+import type { Config, SettingKey } from "../../src/config.ts";
+import { SETTINGS, SETTING_KEYS, settingName, showValue, variableName } from "../../src/config.ts";
 import type { ConfigSources } from "../../src/config/load-config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { openPorts } from "../../src/config/relations.ts";
@@ -29,7 +29,7 @@ function errorsOf(sources: Partial<ConfigSources>): string[] {
 describe("loadConfig()", () => {
   test("has a sound default for every knob", () => {
     const { config, origins, warnings } = load();
-    expect(Object.keys(config).sort()).toEqual([...KNOB_KEYS].sort());
+    expect(Object.keys(config).sort()).toEqual([...SETTING_KEYS].sort());
     expect(config.memtableBytes).toBe(64 * 1024 * 1024);
     expect(config.listen).toEqual({ host: "127.0.0.1", port: 7001 });
     expect(new Set(Object.values(origins))).toEqual(new Set(["default"]));
@@ -37,12 +37,12 @@ describe("loadConfig()", () => {
   });
 
   test("~ is the home folder in every path, from a variable and a file, and nowhere else", () => {
-    const keys = KNOB_KEYS.filter((key) => isPathPlaceholder(KNOBS[key].kind.placeholder));
+    const keys = SETTING_KEYS.filter((key) => isPathPlaceholder(SETTINGS[key].kind.placeholder));
     expect(keys).toEqual(expect.arrayContaining(["dataDir", "authTokens", "tlsCert", "peerCa"]));
     const valuesOf = (path: string) =>
       [
         { environment: Object.fromEntries(keys.map((key) => [variableName(key), path])) },
-        fileOf(Object.fromEntries(keys.map((key) => [knobName(key), path]))),
+        fileOf(Object.fromEntries(keys.map((key) => [settingName(key), path]))),
       ].map((sources) => load({ ...sources, home: "/home/ann" }).config);
     for (const [path, full] of [
       ["~/a/b", "/home/ann/a/b"],
@@ -201,7 +201,7 @@ describe("loadConfig()", () => {
     };
     const { config, origins } = load({ environment });
     expect(config).toMatchObject({
-      rack: KNOBS.rack.default,
+      rack: SETTINGS.rack.default,
       logLevel: "warn",
       memtableBytes: 64 * 1024 ** 2,
       requestTimeoutMs: 2000,
@@ -230,7 +230,7 @@ describe("loadConfig()", () => {
 
   test("null in a file is what was not given", () => {
     const { config, origins } = load(fileOf({ n: null, "node-id": "n7" }));
-    expect([config.n, origins.n, config.nodeId]).toEqual([KNOBS.n.default, "default", "n7"]);
+    expect([config.n, origins.n, config.nodeId]).toEqual([SETTINGS.n.default, "default", "n7"]);
   });
 
   test("host is a name for placement, and whoever wants to listen there is told so", () => {
@@ -268,9 +268,9 @@ describe("loadConfig()", () => {
 
 describe("knobs", () => {
   test("have distinct names, variables and a sentence each", () => {
-    expect(new Set(KNOB_KEYS.map(knobName)).size).toBe(KNOB_KEYS.length);
-    expect(new Set(KNOB_KEYS.map(variableName)).size).toBe(KNOB_KEYS.length);
-    for (const key of KNOB_KEYS) expect(KNOBS[key].about).toMatch(/^[A-Z].*\.$/);
+    expect(new Set(SETTING_KEYS.map(settingName)).size).toBe(SETTING_KEYS.length);
+    expect(new Set(SETTING_KEYS.map(variableName)).size).toBe(SETTING_KEYS.length);
+    for (const key of SETTING_KEYS) expect(SETTINGS[key].about).toMatch(/^[A-Z].*\.$/);
   });
 
   test("the names of the contract are flags", () => {
@@ -278,13 +278,13 @@ describe("knobs", () => {
       "node-id listen peer data-dir seeds cluster dc rack host weight fsync memtable-bytes memtable-age wal-segment-bytes " +
       "gossip-interval hint-window hint-ttl hint-bytes-max repair-interval gc-delay max-absence scrub-interval " +
       "request-timeout request-timeout-max hint-replay-delay disk-reserve partitions rejoin replace";
-    expect(KNOB_KEYS.map(knobName)).toEqual(expect.arrayContaining(promised.split(" ")));
+    expect(SETTING_KEYS.map(settingName)).toEqual(expect.arrayContaining(promised.split(" ")));
   });
 
   test("every default reads back from its own text", () => {
     const { config } = load();
-    const shown: Partial<Record<KnobKey, unknown>> = {};
-    for (const key of KNOB_KEYS) shown[key] = showValue(key, config[key] as never);
+    const shown: Partial<Record<SettingKey, unknown>> = {};
+    for (const key of SETTING_KEYS) shown[key] = showValue(key, config[key] as never);
     expect(load({ flags: shown }).config).toEqual(config satisfies Config);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { KNOBS } from "../../src/config.ts";
+import { SETTINGS } from "../../src/config.ts";
 import { cutPairs } from "./nemesis.ts";
 import { type Fault, FAULT_KINDS, NODES, describeFault, drawPlan } from "./plan.ts";
 
@@ -32,7 +32,7 @@ describe("the plan of a nemesis run", () => {
     for (let seed = 0; seed < 20; seed++) {
       const { clocksMs, faults } = drawPlan(`${seed}`, { durationMs: TEN_MINUTES_MS });
       const offsets = [...clocksMs, ...faults.flatMap(({ offsetMs }) => offsetMs ?? [])];
-      expect(Math.max(...offsets) - Math.min(...offsets)).toBeLessThan(KNOBS.driftMaxMs.default);
+      expect(Math.max(...offsets) - Math.min(...offsets)).toBeLessThan(SETTINGS.driftMaxMs.default);
     }
   });
 

@@ -23,7 +23,7 @@ import { createLateBuckets, type FencingTokens, writeKinds, writeLateKinds } fro
 import { keysIn, readsOf, sendTo } from "./reads.ts";
 
 /** Small, so that a few hundred keys make several tables in several levels; quick, so that the tests are. */
-const KNOBS = {
+const SETTINGS = {
   "gossip-interval": "200ms",
   "hint-replay-delay": "500ms",
   "request-timeout": "10s",
@@ -42,7 +42,7 @@ const KNOBS = {
 } as const;
 
 /** With a larger reserve, a node keeps an incompressible spare file of 1 MiB. */
-const SMALL_RESERVE = ["--disk-reserve", KNOBS["disk-reserve"]];
+const SMALL_RESERVE = ["--disk-reserve", SETTINGS["disk-reserve"]];
 
 const MANY = 360;
 const LATE = 10;
@@ -141,7 +141,7 @@ function certify(directory: string, name: string, signer: readonly string[]): vo
 function knobsOf(name: NodeName): Readonly<Record<string, string>> {
   const index = NODES.indexOf(name);
   return {
-    ...KNOBS,
+    ...SETTINGS,
     "node-id": name,
     listen: `127.0.0.1:${7001 + index}`,
     peer: `127.0.0.1:${PEER_PORTS[index]}`,

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { KNOB_KEYS, knobName, variableName } from "../../src/config.ts";
+import { SETTING_KEYS, settingName, variableName } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { NODES } from "./cluster.ts";
 import { type BucketContents, contentsOf, lossesIn } from "./contents.ts";
@@ -72,7 +72,7 @@ describe.each(releases)("release $name", ({ release }) => {
 
   test("a configuration means the same, as a file, as variables and as flags", () => {
     const file = configFileOf(release, "n1");
-    const values = KNOB_KEYS.map((key) => [key, file.content[knobName(key)]] as const);
+    const values = SETTING_KEYS.map((key) => [key, file.content[settingName(key)]] as const);
     const texts = values.filter(([, value]) => value !== undefined && value !== "");
     const flags = Object.fromEntries(texts.map(([key, value]) => [key, String(value)]));
     const environment = Object.fromEntries(

@@ -8,7 +8,7 @@ import { zstdCompression } from "../../src/bun/compression.ts";
 import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import { parseKeyFile } from "../../src/cluster/peers/sealed/key-ring.ts";
 import type { Config } from "../../src/config.ts";
-import { formatAddress } from "../../src/config/knob-kinds.ts";
+import { formatAddress } from "../../src/config/setting-kinds.ts";
 import { type ConfigFile, loadConfig } from "../../src/config/load-config.ts";
 import { type Node, startNode } from "../../src/node.ts";
 import type { Outbound } from "../../src/ports/outbound.ts";

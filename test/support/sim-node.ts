@@ -1,7 +1,7 @@
 /** A node in virtual time, for scenarios: start it, talk to it, break its machine. */
 import { zstdCompression } from "../../src/bun/compression.ts";
 import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
-import type { Config, KnobKey } from "../../src/config.ts";
+import type { Config, SettingKey } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
 import type { Node } from "../../src/node.ts";
@@ -21,7 +21,7 @@ export class NodeOnSim {
 
   constructor(
     seed: number | string,
-    flags: Partial<Record<KnobKey, string>> = {},
+    flags: Partial<Record<SettingKey, string>> = {},
     compression: Compression = zstdCompression,
     ports: Pick<NodePorts, "access" | "tracer"> = {},
   ) {

@@ -14,7 +14,7 @@ import { BunClock } from "../../bun/clock.ts";
 import { BunOutbound } from "../../bun/outbound.ts";
 import type { HttpServer } from "../../bun/http-server.ts";
 import type { Config } from "../../config.ts";
-import { formatAddress } from "../../config/knob-kinds.ts";
+import { formatAddress } from "../../config/setting-kinds.ts";
 import { isLoopback } from "../../base/this-machine.ts";
 import { openPorts } from "../../config/relations.ts";
 import { Access } from "../../http/gate/access.ts";

@@ -7,7 +7,7 @@ import { isEverywhere } from "../../base/this-machine.ts";
 import { Client, type Send } from "../../client/client.ts";
 import { nodeUrl } from "../../client/node-url.ts";
 import type { Config } from "../../config.ts";
-import { formatAddress } from "../../config/knob-kinds.ts";
+import { formatAddress } from "../../config/setting-kinds.ts";
 import { ask } from "./answers.ts";
 import { sendAs } from "./credentials.ts";
 import { configFrom, ownVariable } from "./knob-options.ts";

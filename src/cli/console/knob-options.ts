@@ -7,11 +7,11 @@ import { homedir } from "node:os";
 import { type Command, Option } from "commander";
 import { atHome } from "../../base/home.ts";
 import {
-  type AnyKnob,
-  type KnobKey,
-  KNOBS,
-  KNOB_KEYS,
-  knobName,
+  type AnySetting,
+  type SettingKey,
+  SETTINGS,
+  SETTING_KEYS,
+  settingName,
   variableName,
 } from "../../config.ts";
 import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
@@ -20,42 +20,42 @@ import { parseVariable } from "../../base/spellings.ts";
 import type { Options } from "./option-values.ts";
 
 /** Gives `command` a flag for every setting but those of `except`, under the headings of the table. */
-export function addKnobOptions(command: Command, except: readonly KnobKey[] = []): Command {
-  for (const key of KNOB_KEYS) {
+export function addKnobOptions(command: Command, except: readonly SettingKey[] = []): Command {
+  for (const key of SETTING_KEYS) {
     if (except.includes(key)) continue;
-    const { about, group, kind, default: defaultValue }: AnyKnob = KNOBS[key];
+    const { about, group, kind, default: defaultValue }: AnySetting = SETTINGS[key];
     const value = kind.placeholder === "" ? "" : ` <${kind.placeholder}>`;
     const shown = kind.show(defaultValue);
     const suffix = shown === "" || kind.placeholder === "" ? "" : ` (default: ${shown})`;
-    const option = new Option(`--${knobName(key)}${value}`, `${about}${suffix}`);
+    const option = new Option(`--${settingName(key)}${value}`, `${about}${suffix}`);
     command.addOption(option.helpGroup(`${group[0]!.toUpperCase()}${group.slice(1)}:`));
   }
   return command;
 }
 
 /** The settings among parsed options, by property name, still as strings. */
-export function knobFlags(options: Options): Partial<Record<KnobKey, unknown>> {
-  const flags: Partial<Record<KnobKey, unknown>> = {};
-  for (const key of KNOB_KEYS) {
-    const value = options[new Option(`--${knobName(key)}`).attributeName()];
+export function knobFlags(options: Options): Partial<Record<SettingKey, unknown>> {
+  const flags: Partial<Record<SettingKey, unknown>> = {};
+  for (const key of SETTING_KEYS) {
+    const value = options[new Option(`--${settingName(key)}`).attributeName()];
     if (value !== undefined) flags[key] = value;
   }
   return flags;
 }
 
 /** The settings among parsed options as arguments for another process, without those of `except`. */
-export function knobArguments(options: Options, except: readonly KnobKey[]): string[] {
-  const flags = Object.entries(knobFlags(options)) as [KnobKey, unknown][];
+export function knobArguments(options: Options, except: readonly SettingKey[]): string[] {
+  const flags = Object.entries(knobFlags(options)) as [SettingKey, unknown][];
   return flags
     .filter(([key]) => !except.includes(key))
     .flatMap(([key, value]) => {
-      const flag = `--${knobName(key)}`;
+      const flag = `--${settingName(key)}`;
       return value === true ? [flag] : [flag, String(value)];
     });
 }
 
 /** The settings that `hutch cluster` chooses for each of its nodes. */
-export const CLUSTER_KNOBS: readonly KnobKey[] = [
+export const CLUSTER_KNOBS: readonly SettingKey[] = [
   "nodeId",
   "cores",
   "listen",
@@ -76,9 +76,9 @@ export function configFrom(options: Options): LoadedConfig {
 }
 
 /** Returns the raw value of a setting from its flag, variable or file; "" if it is not set. */
-export function knobText(options: Options, key: KnobKey): string {
+export function knobText(options: Options, key: SettingKey): string {
   const said = knobFlags(options)[key] ?? (ownVariable(variableName(key)) || undefined);
-  return String(said ?? configFileOf(options)?.content[knobName(key)] ?? "");
+  return String(said ?? configFileOf(options)?.content[settingName(key)] ?? "");
 }
 
 function configFileOf({ config }: Options): ConfigFile | undefined {

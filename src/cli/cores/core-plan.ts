@@ -9,8 +9,8 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { isEverywhere, numericHost } from "../../base/this-machine.ts";
-import type { Config, KnobKey } from "../../config.ts";
-import { type Address, formatAddress } from "../../config/knob-kinds.ts";
+import type { Config, SettingKey } from "../../config.ts";
+import { type Address, formatAddress } from "../../config/setting-kinds.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { type NodePlan, PORT_MAX, SERVE_ONE } from "../cluster/cluster-plan.ts";
 import { urlOf } from "../console/connect.ts";
@@ -29,7 +29,7 @@ export interface CorePlanRequest {
   readonly memoryBytes: number;
 }
 
-const PLANNED: readonly KnobKey[] = [
+const PLANNED: readonly SettingKey[] = [
   "cores",
   "nodeId",
   "listen",

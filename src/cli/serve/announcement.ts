@@ -1,6 +1,6 @@
 /** The message that a node prints on standard output when it is ready, with a command to try. */
 import type { Config } from "../../config.ts";
-import { formatAddress } from "../../config/knob-kinds.ts";
+import { formatAddress } from "../../config/setting-kinds.ts";
 import type { Node } from "../../node.ts";
 import { urlOf } from "../console/connect.ts";
 import { READY_MARK, asCalled, print, styled } from "../console/terminal.ts";

@@ -6,7 +6,7 @@
 import { type HttpServer, type HttpServerOptions, startHttpServer } from "../../bun/http-server.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { ServerLoad } from "../../bun/process-meter.ts";
-import type { Address } from "../../config/knob-kinds.ts";
+import type { Address } from "../../config/setting-kinds.ts";
 
 /** Another process may hold the shared address briefly. */
 const AGAIN_MS = 1000;

@@ -1,5 +1,5 @@
 /** A member keeps its place in the layout when it starts with another `--dc`, `--rack` or `--host`; the log says so. */
-import { type Config, KNOBS } from "../../config.ts";
+import { type Config, SETTINGS } from "../../config.ts";
 import type { Node } from "../../node.ts";
 import type { Logger } from "../../ports/logger.ts";
 
@@ -13,7 +13,7 @@ export function warnOfMovedZone(
   const { cluster } = node.inside;
   const own = cluster?.layouts.current.newest.members.find(({ id }) => id === cluster.local.id);
   if (own === undefined) return;
-  const movesHost = isShared && own.zone.host === KNOBS.host.default;
+  const movesHost = isShared && own.zone.host === SETTINGS.host.default;
   const parts = movesHost ? (["dc", "rack"] as const) : (["dc", "rack", "host"] as const);
   const moved = parts.filter((part) => config[part] !== own.zone[part]);
   if (moved.length === 0) return;

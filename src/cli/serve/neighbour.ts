@@ -5,8 +5,8 @@
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { hostOfAddress } from "../../base/this-machine.ts";
 import type { LayoutManager } from "../../cluster/layout/layout-manager.ts";
-import { type Config, KNOBS } from "../../config.ts";
-import { address, type Address, Complaint, formatAddress } from "../../config/knob-kinds.ts";
+import { type Config, SETTINGS } from "../../config.ts";
+import { address, type Address, Complaint, formatAddress } from "../../config/setting-kinds.ts";
 import type { Node } from "../../node.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { LayoutMember } from "../../ring/layout.ts";
@@ -66,7 +66,7 @@ export class Neighbour {
       const own = cluster.layouts.current.newest.members.find((member) => member.id === id);
       const { host } = this.#config;
       // A node that is about to join brings the correct name.
-      if (own === undefined || own.zone.host !== KNOBS.host.default || own.zone.host === host)
+      if (own === undefined || own.zone.host !== SETTINGS.host.default || own.zone.host === host)
         return this.#lookAtNames(cluster.layouts.current.newest.members);
       if (isBusy(cluster.layouts, id)) continue;
       try {

@@ -14,7 +14,7 @@ import { bindPeerPorts, type BunTransport } from "../../bun/transport.ts";
 import { KeyRing } from "../../cluster/peers/sealed/key-ring.ts";
 import { sealPeers } from "../../cluster/peers/sealed/sealed-peers.ts";
 import type { Config } from "../../config.ts";
-import { formatAddress } from "../../config/knob-kinds.ts";
+import { formatAddress } from "../../config/setting-kinds.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { PeerPorts } from "../../ports/transport.ts";
 import { readKeyFile, refusePipes } from "../console/key-file.ts";

@@ -1,7 +1,7 @@
 /** The options of `hutch sim`: which runs to do, what happens in them, and how they are reported. */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { type KnobKey, KNOB_KEYS, knobName } from "../../config.ts";
+import { type SettingKey, SETTING_KEYS, settingName } from "../../config.ts";
 import { nearest } from "../../base/nearest.ts";
 import { configOf } from "../../simulator/cluster-config.ts";
 import { type DrawOptions, drawPlan } from "../../simulator/draw-plan.ts";
@@ -141,9 +141,9 @@ function unknownKind(name: string, word: string, known: readonly string[]): Hutc
   );
 }
 
-function knobsOf(settings: unknown): Partial<Record<KnobKey, string>> | undefined {
+function knobsOf(settings: unknown): Partial<Record<SettingKey, string>> | undefined {
   if (!Array.isArray(settings)) return undefined;
-  const knobs: Partial<Record<KnobKey, string>> = {};
+  const knobs: Partial<Record<SettingKey, string>> = {};
   for (const setting of settings as readonly string[]) {
     const [name, ...value] = setting.split("=");
     if (name === undefined || value.length === 0)
@@ -166,11 +166,11 @@ function checkKnobs(draw: DrawOptions): void {
   }
 }
 
-function knobOf(name: string): KnobKey {
-  const open = KNOB_KEYS.filter((key) => !CLUSTER_KNOBS.includes(key));
-  const key = open.find((own) => knobName(own) === name);
+function knobOf(name: string): SettingKey {
+  const open = SETTING_KEYS.filter((key) => !CLUSTER_KNOBS.includes(key));
+  const key = open.find((own) => settingName(own) === name);
   if (key !== undefined) return key;
-  const question = guess(name, open.map(knobName));
+  const question = guess(name, open.map(settingName));
   throw new HutchError("usage", `--set: there is no knob "${name}" to set here${question}`);
 }
 

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
-import { KNOB_KEYS, variableName } from "../../config.ts";
+import { SETTING_KEYS, variableName } from "../../config.ts";
 import { planCluster } from "../cluster/cluster-plan.ts";
 import { type ChildNode, Crew } from "../cluster/crew.ts";
 import { TypingMistake } from "../console/terminal.ts";
@@ -28,7 +28,8 @@ export class TourCluster extends Crew {
 
   constructor() {
     // Removes the variables that configure another node, as in a container.
-    for (const name of ["HUTCH_CONFIG", ...KNOB_KEYS.map(variableName)]) delete process.env[name];
+    for (const name of ["HUTCH_CONFIG", ...SETTING_KEYS.map(variableName)])
+      delete process.env[name];
     const directory = mkdtempSync(join(tmpdir(), "hutch-tour-"));
     const port = freePorts(2 * NODES);
     const options = {

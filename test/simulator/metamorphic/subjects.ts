@@ -5,7 +5,7 @@
  * differential tests of their own (`test/kernels`).
  */
 import { zstdCompression } from "../../../src/bun/compression.ts";
-import type { KnobKey } from "../../../src/config.ts";
+import type { SettingKey } from "../../../src/config.ts";
 import { Access } from "../../../src/http/gate/access.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
 import { crc32Js } from "../../../src/kernels/kernels-js.ts";
@@ -20,7 +20,7 @@ import { ManualClock } from "../../support/manual-clock.ts";
 import { NodeOnSim } from "../../support/sim-node.ts";
 import type { Answer } from "./client.ts";
 
-export type Flags = Partial<Record<KnobKey, string>>;
+export type Flags = Partial<Record<SettingKey, string>>;
 
 /** A system under test, of one node or several. */
 export interface Subject {
