@@ -112,7 +112,7 @@ export class ClusterBootstrap implements PeerHandler {
   #answer(request: PeerRequest, from: NodeId, budgetMs: number): PeerReply | Promise<PeerReply> {
     if (request.kind === "knock") return this.#formation.answer(request);
     if (this.#cluster !== undefined) return this.#cluster.handle(request, from, budgetMs);
-    throw new HutchError("unavailable", "Cannot answer yet: the node is starting");
+    throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   }
 
   /** Finds or founds the cluster of a fresh node. Returns `undefined` for a node that already has one. */
@@ -227,16 +227,20 @@ export class ClusterBootstrap implements PeerHandler {
     definePeerTimes(
       metrics,
       "hutch_peer_server",
-      "Time to answer a request of another node: read (its copy), merge (as an owner), hint " +
+      "Time to serve a request from another node: read (as a replica), merge (as a replica), hint " +
         "(as a fallback), coordinate (a whole write), and others",
       this.#server.times,
     );
     const define = (name: string, help: string, read: () => number): void =>
-      metrics.count(`hutch_peer_server_${name}`, `Asked by other nodes: ${help}`, read);
+      metrics.count(`hutch_peer_server_${name}`, `Received from other nodes: ${help}`, read);
     define("requests", "requests", () => counters.requests);
-    define("refused_links", "links of strangers, refused", () => counters.refusedLinks);
-    define("bad_frames", "what is no message", () => counters.badFrames);
-    define("expired", "requests that nobody waits for", () => counters.expired);
+    define(
+      "refused_links",
+      "refused connections from untrusted peers",
+      () => counters.refusedLinks,
+    );
+    define("bad_frames", "malformed messages", () => counters.badFrames);
+    define("expired", "requests whose deadline had passed", () => counters.expired);
     define("overloaded", "requests refused as too many", () => counters.overloaded);
     const { datagrams } = this.#links;
     const count = (name: keyof DatagramCounters, help: string): void =>

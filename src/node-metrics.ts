@@ -13,19 +13,14 @@ function defineProcessMetrics(metrics: Metrics, meter: ProcessMeter): void {
   const { version, runtime } = meter;
   metrics.info("hutch_build", "Version of hutch, and of what runs it", { version, runtime });
   metrics
-    .histogram(
-      "hutch_event_loop_lag",
-      "How late timers are; what is late here is late for everybody",
-    )
+    .histogram("hutch_event_loop_lag", "How late timers fire; this delay affects every request")
     .adopt(meter.eventLoopLag);
   metrics.gauge(
     "hutch_process_start_time_seconds",
     "When the process began, Unix time",
     () => meter.startSeconds,
   );
-  metrics.count("hutch_process_cpu_seconds", "Processor time of the process", () =>
-    meter.cpuSeconds(),
-  );
+  metrics.count("hutch_process_cpu_seconds", "CPU time of the process", () => meter.cpuSeconds());
   metrics.gauge(
     "hutch_process_resident_memory_bytes",
     "Memory of the process, pages of mapped tables included",
@@ -45,7 +40,7 @@ function defineProcessMetrics(metrics: Metrics, meter: ProcessMeter): void {
   metrics.gauge("hutch_http_open_connections", "Connections to the client port", () =>
     meter.openConnections(),
   );
-  metrics.gauge("hutch_http_open_requests", "Requests of clients that are not answered yet", () =>
+  metrics.gauge("hutch_http_open_requests", "Client requests that have no response yet", () =>
     meter.openRequests(),
   );
 }

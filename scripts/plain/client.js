@@ -274,7 +274,7 @@ var FOREIGN_STATUSES = [400, 413, 429, 431, 502, 503, 504];
 function checkedAnswer(response, url) {
   if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
     return response;
-  throw new RequestError("node-unreachable", `Cannot talk to ${url}: something answers there (status ${response.status}), but it is not a hutch node`, { status: response.status });
+  throw new RequestError("node-unreachable", `Cannot talk to ${url}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
 }
 async function problemOf(response) {
   const text = await response.text();
@@ -287,7 +287,7 @@ async function problemOf(response) {
   const retry = RETRIES.has(problem["retry"]) ? problem["retry"] : assumedRetry;
   const isOfProxy = !isNode && status >= 502;
   const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
-  const silence = isOfProxy ? `Cannot reach a node: ${at} answers in its place, with ` : "";
+  const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
   const detail = typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
   return new RequestError(code, detail, {
     status,
@@ -601,7 +601,7 @@ function isList(json) {
   return Array.isArray(json) && json.every((item) => typeof item === "object" && item !== null);
 }
 function unreadable(why, status = 200, cause) {
-  return new RequestError("internal", `Cannot read the node's answer: ${why}`, { status, cause });
+  return new RequestError("internal", `Cannot read the node's response: ${why}`, { status, cause });
 }
 async function readWritten(response, key) {
   if (!response.ok)
@@ -855,7 +855,7 @@ class Lease {
     } catch (thrown) {
       if (isRefused(thrown)) {
         this.#renewal = undefined;
-        this.#lose("somebody else has it");
+        this.#lose("another client holds it");
       } else if (!this.#isReleased && !this.signal.aborted)
         this.#renewIn(this.#ttlMs * AGAIN_SHARE);
     }
@@ -1454,7 +1454,7 @@ class Incoming {
         this.#answer ??= await this.#rest();
         const piece = await this.#answer.read(this.#transport.options.platform, timeoutMs);
         if (piece === undefined && this.#end !== Infinity)
-          throw new Error("the answer ended too early");
+          throw new Error("the response ended too early");
         if (piece?.length === 0)
           continue;
         this.#failures = 0;
@@ -1609,7 +1609,7 @@ function lineOf(text) {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new HutchError("internal", "Cannot read what a node tells of changes: it is no JSON", {
+    throw new HutchError("internal", "Cannot read the node's change feed: it is not JSON", {
       cause
     });
   }
@@ -2178,7 +2178,7 @@ function alarmOf(platform, budgetMs, outgoing, ring) {
   return () => stop();
 }
 function timeoutError({ request, call }, budgetMs) {
-  const detail = `Cannot ${request.method} ${request.path}: no answer within ${Math.round(budgetMs)} ms`;
+  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
   return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
 }
 function asRequestError(thrown, running, url) {
@@ -2190,7 +2190,7 @@ function asRequestError(thrown, running, url) {
   if (!running.failures.includes(failure))
     running.failures.push(failure);
   const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);
-  return new RequestError("node-unreachable", `Cannot reach a node: no answer from ${running.failures.join(", ")}`, { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
+  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}`, { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
 }
 function reasonOf(thrown) {
   const { cause } = thrown;
@@ -2203,7 +2203,7 @@ function wasNeverSent(thrown) {
 function finalError({ isUncertain, request }, error) {
   if (!isUncertain || error.retry === "safe-with-idempotency-key")
     return error;
-  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt was ` + `not answered, the last one was: ${error.message}`, {
+  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` + `no response, and the last one got: ${error.message}`, {
     status: error.status,
     requestId: error.requestId,
     retry: "safe-with-idempotency-key",

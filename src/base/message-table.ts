@@ -184,7 +184,7 @@ export const answers = <Item>(item: Field<Item>, count: number): Field<readonly 
   read: (reader) => {
     const items = list(item, count).read(reader);
     if (items.length === count) return items;
-    throw new DecodeError(`Cannot read ${items.length} answers: want ${count}`);
+    throw new DecodeError(`Cannot read ${items.length} responses: want ${count}`);
   },
 });
 

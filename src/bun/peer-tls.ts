@@ -52,7 +52,8 @@ const TROUBLES: Readonly<Record<string, string>> = {
   CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks",
   ERR_SSL_WRONG_VERSION_NUMBER:
     "it does not speak TLS: all nodes need peer-cert, peer-key and peer-ca, or none",
-  ECONNRESET: "it went away in the handshake: its peer-ca may not be the authority of this node",
+  ECONNRESET:
+    "it closed the connection during the handshake: its peer-ca may not be the authority of this node",
 };
 
 /**

@@ -66,7 +66,7 @@ export class LinkConnection {
       { endStream: false },
     );
     this.timer = setTimeout(
-      () => this.end(`no answer within ${dial.timeoutMs} ms`),
+      () => this.end(`no response within ${dial.timeoutMs} ms`),
       dial.timeoutMs,
     );
     this.listen();
@@ -101,7 +101,7 @@ export class LinkConnection {
     session.on("connect", () => session.setLocalWindowSize(WINDOW_BYTES));
     session.on("error", (error) => this.end(error.message));
     session.on("close", () => this.end("the connection is closed"));
-    session.on("goaway", () => this.end("the peer goes away"));
+    session.on("goaway", () => this.end("the peer is closing the connection"));
     stream.on("error", (error) => this.end(error.message));
     stream.on("aborted", () => this.end(RESET));
     stream.on("close", () => this.end("closed by the peer"));

@@ -42,9 +42,13 @@ export function checkEqualOwners(
     ({ reachable, stateHash }) => reachable && stateHash === owners[0]!.stateHash,
   );
   if (!isSame || !equal)
-    violations.push({ invariant: "L1", message: `owners differ: ${states.join(" ")}`, key });
+    violations.push({ invariant: "L1", message: `replicas differ: ${states.join(" ")}`, key });
   for (const { node } of fallbacks)
-    violations.push({ invariant: "L4", message: `${node} still keeps a copy as a fallback`, key });
+    violations.push({
+      invariant: "L4",
+      message: `${node} still holds the key as a fallback node`,
+      key,
+    });
   return violations;
 }
 
@@ -91,7 +95,7 @@ export function checkDamage(
     )
     .map((operation) => ({
       invariant: "damage is not absence",
-      message: `#${operation.id} ${operation.client} ${operation.kind} ${operation.level} was answered with damage`,
+      message: `#${operation.id} ${operation.client} ${operation.kind} ${operation.level} failed with corruption`,
       key: placeOf(operation),
     }));
 }

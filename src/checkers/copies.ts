@@ -49,7 +49,7 @@ function checkRecord(
   const strangers = nodes.filter(({ id, records }) => !owners.includes(id) && records.has(place));
   const violations = strangers.map(({ name }) => ({
     invariant: "L4",
-    message: `${name} holds it and is no owner of partition ${partition}`,
+    message: `${name} holds it and is not a replica of partition ${partition}`,
     key: place,
   }));
   const states = nodes
@@ -57,7 +57,7 @@ function checkRecord(
     .map(({ name, records }) => ({ name, bytes: records.get(place)?.bytes ?? "nothing" }));
   if (states.every(({ bytes }) => bytes === states[0]!.bytes)) return violations;
   const told = states.map(({ name, bytes }) => `${name}=${bytes.slice(0, 200)}`).join(" ");
-  return [...violations, { invariant: "L1", message: `owners differ: ${told}`, key: place }];
+  return [...violations, { invariant: "L1", message: `replicas differ: ${told}`, key: place }];
 }
 
 export function checkTrees(nodes: readonly NodeContents[], ownersOf: OwnersOf): Violation[] {
@@ -94,7 +94,7 @@ export function checkPreferenceLists(
       const owners = ownersOf(partition, n);
       const known = owners.filter((owner) => nodes.some(({ id }) => id === owner));
       if (new Set(known).size === Math.min(n, nodes.length)) continue;
-      const message = `partition ${partition} has the owners ${owners.join()}, ${n} copies of ${nodes.length} nodes`;
+      const message = `partition ${partition} has the replicas ${owners.join()}; n is ${n}, of ${nodes.length} nodes`;
       violations.push({ invariant: "copies apart", message, key: "" });
     }
   return violations;

@@ -239,7 +239,7 @@ function describeOperation(operation: Operation): string {
 }
 
 function describeReplies({ ok, primary, isRepairIncomplete }: Operation): string {
-  return `${primary} of ${ok} are owners${isRepairIncomplete ? ", repair incomplete" : ""}`;
+  return `${primary} of ${ok} are replicas${isRepairIncomplete ? ", repair incomplete" : ""}`;
 }
 
 function describeSeen({ vector, dots }: Seen): string {

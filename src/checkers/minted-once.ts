@@ -18,7 +18,7 @@ export function checkMintedOnce(history: History, book: DotBook): Violation[] {
       .map((dots) => ({
         invariant: "minted once",
         message:
-          `#${write.id} ${write.client} put "${write.value}" was minted more than once by one ` +
+          `#${write.id} ${write.client} put "${write.value}" was assigned a version more than once by one ` +
           `node: ${dots.join(" and ")}`,
         key: placeOf(write),
       }));

@@ -158,7 +158,7 @@ function checkKey(
       if (!knowsOf(read, before, amnesty))
         violations.push({
           invariant: isWrite(before) ? "quorum read" : "no step back",
-          message: `${name(read)} at a quorum does not know what ${name(before)} was told before`,
+          message: `${name(read)} at a quorum misses a version that ${name(before)} returned before`,
           key,
         });
       if (before.kind === "delete" && read.versions.some(({ dot }) => isResurrected(before, dot)))

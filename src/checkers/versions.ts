@@ -149,7 +149,7 @@ class KeyJudge {
     if (value === undefined) return;
     const write = this.byValue.get(value);
     if (write === undefined)
-      this.report("S2", `${name(read)} showed "${value}", which nobody wrote`);
+      this.report("S2", `${name(read)} showed "${value}", which no client wrote`);
     else if (write.startMs > read.endMs)
       this.report("S2", `${name(read)} showed "${value}" before ${name(write)}`);
     else if (write.outcome === "fail")
@@ -218,7 +218,7 @@ class KeyJudge {
   private checkReplaced(read: Operation, write: Operation): void {
     if (this.isReplaced(read, write) || this.isCollected(read, write)) return;
     if (write.ttlMs > 0 && hasDied(write, read.endMs)) return;
-    this.report("S1", `${name(read)} does not show ${name(write)}, which nobody has replaced`);
+    this.report("S1", `${name(read)} does not show ${name(write)}, which no write has replaced`);
   }
 
   private report(invariant: string, message: string): void {

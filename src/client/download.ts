@@ -177,7 +177,7 @@ export class Incoming {
         this.#answer ??= await this.#rest();
         const piece = await this.#answer.read(this.#transport.options.platform, timeoutMs);
         if (piece === undefined && this.#end !== Infinity)
-          throw new Error("the answer ended too early");
+          throw new Error("the response ended too early");
         if (piece?.length === 0) continue;
         this.#failures = 0;
         return piece;

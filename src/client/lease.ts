@@ -135,7 +135,7 @@ export class Lease {
     } catch (thrown) {
       if (isRefused(thrown)) {
         this.#renewal = undefined;
-        this.#lose("somebody else has it");
+        this.#lose("another client holds it");
       } else if (!this.#isReleased && !this.signal.aborted)
         this.#renewIn(this.#ttlMs * AGAIN_SHARE);
     }

@@ -221,7 +221,7 @@ export function isList(json: unknown): boolean {
 
 /** An intermediary has changed the response, or it comes from an unknown server. */
 export function unreadable(why: string, status = 200, cause?: unknown): RequestError {
-  return new RequestError("internal", `Cannot read the node's answer: ${why}`, { status, cause });
+  return new RequestError("internal", `Cannot read the node's response: ${why}`, { status, cause });
 }
 
 /** Throws the error of a problem document. */

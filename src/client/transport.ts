@@ -260,7 +260,7 @@ function alarmOf(
 }
 
 function timeoutError({ request, call }: Running, budgetMs: number): RequestError {
-  const detail = `Cannot ${request.method} ${request.path}: no answer within ${Math.round(budgetMs)} ms`;
+  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
   return call.isWrite
     ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" })
     : new RequestError("read-timeout", detail, { retry: "safe" });
@@ -279,7 +279,7 @@ function asRequestError(thrown: unknown, running: Running, url: string): Request
   const isSafe = !running.call.isWrite || (!running.isUncertain && wasNeverSent(thrown));
   return new RequestError(
     "node-unreachable",
-    `Cannot reach a node: no answer from ${running.failures.join(", ")}`,
+    `Cannot reach a node: no response from ${running.failures.join(", ")}`,
     { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown },
   );
 }
@@ -299,8 +299,8 @@ function finalError({ isUncertain, request }: Running, error: RequestError): Req
   if (!isUncertain || error.retry === "safe-with-idempotency-key") return error;
   return new RequestError(
     "write-indeterminate",
-    `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt was ` +
-      `not answered, the last one was: ${error.message}`,
+    `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` +
+      `no response, and the last one got: ${error.message}`,
     {
       status: error.status,
       requestId: error.requestId,

@@ -115,7 +115,7 @@ function lineOf(text: string): WatchLine {
   try {
     return JSON.parse(text) as WatchLine;
   } catch (cause) {
-    throw new HutchError("internal", "Cannot read what a node tells of changes: it is no JSON", {
+    throw new HutchError("internal", "Cannot read the node's change feed: it is not JSON", {
       cause,
     });
   }

@@ -163,7 +163,7 @@ export function checkedAnswer(response: Response, url: string): Response {
     return response;
   throw new RequestError(
     "node-unreachable",
-    `Cannot talk to ${url}: something answers there (status ${response.status}), but it is not a hutch node`,
+    `Cannot talk to ${url}: a server responds there (status ${response.status}), but it is not a hutch node`,
     { status: response.status },
   );
 }
@@ -186,7 +186,7 @@ export async function problemOf(response: Response): Promise<RequestError> {
   const isOfProxy = !isNode && status >= 502;
   // A response that a program has constructed itself has no URL.
   const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
-  const silence = isOfProxy ? `Cannot reach a node: ${at} answers in its place, with ` : "";
+  const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
   const detail =
     typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
   return new RequestError(code, detail, {

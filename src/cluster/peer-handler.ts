@@ -69,7 +69,7 @@ export class NodePeerHandler {
       case "status":
         return this.node.status();
       case "knock":
-        throw new HutchError("internal", "Cannot answer a join request: `Formation` does that");
+        throw new HutchError("internal", "Cannot handle a join request: `Formation` does that");
       default: {
         const { kind, body } = request;
         const topic = "topic" in request ? request.topic : request.kind;
@@ -153,7 +153,7 @@ export class NodePeerHandler {
   ): Promise<Uint8Array> {
     const answerer = this.topics[topic];
     if (answerer === undefined)
-      throw new HutchError("not-implemented", `Cannot answer to ${topic}: want a later version`);
+      throw new HutchError("not-implemented", `Cannot respond to ${topic}: want a later version`);
     try {
       return await answerer(body, from, budgetMs);
     } catch (cause) {

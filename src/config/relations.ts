@@ -32,9 +32,9 @@ export function breachesOf(config: Config): Breach[] {
 }
 
 function* replicationBreaches({ n, r, w }: Config): Generator<Breach> {
-  if (r > n) yield { key: "r", message: `r is ${r} and n is ${n}: more answers than copies` };
+  if (r > n) yield { key: "r", message: `r is ${r} and n is ${n}: more responses than replicas` };
   if (w > n)
-    yield { key: "w", message: `w is ${w} and n is ${n}: more acknowledgements than copies` };
+    yield { key: "w", message: `w is ${w} and n is ${n}: more acknowledgements than replicas` };
 }
 
 function* addressBreaches(config: Config): Generator<Breach> {
@@ -74,14 +74,14 @@ function* openBreaches(config: Config): Generator<Breach> {
       key,
       message:
         `${formatAddress(config[key])} can be reached from other machines, and ${WANTED[key]}; ` +
-        "or listen on 127.0.0.1, or accept with insecure-bind-public that everybody who " +
+        "or listen on 127.0.0.1, or accept with insecure-bind-public that anyone who " +
         "reaches the port can read and delete everything",
     };
 }
 
 const WANTED = {
-  listen: "nobody asks clients who they are: set auth-tokens, best with tls-cert and tls-key",
-  peer: "nobody asks nodes who they are: set cluster-key-file",
+  listen: "clients are not authenticated: set auth-tokens, best with tls-cert and tls-key",
+  peer: "nodes are not authenticated: set cluster-key-file",
 } as const;
 
 /**

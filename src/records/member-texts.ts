@@ -31,7 +31,7 @@ export function* memberTexts(json: string): Steps<Map<string, string>> {
     if (members.size === MEMBERS_MAX)
       throw new HutchError(
         "unknown-field",
-        `Cannot read the JSON: it has more than ${MEMBERS_MAX} members, and nobody knows so many`,
+        `Cannot read the JSON: it has more than ${MEMBERS_MAX} members, which is more than any request has`,
       );
     const start = behindName(json, at);
     const name = shortString(json.slice(at, json.lastIndexOf('"', start - 1) + 1))!;
@@ -86,6 +86,6 @@ function moreBehind(): HutchError {
 function unknownMember(text: string): HutchError {
   return new HutchError(
     "unknown-field",
-    `Cannot read the JSON: nobody knows ${text.slice(0, NAME_SHOWN_MAX)}`,
+    `Cannot read the JSON: unknown field ${text.slice(0, NAME_SHOWN_MAX)}`,
   );
 }

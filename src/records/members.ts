@@ -124,7 +124,7 @@ function take(members: Members, name: string, text: string, string: string | und
       members.patch = string ?? text;
       return;
     default:
-      throw refusal("unknown-field", `nobody knows ${JSON.stringify(name.slice(0, SHOWN_MAX))}`);
+      throw refusal("unknown-field", `unknown field ${JSON.stringify(name.slice(0, SHOWN_MAX))}`);
   }
 }
 

@@ -99,7 +99,7 @@ async function* inflated(packed: Headed): AsyncGenerator<Uint8Array> {
   } catch (cause) {
     // The source of the bytes has errors of its own.
     if (!(cause instanceof TypeError)) throw cause;
-    throw refusal(`gzip says "${messageOf(cause)}"; perhaps the file was cut short`);
+    throw refusal(`gzip says "${messageOf(cause)}"; perhaps the file was truncated`);
   }
 }
 

@@ -77,6 +77,6 @@ async function activeChannels(scope: ChannelScope, pattern: string): Promise<Rep
 
 function tooMany(): CommandError {
   return new CommandError(
-    "ERR Cannot tell of so many channels at once: want fewer, or a longer prefix",
+    "ERR Cannot list so many channels at once: want fewer, or a longer prefix",
   );
 }

@@ -56,7 +56,7 @@ const NO_ROOM: Outcome = {
   status: "rejected",
   reason: new CommandError(
     "ERR The command has run, but its reply is dropped: " +
-      `a transaction answers with ${REPLY_BYTES_MAX} bytes at most; want less at once`,
+      `a transaction replies with ${REPLY_BYTES_MAX} bytes at most; want less at once`,
   ),
 };
 

@@ -116,7 +116,7 @@ export function decodeLayout(bytes: Uint8Array): Layout {
   const q = 2 ** partitionBits;
   if (members.length < n || q * n > reader.remaining)
     throw new DecodeError(
-      `Cannot read layout: ${members.length} members, and ${q} times ${n} owners`,
+      `Cannot read layout: ${members.length} members, and ${q} times ${n} replicas`,
     );
   const owners = readOwners(reader, q, n, members.length);
   const copies = format === FORMAT_WITH_COPIES ? COPIES.read(reader) : undefined;
@@ -131,7 +131,9 @@ function readOwners(reader: ByteReader, q: number, n: number, memberCount: numbe
     const owner = index.read(reader);
     for (let earlier = at - (at % n); earlier < at; earlier++)
       if (owners[earlier] === owner)
-        throw new DecodeError(`Cannot read layout: member ${owner} owns a partition twice`);
+        throw new DecodeError(
+          `Cannot read layout: member ${owner} is a replica of one partition twice`,
+        );
     owners[at] = owner;
   }
   return owners;

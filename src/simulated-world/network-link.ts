@@ -396,7 +396,7 @@ class Dial {
   start(hello: Uint8Array, timeoutMs: number): void {
     const { network, owner, machine } = this.endpoint;
     network.later(Math.ceil(timeoutMs * 1000), owner, "connect times out", () =>
-      this.fail(new Error(`Cannot connect to "${this.to}": no answer within ${timeoutMs} ms`)),
+      this.fail(new Error(`Cannot connect to "${this.to}": no response within ${timeoutMs} ms`)),
     );
     const target = network.machineAt(this.to);
     if (target === undefined) {

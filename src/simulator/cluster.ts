@@ -316,7 +316,7 @@ export class SimCluster {
   request(index: number, path: string, init: RequestInit = {}): Answer {
     const heard = this.world.runUntil(this.send(index, path, init));
     if (typeof heard !== "string") return heard;
-    throw this.broken(`${this.names[index]} did not answer: ${heard}`);
+    throw this.broken(`${this.names[index]} did not respond: ${heard}`);
   }
 
   json<T>(index: number, path: string): T {

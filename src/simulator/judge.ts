@@ -97,7 +97,7 @@ function checkWhole(cluster: SimCluster, { damaged }: Changes): Violation[] {
     .filter((i) => !damaged.has(i))
     .map((i) => ({
       invariant: "S9",
-      message: `${cluster.names[i]} found damage that nobody did`,
+      message: `${cluster.names[i]} found damage that no fault caused`,
       key: "",
     }));
 }

@@ -22,7 +22,7 @@ export function checkRecovered(cluster: SimCluster): Violation[] {
     const complaints = [
       standsAside(index) && "still stands aside",
       !IDLE.test(cluster.request(index, "/metrics").text) && "still has requests in its queue",
-      status !== 204 && `answers a write with ${status} ${text}`,
+      status !== 204 && `responds to a write with ${status} ${text}`,
     ];
     return complaints.flatMap((complaint) =>
       complaint === false ? [] : [{ invariant: "L8", message: `${name} ${complaint}`, key: "" }],

@@ -167,7 +167,7 @@ class Run {
       differencesIn(cluster).length === 0 &&
       !hasAnythingDead(cluster, cluster.config.gcDelayMs);
     try {
-      cluster.waitFor("all copies are equal, and nothing dead is left", areEqual, EQUAL_MS_MAX);
+      cluster.waitFor("all replicas are equal, and no garbage is left", areEqual, EQUAL_MS_MAX);
     } catch (thrown) {
       if (cluster.isFailed) throw thrown;
       const blame = (invariant: string, message: string): void =>
@@ -175,7 +175,7 @@ class Run {
       violations.push(...differencesIn(cluster));
       if (hasLosses(cluster)) blame("healing", "damage is not healed");
       if (hasAnythingDead(cluster, cluster.config.gcDelayMs))
-        blame("L6", "what is dead is not collected");
+        blame("L6", "tombstones or expired values are not garbage-collected");
     }
   }
 

@@ -121,7 +121,7 @@ function stepText({ buckets }: Plan, step: Step): string {
     ttlMs > 0 ? `for ${durationText(ttlMs)}` : "",
     bytes > 0 ? `of ${bytes} bytes` : "",
     retries.length > 0 ? `and again at ${retries.map((retry) => retry.node).join(" ")}` : "",
-    step.isRepeated ? "whatever the answer" : "",
+    step.isRepeated ? "whatever the response" : "",
     `within ${durationText(timeoutMs)}`,
   ];
   return told.filter((part) => part !== "").join(" ");

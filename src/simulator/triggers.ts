@@ -73,20 +73,28 @@ export const TRIGGERS = {
   "hint-replay": { what: "a kept hint arrives at its target", on: "merge handoff", nthMax: 60 },
   "hint-sent": { what: "the same, at the node that kept it", on: "sent merge handoff", nthMax: 60 },
   "hints-asked": { what: "a node asks for what it missed", on: "hints-held", nthMax: 30 },
-  "read-repair": { what: "a read mends a copy", on: "merge repair", nthMax: 20 },
-  forward: { what: "a write arrives at a node that may mint it", on: "coordinate", nthMax: 150 },
+  "read-repair": { what: "a read repairs a replica", on: "merge repair", nthMax: 20 },
+  forward: {
+    what: "a write arrives at a node that may coordinate it",
+    on: "coordinate",
+    nthMax: 150,
+  },
   "tree-roots": { what: "two nodes compare their trees", on: "repair roots", nthMax: 150 },
   "tree-hashes": { what: "they go down a tree", on: "repair hashes", nthMax: 60 },
   "range-compare": { what: "they compare records", on: "repair compare", nthMax: 20 },
-  "stream-chunk": { what: "records arrive from another owner", on: "repair store", nthMax: 30 },
+  "stream-chunk": { what: "records arrive from another replica", on: "repair store", nthMax: 30 },
   "stream-sent": {
     what: "the same, at the node that has sent them",
     on: "sent repair store",
     nthMax: 30,
   },
   "tree-rebuild": { what: "trees are to be built anew", on: "log trees_to_be_rebuilt", nthMax: 3 },
-  "collect-phase-1": { what: "is a deletion the same here?", on: "collect compare", nthMax: 20 },
-  "collect-phase-2": { what: "it is to be forgotten", on: "collect drop", nthMax: 20 },
+  "collect-phase-1": { what: "replicas compare a tombstone", on: "collect compare", nthMax: 20 },
+  "collect-phase-2": {
+    what: "a tombstone is to be garbage-collected",
+    on: "collect drop",
+    nthMax: 20,
+  },
   "suspect-asked": { what: "is a suspect state known here?", on: "repair held", nthMax: 6 },
 
   // Layout changes.

@@ -100,7 +100,7 @@ export class AliveMark {
       this.logger.warn("copy_not_marked", { reason: messageOf(thrown) });
     }
     const reason =
-      "the data directory was removed or put back to an earlier state while the node was running";
+      "the data directory was removed or rolled back to an earlier state while the node was running";
     this.disk.trust.lose(new DiskError("io", ALIVE_FILE, reason));
     return false;
   }
@@ -136,7 +136,7 @@ export class AliveMark {
   private miss(): void {
     this.missedCount++;
     if (this.missedCount * this.everyMs <= this.syncStuckMs) return;
-    const reason = `Cannot sync "${ALIVE_FILE}": no answer from the disk within ${this.syncStuckMs} ms`;
+    const reason = `Cannot sync "${ALIVE_FILE}": no response from the disk within ${this.syncStuckMs} ms`;
     this.disk.trust.lose(new DiskError("io", ALIVE_FILE, reason));
   }
 

@@ -50,7 +50,8 @@ async function send(path: string, init: RequestInit): Promise<Response> {
   if (token !== "") headers.set("Authorization", `Bearer ${token}`);
   const response = await fetch(path, { ...init, headers, credentials: "omit", cache: "no-store" });
   if (response.status !== 401) return response;
-  const reason = sent === "" ? "This cluster wants a token." : "The node does not know that token.";
+  const reason =
+    sent === "" ? "This cluster requires a token." : "The node does not know that token.";
   return sent !== token || (await gotToken(reason)) ? send(path, init) : response;
 }
 
@@ -61,7 +62,7 @@ export const client = new Client({ urls: [""], send });
 export const getJson = <T>(path: string, signal?: AbortSignal): Promise<T> =>
   client.json(path, signal) as Promise<T>;
 
-export const NO_ANSWER = "The node does not answer";
+export const NO_ANSWER = "The node does not respond";
 
 /** Whether a node has refused or failed the request. */
 export function isProblem(thrown: unknown): thrown is RequestError {
@@ -71,6 +72,6 @@ export function isProblem(thrown: unknown): thrown is RequestError {
 /** The message to show for anything that was thrown. */
 export function wordsOf(thrown: unknown): string {
   if (thrown instanceof RequestError && thrown.status === 0) return NO_ANSWER;
-  if (isProblem(thrown) && thrown.status === 401) return "Nobody is signed in";
+  if (isProblem(thrown) && thrown.status === 401) return "You are not signed in";
   return thrown instanceof Error ? thrown.message : String(thrown);
 }

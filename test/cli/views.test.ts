@@ -57,14 +57,14 @@ describe("hutch status", () => {
     expect(lines.at(-1)).toStartWith("up (slow)  n2");
     expect(statusLines(answer, WIDE)).toEqual([
       "cluster     hutch  ab01",
-      "layout      version 3, 4 partitions, 3 copies of each key",
+      "layout      version 3, 4 partitions, 3 replicas of each key",
       "nodes       1 up, 1 suspect, 1 down",
-      "partitions  3 with all owners up, 1 with one away or catching up  ███████▌",
+      "partitions  3 with all replicas up, 1 with one down or syncing  ███████▌",
       "",
-      "state    node  address         zone             share of all copies   keys     data  hints for it",
-      "up       n1    127.0.0.1:7001  dc1/rack1/host1  ███▍        33.3 %   1,200  2.0 KiB             0",
-      "suspect  n2    127.0.0.1:7002  dc1/rack2/host1  ███▍        33.3 %   1,200  2.0 KiB             0",
-      "down     n3    127.0.0.1:7003  dc1/rack3/host1  ███▍        33.3 %   1,200  2.0 KiB             7",
+      "state    node  address         zone             share of replicas    keys     data  hints for it",
+      "up       n1    127.0.0.1:7001  dc1/rack1/host1  ███▍        33.3 %  1,200  2.0 KiB             0",
+      "suspect  n2    127.0.0.1:7002  dc1/rack2/host1  ███▍        33.3 %  1,200  2.0 KiB             0",
+      "down     n3    127.0.0.1:7003  dc1/rack3/host1  ███▍        33.3 %  1,200  2.0 KiB             7",
     ]);
   });
 });
@@ -102,13 +102,13 @@ describe("hutch ring", () => {
     const ring = { layoutVersion: 3, q: 4, partitions };
     const nodes = [NODES[0]!, sameRack, NODES[2]!, gone];
     expect(ringLines({ ring, nodes }, WIDE)).toEqual([
-      "layout version 3, 4 partitions: 3 with all owners up, 1 with one away or catching up",
-      "the copies of a partition lie in 1 data centre, 1 to 2 racks, 1 to 2 hosts",
+      "layout version 3, 4 partitions: 3 with all replicas up, 1 with one down or syncing",
+      "the replicas of a partition span 1 data centre, 1 to 2 racks, 1 to 2 hosts",
       "",
-      "node  zone             weight  partitions  as first owner  share of all copies",
-      "n1    dc1/rack1/host1       1           3               3  ███████▌              37.5 %",
-      "n2    dc1/rack1/host1       1           3               1  ███████▌              37.5 %",
-      "n3    dc1/rack3/host1       1           2               0  █████                 25.0 %",
+      "node  zone             weight  partitions  as first replica  share of replicas",
+      "n1    dc1/rack1/host1       1           3                 3  ███████▌              37.5 %",
+      "n2    dc1/rack1/host1       1           3                 1  ███████▌              37.5 %",
+      "n3    dc1/rack3/host1       1           2                 0  █████                 25.0 %",
     ]);
   });
 
@@ -150,21 +150,21 @@ describe("hutch explain", () => {
       equal: false,
     };
     expect(explainLines("demo/a", answer, WIDE)).toEqual([
-      "demo/a is in partition 7: the owners do not all hold the same",
+      "demo/a is in partition 7: the replicas differ",
       "",
-      "role     node  state  answered in  dots       newest write (hlc)  hash of state",
-      "primary  n1    up          0.3 ms  a1.5       1770091506789.17    0123456789ab",
-      "primary  n2    up          0.3 ms  nothing",
-      "primary  n3    down             -  no answer",
+      "role     node  state  latency  dots         newest write (hlc)  hash of state",
+      "primary  n1    up      0.3 ms  a1.5         1770091506789.17    0123456789ab",
+      "primary  n2    up      0.3 ms  nothing",
+      "primary  n3    down         -  no response",
     ]);
     const equal = { ...answer, owners: [replica("n1")], equal: true };
-    expect(explainLines("demo/a", equal, WIDE)[0]).toContain("all owners hold the same");
+    expect(explainLines("demo/a", equal, WIDE)[0]).toContain("all replicas agree");
     const unheard = { ...answer, owners: [replica("n1"), replica("n2"), away] };
     expect(explainLines("demo/a", unheard, WIDE)[0]).toEndWith(
-      ": the owners that answer hold the same; no answer from n3",
+      ": the replicas that respond agree; no response from n3",
     );
     expect(explainLines("demo/a", { ...answer, owners: [away] }, WIDE)[0]).toEndWith(
-      ": no answer from n3",
+      ": no response from n3",
     );
   });
 });

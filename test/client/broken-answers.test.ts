@@ -22,7 +22,7 @@ async function expectUnreadable(status: number, body: string, ask: Ask): Promise
   const thrown = await world.run(ask(client).catch((error: unknown) => error));
   expect(thrown).toBeInstanceOf(RequestError);
   expect(thrown).toMatchObject({ code: "internal", status });
-  expect((thrown as RequestError).message).toStartWith("Cannot read the node's answer");
+  expect((thrown as RequestError).message).toStartWith("Cannot read the node's response");
 }
 
 const listed = (row: object): string => JSON.stringify({ keys: [row], partial: false });

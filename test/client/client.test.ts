@@ -76,12 +76,12 @@ describe("Client", () => {
     const { client } = clientOf(() => new Response("null", { status: 502 }));
     await expect(client.get("demo", "a")).rejects.toMatchObject({
       code: "internal",
-      message: "Cannot reach a node: a proxy answers in its place, with status 502",
+      message: "Cannot reach a node: a proxy responds in its place, with status 502",
     });
     const { client: other } = clientOf(() => new Response("<html>", { status: 503 }));
     await expect(other.get("demo", "a")).rejects.toMatchObject({
       code: "unavailable",
-      message: "Cannot reach a node: a proxy answers in its place, with status 503",
+      message: "Cannot reach a node: a proxy responds in its place, with status 503",
     });
   });
 

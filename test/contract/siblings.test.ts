@@ -241,7 +241,7 @@ describe("siblings", () => {
     for (const query of ["resolve=lww", `dot=${encodeURIComponent(deleted.dot)}`]) {
       const answer = await call("GET", `${path}?${query}`);
       expectProblem(answer, 404, "key-not-found");
-      expect(answer.json.detail).toContain("deletion");
+      expect(answer.json.detail).toContain("tombstone");
       expect(answer.headers.get("X-Tombstone")).toBe("true");
       expect(answer.headers.get("X-Siblings")).toBe("2");
       expect(contextOf(answer)).toBeTruthy();

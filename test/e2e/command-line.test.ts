@@ -287,7 +287,7 @@ describe("hutch cluster --scale", () => {
 
   test("fewer nodes than copies are refused, and all stay", async () => {
     const refused = await scale(2);
-    expect([refused.exitCode, refused.stderr]).toEqual([78, expect.stringContaining("3 copies")]);
+    expect([refused.exitCode, refused.stderr]).toEqual([78, expect.stringContaining("3 replicas")]);
     expect((await run("nodes")).stdout.match(/^up /gm)).toHaveLength(3);
     expect((await scale(0)).exitCode).toBe(78);
   });

@@ -460,9 +460,9 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
     await page.evaluate("location.hash = '#/'");
     await page.getByRole("heading", { name: "n3 is down" }).waitFor();
     await page.evaluate(`location.hash = ${JSON.stringify(keyOf("demo", "held"))}`);
-    await panel().getByText("n3 does not answer.").waitFor();
+    await panel().getByText("n3 does not respond.").waitFor();
     await panel()
-      .getByRole("img", { name: /n3 no answer/ })
+      .getByRole("img", { name: /n3 no response/ })
       .waitFor();
     expect(await page.evaluate<unknown>("window.isSamePage")).toBe(true);
   });
@@ -486,7 +486,7 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
     await own.page.getByText("n1", { exact: true }).first().waitFor();
     await cluster.kill(1, "SIGKILL");
     const alarm = own.page.getByRole("alert");
-    await alarm.getByText("n2 does not answer.").waitFor();
+    await alarm.getByText("n2 does not respond.").waitFor();
     expect(await alarm.getByRole("link", { name: "Look at n1" }).getAttribute("href")).toBe(
       `${cluster.url(0)}/ui`,
     );

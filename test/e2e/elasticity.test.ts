@@ -70,7 +70,7 @@ const sound = (): void => expect([...drill.violations, ...load.violations]).toEq
 describe("what would lose copies is refused", () => {
   test("a node does not leave where fewer would be left than there are copies", async () => {
     const { exitCode, stderr } = await cluster.run(["leave", "n2", "--yes"]);
-    expect(stderr).toContain("3 copies of each key want 3 nodes; add a node first");
+    expect(stderr).toContain("3 replicas of each key need 3 nodes; add a node first");
     expect(exitCode).not.toBe(0);
     expect((await cluster.layout()).staged).toEqual([]);
   });

@@ -126,7 +126,7 @@ describe("hutch sim", () => {
       "seed 3: held",
       "seed 4: BROKEN",
     ]);
-    expect(stdout).toContain("nobody has handled a rejection: left over in run 2");
+    expect(stdout).toContain("unhandled promise rejection: left over in run 2");
     expect(stdout).toContain("sim-rejections.fixture.ts");
     expect(exitCode).toBe(1);
   });

@@ -18,7 +18,7 @@ test("a node that cannot be reached: why, and what helps", async () => {
     const port = new URL(node.url).port;
     const shut = freePort();
     for (const [url, why, advice] of [
-      [`localhost:${shut}`, `nobody listens on port ${shut}`, "hutch serve"],
+      [`localhost:${shut}`, `nothing is listening on port ${shut}`, "hutch serve"],
       [`https://localhost:${port}`, "it does not speak https", "--url http://HOST:PORT"],
     ] as const) {
       const { exitCode, stderr } = await hutch(["get", "demo/hello", "--url", url]);

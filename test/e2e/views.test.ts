@@ -30,7 +30,7 @@ describe("views of the cluster from the shell", () => {
         expect(JSON.stringify(JSON.parse(json.stdout))).toContain('"n1"');
       }
       const key = await hutch(["explain", "demo/k"], { environment });
-      expect(key.stdout).toContain("all owners hold the same");
+      expect(key.stdout).toContain("all replicas agree");
     });
   });
 

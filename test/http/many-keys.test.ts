@@ -334,8 +334,8 @@ describe("batch", () => {
     const f = fixture();
     for (const [body, code, why] of [
       ['{"ops":[],}', "bad-json", '} stands where " should be'],
-      ['{"ops":[],"more":1}', "unknown-field", 'nobody knows "more"'],
-      ['{"operations":[]}', "unknown-field", 'nobody knows "operations"'],
+      ['{"ops":[],"more":1}', "unknown-field", 'unknown field "more"'],
+      ['{"operations":[]}', "unknown-field", 'unknown field "operations"'],
       ['{"ops":[],"ops":[]}', "bad-json", '"ops" is given twice'],
       ['{"ops":[]}]', "bad-json", "more stands behind"],
       ['{"ops":[1]}', "bad-request", "it is 1: want an object"],

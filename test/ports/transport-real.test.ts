@@ -189,7 +189,7 @@ describe("BunTransport and broken peers", () => {
     const startMs = performance.now();
     const late = new Heard();
     const timingOut = client.transport.connect(echo.address, bytesOf("x"), 300, late.open);
-    await expect(timingOut).rejects.toThrow("no answer within 300 ms");
+    await expect(timingOut).rejects.toThrow("no response within 300 ms");
     expect(performance.now() - startMs).toBeLessThan(2000);
     for (let i = 0; i < 20; i++) asker.link.send(new Uint8Array(1024 * 1024).fill(i));
     await Bun.sleep(100);

@@ -287,7 +287,7 @@ describe("text", () => {
     );
     expect(await read([Bun.gzipSync(bytesOf(table))])).toEqual(expected);
     expect(await read([Buffer.concat([first!, second!])])).toEqual(expected);
-    expect((await read([first!.subarray(0, 12)])).join()).toContain("cut short");
+    expect((await read([first!.subarray(0, 12)])).join()).toContain("truncated");
   });
 
   test("of two files that were joined: marks are no part of it, and the second has a heading of its own", async () => {

@@ -215,7 +215,7 @@ describe("memory", () => {
 
   test("near the limit, writes are refused and deletions are not", () => {
     memory.isOver = true;
-    expect(client.ask("SET other 1", "DEL other")).toEqual([refusal("near the end"), 0]);
+    expect(client.ask("SET other 1", "DEL other")).toEqual([refusal("near its memory limit"), 0]);
   });
 
   test("the transactions of all connections share the room, and give it back", () => {

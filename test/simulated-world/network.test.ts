@@ -258,7 +258,7 @@ describe("SimNetwork: cuts", () => {
       ["b", "a"],
     ] as const) {
       const heal = world.network.block(from, to);
-      expect(failureOf(world, connect())).toContain("no answer within 500 ms");
+      expect(failureOf(world, connect())).toContain("no response within 500 ms");
       heal();
     }
     const answerer = new Heard();
@@ -268,7 +268,7 @@ describe("SimNetwork: cuts", () => {
       open: answerer.open,
     }));
     nodes.b.pause(2000);
-    expect(failureOf(world, connect())).toContain("no answer within 500 ms");
+    expect(failureOf(world, connect())).toContain("no response within 500 ms");
     // The call waited in a buffer of the system: it is let in, and finds that nobody is there any more.
     world.run(2000);
     expect(answerer.endings.length).toBe(1);
@@ -306,7 +306,7 @@ describe("SimNetwork: death", () => {
           asker.open,
         );
         expect(failureOf(world, connecting)).toContain(
-          asker.endings.length > 0 ? "connection refused" : "no answer",
+          asker.endings.length > 0 ? "connection refused" : "no response",
         );
       }
     }

@@ -381,7 +381,7 @@ describe("a node that is no member yet applies its own join", () => {
     const elect = layouts.votes.elect.bind(layouts.votes);
     layouts.votes.elect = (wanted) =>
       elect(wanted).finally(() => cluster.world.network.isolate("n4", ["n1", "n2", "n3"]));
-    expect(apply().text).toContain("this node is no member yet");
+    expect(apply().text).toContain("this node is not a member yet");
     expect(layouts.current.newest.version).toBe(1);
     cluster.heal();
     expect(post(cluster, 0, "/v1/cluster/layout/apply", { version: 2 }).status).toBe(202);

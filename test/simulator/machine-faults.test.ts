@@ -60,7 +60,7 @@ test("a disk that stops answering ends the node also where no write waits for th
   sim.world.run(29_000);
   expect(failure).toBe("");
   sim.world.run(31_000);
-  expect(failure).toContain("no answer from the disk within 30000 ms");
+  expect(failure).toContain("no response from the disk within 30000 ms");
 });
 
 test("an I/O error on the sync of the log: 504, the node stops, nothing acknowledged is lost", () => {

@@ -96,7 +96,7 @@ describe("a disk that was put back to an earlier state gives another name", () =
     putBack(cluster, 2, image);
     if (then === "is stopped") cluster.world.runUntil(cluster.stop(2).catch(() => undefined));
     else cluster.world.run(2000);
-    expect(String(cluster.endings.get(2))).toContain("put back to an earlier state");
+    expect(String(cluster.endings.get(2))).toContain("rolled back to an earlier state");
     expect(cluster.isUp(2)).toBe(false);
     cluster.restart(2);
     for (let ms = 0; ms < 5000 && !cluster.isStarted(2); ms++) cluster.world.run(1);

@@ -117,7 +117,7 @@ describe("the data directory under a running node", () => {
     void disk.image.visible.set(ALIVE_FILE, image.visible.get(ALIVE_FILE)!);
 
   test("is not what it was where it was put back, cut back or removed, and the disk is given up", async () => {
-    const putBack = "put back to an earlier state";
+    const putBack = "rolled back to an earlier state";
     expect(await lostAfter(replaceBy)).toContain(putBack);
     expect(await lostAfter((disk) => disk.unlink(ALIVE_FILE))).toContain(putBack);
     const cut = (disk: SimDisk, earlier: DiskImage): void => {

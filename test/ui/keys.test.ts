@@ -153,12 +153,12 @@ describe("verdicts on owners", () => {
 
   test("one sentence says how the key is", () => {
     const two = [node("n1", "h"), node("n2", "h")];
-    expect(summaryOf(explained(two, true))).toBe("All owners have the same.");
+    expect(summaryOf(explained(two, true))).toBe("All replicas agree.");
     expect(summaryOf(explained([node("n1", ""), node("n2", "")], true))).toBe(
-      "No owner has anything.",
+      "No replica has the key.",
     );
     expect(summaryOf(explained([node("n1", "h"), node("n2", "", false)]))).toBe(
-      "n2 does not answer.",
+      "n2 does not respond.",
     );
   });
 

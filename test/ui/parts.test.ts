@@ -89,7 +89,7 @@ describe("the health of a cluster in a sentence", () => {
     expect(one.detail).toContain("still has a quorum");
     const two = of("up", "down", "down");
     expect(two).toMatchObject({ level: "bad", title: "n2 and n3 are down" });
-    expect(two.detail).toContain("2 of their 3 copies");
+    expect(two.detail).toContain("2 of their 3 replicas");
   });
 
   test("a node alone with another that is down has lost the quorum of two", () => {

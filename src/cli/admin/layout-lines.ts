@@ -33,7 +33,7 @@ const PARTITIONS_SHOWN_MAX = 10;
 export function layoutLines(layout: LayoutSummary, width: number): readonly string[] {
   const { version, q, n, spread, change, staged, conflicts, preview } = layout;
   const lines = [
-    `layout    version ${version}, ${countText(q)} partitions, ${counted(n, "copy", "copies")} of each`,
+    `layout    version ${version}, ${countText(q)} partitions, ${counted(n, "replica")} of each`,
     `spread    ${spreadText(spread)}`,
     ...labelled("", (spread.without ?? []).map(lossText)),
     ...labelled("conflict", conflicts.map(conflictText)),
@@ -55,20 +55,21 @@ function spreadText({ widest, least, below }: SpreadSummary): string {
     counted(widest.racks, "rack"),
     counted(widest.hosts, "host"),
   ].join(", ");
-  if (below.length === 0) return `the copies of each partition lie in ${could}, as wide as can be`;
+  if (below.length === 0)
+    return `the replicas of each partition span ${could}, the widest possible spread`;
   const shown = below.slice(0, PARTITIONS_SHOWN_MAX).join(", ");
   const more = below.length > PARTITIONS_SHOWN_MAX ? ", ..." : "";
   const worst = `${least.dcs}, ${least.racks} and ${least.hosts}`;
   return styled(
     "yellow",
-    `${countText(below.length)} partitions could lie in ${could}, and do in as few as ${worst}: ${shown}${more}`,
+    `${countText(below.length)} partitions could span ${could}, but span as few as ${worst}: ${shown}${more}`,
   );
 }
 
 /** The spread of the replicas says little about how many survive the loss of a whole data centre. */
 function lossText({ dc, copies, quorums }: DcLoss): string {
   const share = quorums === 1 ? "every partition" : `${Math.floor(quorums * 100)} % of them`;
-  const left = `at least ${counted(copies, "copy", "copies")} of each partition`;
+  const left = `at least ${counted(copies, "replica")} of each partition`;
   const text = `without ${visible(dc)}: ${left}, a quorum of ${share}`;
   return quorums === 1 ? text : styled("yellow", text);
 }
@@ -86,7 +87,7 @@ function changeLines(change: ChangeSummary): string[] {
     `${acknowledged} of ${nodes} nodes have acknowledged, ${synced} have handed over  ` +
       `${bar(synced / nodes, BAR_PLACES).trimEnd()}`,
     `this node has handed over ${countText(transfers.done)} of ${countText(transfers.total)} ` +
-      `copies, ${sizeText(change.bytesSent)}`,
+      `replicas, ${sizeText(change.bytesSent)}`,
   ];
   if (waitingFor.length === 0) return lines;
   const names = waitingFor.map(visible).join(", ");
@@ -118,7 +119,7 @@ function loadLines({ nodes, q, n }: LayoutSummary, width: number): string[] {
     { title: "weight", align: "right", dropRank: 2, cell: ({ weight }) => String(weight) },
     { title: "partitions", align: "right", cell: ({ partitions }) => partitions },
     {
-      title: "share of all copies",
+      title: "share of replicas",
       cell: ({ partitions }) => shareBar(partitions / (q * n), BAR_PLACES),
     },
   ];
@@ -151,7 +152,7 @@ function previewLines(layout: LayoutSummary, width: number): string[] {
     { title: "out", align: "right", dropRank: 1, cell: ({ outgoing }) => outgoing },
     { title: "to receive", align: "right", cell: ({ bytesIn }) => sizeText(bytesIn) },
     {
-      title: "share of all copies then",
+      title: "share of replicas after",
       dropRank: 2,
       cell: ({ after }) => shareBar(after / Math.max(1, total), BAR_PLACES),
     },
@@ -171,7 +172,7 @@ function summaryLines({ version, moves, spread, objections }: PreviewSummary): s
   const what =
     moves.partitions === 0
       ? "moves nothing"
-      : `moves ${counted(moves.partitions, "copy", "copies")} of partitions, about ${sizeText(moves.bytes)}`;
+      : `moves ${counted(moves.partitions, "replica")} of partitions, about ${sizeText(moves.bytes)}`;
   return [
     `version ${version} ${what}`,
     ...(Bun.deepEquals(spread.before, spread.after) ? [] : [`then ${spreadText(spread.after)}`]),

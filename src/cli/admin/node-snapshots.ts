@@ -79,7 +79,7 @@ export async function takeOne(client: Client, name: string): Promise<void> {
 export function refuseSilent(silent: readonly string[], places: readonly Place[]): void {
   if (silent.length === 0) return;
   const names = silent.join(", ");
-  const why = `${names} ${silent.length === 1 ? "does" : "do"} not answer`;
+  const why = `${names} ${silent.length === 1 ? "does" : "do"} not respond`;
   const way =
     places.length === 0
       ? ""

@@ -99,7 +99,7 @@ export function statusLines(answer: StatusAnswer, width: number): readonly strin
     { title: "node", widthMin: 8, cell: (node) => node.id },
     { title: "address", widthMin: 12, cell: (node) => node.address },
     { title: "zone", widthMin: 8, dropRank: 2, cell: ({ zone }) => zoneText(zone) },
-    { title: "share of all copies", dropRank: 1, cell: share },
+    { title: "share of replicas", dropRank: 1, cell: share },
     { title: "keys", align: "right", cell: (node) => node.keys },
     { title: "data", align: "right", cell: (node) => sizeText(node.bytes) },
     { title: "hints for it", align: "right", cell: hintsCell },
@@ -113,11 +113,11 @@ function headLines({ cluster, node }: StatusAnswer): string[] {
     amount === 0 ? `0 ${word}` : styled(style, `${countText(amount)} ${word}`);
   return [
     `cluster     ${styled("bold", visible(name))}  ${styled("dim", visible(id))}`,
-    `layout      version ${layoutVersion}, ${countText(q)} partitions, ${n} copies of each key`,
+    `layout      version ${layoutVersion}, ${countText(q)} partitions, ${n} replicas of each key`,
     `nodes       ${count(nodes.up, "up", "green")}, ` +
       `${count(nodes.suspect, "suspect", "yellow")}, ${count(nodes.down, "down", "red")}`,
-    `partitions  ${count(partitions.serving, "with all owners up", "green")}, ` +
-      `${count(partitions.syncing, "with one away or catching up", "yellow")}  ` +
+    `partitions  ${count(partitions.serving, "with all replicas up", "green")}, ` +
+      `${count(partitions.syncing, "with one down or syncing", "yellow")}  ` +
       `${bar(partitions.serving / q, BAR_PLACES).trimEnd()}`,
     ...(closedToWrites === undefined
       ? []

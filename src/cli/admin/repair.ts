@@ -88,7 +88,7 @@ async function showRepair(options: Options): Promise<void> {
 
 function repairLines({ totals, partitions, jobs }: RepairSummary, nowMs: number): string[] {
   if (totals === undefined || partitions === undefined)
-    return ["a node alone has no other copies to compare with"];
+    return ["a single node has no other replicas to compare with"];
   const oldestMs = partitions.reduce((least, one) => Math.min(least, one.lastVerifiedMs), nowMs);
   const differed = partitions.filter((one) => one.differed).length;
   const verified =

@@ -55,17 +55,22 @@ export function ringLines({ ring, nodes }: RingAnswer, width: number): readonly 
     { title: "zone", widthMin: 8, cell: (name) => zoneText(byName.get(name)?.zone) },
     { title: "weight", align: "right", dropRank: 2, cell: (name) => `${byName.get(name)!.weight}` },
     { title: "partitions", align: "right", cell: (name) => countOf(copies, name) },
-    { title: "as first owner", align: "right", dropRank: 1, cell: (name) => countOf(firsts, name) },
     {
-      title: "share of all copies",
+      title: "as first replica",
+      align: "right",
+      dropRank: 1,
+      cell: (name) => countOf(firsts, name),
+    },
+    {
+      title: "share of replicas",
       cell: (name) => shareBar(countOf(copies, name) / Math.max(1, copies.length), BAR_PLACES),
     },
   ];
   const serving = partitions.filter(({ state }) => state === "serving").length;
   return [
     `layout version ${layoutVersion}, ${countText(q)} partitions: ${countText(serving)} with ` +
-      `all owners up, ${countText(q - serving)} with one away or catching up`,
-    `the copies of a partition lie in ${spreadText(ring, byName)}`,
+      `all replicas up, ${countText(q - serving)} with one down or syncing`,
+    `the replicas of a partition span ${spreadText(ring, byName)}`,
     "",
     ...tableLines(columns, names, width),
     ...mapLines(firsts, names),

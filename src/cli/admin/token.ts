@@ -116,7 +116,7 @@ function fileFrom(options: Options): string {
   if (path !== "") return path;
   throw new HutchError(
     "usage",
-    "Cannot tell which file: want --file, or auth-tokens in the configuration",
+    "Cannot determine the token file: want --file, or auth-tokens in the configuration",
   );
 }
 

@@ -86,13 +86,13 @@ function sumOf(samples: readonly LiveSample[], pick: (sample: LiveSample) => num
 function headLine({ cluster }: LiveSample, samples: readonly LiveSample[]): string {
   const { nodes, partitions, q } = cluster;
   const down = nodes.down + nodes.suspect;
-  const away = down === 0 ? "" : styled("red", `, ${down} away`);
+  const away = down === 0 ? "" : styled("red", `, ${down} down`);
   const copies =
     partitions.syncing === 0
-      ? `all copies of ${q} partitions are up`
+      ? `all replicas of ${q} partitions are up`
       : styled(
           "yellow",
-          `a copy of ${partitions.syncing} partitions is ${down > 0 ? "away" : "catching up"}`,
+          `a replica of ${partitions.syncing} partitions is ${down > 0 ? "down" : "syncing"}`,
         );
   const total = sumOf(samples, ({ rates }) => rates.reads + rates.writes);
   return (

@@ -50,8 +50,8 @@ function picture(heard: ReadonlyMap<string, Heard>, isJson: boolean): readonly s
   if (isJson) return [JSON.stringify({ samples })];
   if (samples.length > 0) return topLines(samples, terminalWidth());
   if (process.stdout.isTTY === true)
-    return [styled("dim", "no node tells anything; asking again every second")];
-  note("hutch: no node tells anything");
+    return [styled("dim", "no node responds; retrying every second")];
+  note("hutch: no node responds");
   return [];
 }
 

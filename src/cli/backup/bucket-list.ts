@@ -47,7 +47,7 @@ async function listOnce(options: Options): Promise<readonly NamedBucket[]> {
     if (problem !== undefined)
       throw new HutchError(
         "unavailable",
-        `Cannot list all buckets: no node can tell the properties of "${name}": ${problem}`,
+        `Cannot list all buckets: no node can read the properties of "${name}": ${problem}`,
       );
   return buckets.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -76,7 +76,7 @@ export async function readBackup(place: Place): Promise<Backup | undefined> {
 /** @throws HutchError `data-corrupt`, and `data-refused` for a later format */
 export function parseManifest(text: string): Manifest {
   const json: unknown = attempt(SyntaxError, () => JSON.parse(text.replace(/^\uFEFF/, "")));
-  if (json === undefined) throw damaged("it is cut off, or no JSON");
+  if (json === undefined) throw damaged("it is truncated or is not JSON");
   const { sha256, ...members }: Record<string, unknown> = Object(json);
   const { format, at, cluster, buckets, startedAt, clusterId, contents } = members;
   if (typeof format === "number" && format > FORMAT)

@@ -78,10 +78,10 @@ async function expectQuorums(client: Client, silent: readonly NodeSummary[]): Pr
     ((n < copies && names.size < copies / 2) ||
       partitions.every(({ owners }) => hasQuorum(owners)));
   if (isCovered) return;
-  const states = silent.map(({ id, state }) => `${id} (${state === "up" ? "no answer" : state})`);
+  const states = silent.map(({ id, state }) => `${id} (${state === "up" ? "no response" : state})`);
   throw new HutchError(
     "unavailable",
-    `Cannot list all buckets: too few owners of some partitions have answered; want more of these ` +
+    `Cannot list all buckets: too few replicas of some partitions responded; want more of these ` +
       `nodes up: ${states.join(", ")}`,
   );
 }

@@ -186,6 +186,6 @@ function expectWhole({ buckets, counts, refused }: Result): void {
     throw new HutchError(
       "data-refused",
       `Cannot tell whether ${counted(counts.maybeDeleted, "absent key")} had been deleted or lost: ` +
-        "the bucket has forgotten deletions since the backup; --undelete restores them",
+        "the bucket has garbage-collected tombstones since the backup; --undelete restores them",
     );
 }

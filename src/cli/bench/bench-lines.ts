@@ -115,8 +115,8 @@ function doubts({ clientCore, overdue, plan, rate }: BenchReport): string[] {
   if (overdue > Math.max(OVERDUE_MIN, (plan.rate ?? 0) / 100))
     lines.push(
       `the rate of ${countText(plan.rate ?? 0)}/s was not reached: ` +
-        `${countText(Math.round(rate))}/s were answered, and ${countText(overdue)} operations ` +
-        "were due at the end and had not been sent; they are in no latency",
+        `${countText(Math.round(rate))}/s were completed, and ${countText(overdue)} operations ` +
+        "were due at the end and had not been sent; the latencies do not include them",
     );
   return lines.map((line) => styled("yellow", line));
 }

@@ -98,6 +98,8 @@ export async function askChange(client: Client, id: string): Promise<Standing> {
 export function changeText({ nodes, synced, transfers, waitingFor }: ChangeSummary): string {
   if (waitingFor.length > 0) return `waiting for ${waitingFor.join(", ")}`;
   const own =
-    transfers.total === 0 ? "" : `, ${transfers.done} of ${transfers.total} copies sent from here`;
+    transfers.total === 0
+      ? ""
+      : `, ${transfers.done} of ${transfers.total} replicas sent from this node`;
   return `${synced} of ${nodes} nodes ready${own}`;
 }

@@ -39,7 +39,7 @@ export function readSecretFile(path: string): string {
     if ((mode & OTHERS_MODE) !== 0)
       throw new HutchError(
         "bad-config",
-        `Cannot use "${path}": others than its owner may read it (mode ${mode.toString(8)}); ` +
+        `Cannot use "${path}": users other than its owner may read it (mode ${mode.toString(8)}); ` +
           `want 600: chmod 600 ${path}`,
       );
     return textByMark(readFileSync(path));

@@ -50,10 +50,10 @@ export function failureText(thrown: unknown): string {
 /** Returns "" for an error that does not mean an unresponsive node. */
 function reasonOf(code: string, { protocol, port }: URL, ca: string): readonly [string, string?] {
   const isPlain = protocol === "http:";
-  if (code === "ECONNREFUSED" && port !== "") return [`nobody listens on port ${port}`];
+  if (code === "ECONNREFUSED" && port !== "") return [`nothing is listening on port ${port}`];
   if (code === "ECONNREFUSED")
     return [
-      `nobody listens on port ${isPlain ? 80 : 443}`,
+      `nothing is listening on port ${isPlain ? 80 : 443}`,
       "name the port of the node as well: --url HOST:7001",
     ];
   if (code === "ECONNRESET")
@@ -65,7 +65,7 @@ function reasonOf(code: string, { protocol, port }: URL, ca: string): readonly [
   if (!/CERT|SIGNATURE/.test(code)) return [""];
   const signer = `"${ca}" has not signed its certificate`;
   return [
-    ca === "" ? "this machine does not know who signed its certificate" : signer,
+    ca === "" ? "this machine does not trust the issuer of its certificate" : signer,
     "--ca FILE or HUTCH_CA, with the certificate that signed the node's",
   ];
 }

@@ -25,7 +25,7 @@ export function readPrivateKey(path: string): string {
   if (ENCRYPTED.test(text))
     throw new HutchError(
       "bad-config",
-      `Cannot use "${path}": the key has a passphrase, and nobody is there to type it; ` +
+      `Cannot use "${path}": the key has a passphrase, and hutch cannot prompt for one; ` +
         `\`openssl pkey -in ${path}\` prints it without`,
     );
   if (/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text)) return text;

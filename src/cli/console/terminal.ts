@@ -117,7 +117,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   "node-unreachable":
     "start a node with `hutch serve`, or name a running one with --url or HUTCH_URL",
   unauthenticated:
-    "say who you are with --token-file FILE, or HUTCH_TOKEN; `hutch token create` makes tokens",
+    "authenticate with --token-file FILE, or HUTCH_TOKEN; `hutch token create` makes tokens",
   forbidden: "a token of a greater role; `hutch token list` shows which there are",
   "wrong-cluster": "ask the node by an address of its own, or give it that name with --host-names",
   "port-in-use": "stop the other program, or choose another address with --listen",
@@ -125,19 +125,19 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   "permission-denied": "take a folder or port that you may use: --data-dir DIR, --listen HOST:PORT",
   "data-dir-in-use": "stop the other process, or choose another directory with --data-dir",
   "node-alive":
-    "`hutch leave NODE` lets it hand over what it holds; --force declares it lost all the same",
+    "`hutch leave NODE` hands its data over first; --force removes it without a handover",
   "would-underreplicate":
-    "start another node first (`hutch serve --seeds ...`), or take fewer copies with --force",
+    "start another node first (`hutch serve --seeds ...`), or accept fewer replicas with --force",
   "layout-conflict": "`hutch layout` shows what is staged and under way",
-  "absence-unproven": "`hutch status` shows which nodes are away; the key may be there",
+  "absence-unproven": "`hutch status` shows which nodes are down; the key may exist",
   "write-indeterminate": "`hutch get` shows whether it is there; writing it again does no harm",
-  overloaded: "again in a moment; `hutch top` shows what keeps it busy",
-  "rate-limited": "again in a moment",
+  overloaded: "retry in a moment; `hutch top` shows what keeps it busy",
+  "rate-limited": "retry in a moment",
   "too-many-siblings": "`hutch get` the key, and put one value with the context of that read",
   "too-old": "`hutch watch --since 0` begins with all that is there",
   "wrong-type": "`hutch get` shows what it holds; after `hutch delete` it begins anew",
   "bucket-not-empty": "`hutch list BUCKET` shows its keys; `hutch buckets delete` empties a cache",
-  "disk-full": "make room on the node's disk; reads and deletes go on",
+  "disk-full": "free disk space on the node; reads and deletes still work",
   "cache-full": "`hutch buckets` shows how full it is; delete keys, or set a larger --cache",
 };
 

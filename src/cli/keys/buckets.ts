@@ -87,7 +87,7 @@ const CACHE_COLUMNS: readonly Column<CacheSummary>[] = [
 /** The usage and hit rate of each cache. */
 export function cacheLines({ caches, silent }: CacheReport, width: number): readonly string[] {
   if (caches.length === 0) return [];
-  const missing = silent.length === 0 ? [] : [`without ${visible(silent.join(", "))}: no answer`];
+  const missing = silent.length === 0 ? [] : [`without ${visible(silent.join(", "))}: no response`];
   return ["", ...tableLines(CACHE_COLUMNS, caches, width), ...missing];
 }
 
@@ -120,7 +120,7 @@ export async function setBucket(bucket: string, options: Options): Promise<void>
 }
 
 export async function deleteBucket(bucket: string, options: Options): Promise<void> {
-  if (!(await confirm(`Forget the properties of bucket ${bucket}?`, options))) return;
+  if (!(await confirm(`Delete the properties of bucket ${bucket}?`, options))) return;
   await connect(options, ANSWER_TIMEOUT_MS).ask("DELETE", pathOf(bucket));
   note(`bucket ${bucket} has the usual properties again`);
 }

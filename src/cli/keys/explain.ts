@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<ExplainedReplica>[] = [
   { title: "role", cell: ({ role }) => role },
   { title: "node", widthMin: 8, cell: ({ node }) => node },
   { title: "state", cell: stateCell },
-  { title: "answered in", align: "right", dropRank: 2, cell: timeText },
+  { title: "latency", align: "right", dropRank: 2, cell: timeText },
   { title: "dots", widthMin: 10, cell: dotsCell },
   { title: "newest write (hlc)", widthMin: 8, dropRank: 1, cell: ({ hlc }) => hlc },
   { title: "hash of state", widthMin: 6, cell: ({ stateHash }) => stateHash.slice(0, HASH_SHOWN) },
@@ -41,7 +41,7 @@ function timeText({ latencyMs, reachable }: ExplainedReplica): string {
 
 function dotsCell({ dots, reachable }: ExplainedReplica): Cell {
   if (dots.length > 0) return dots.join(" ");
-  return { text: reachable ? "nothing" : "no answer", style: "dim" };
+  return { text: reachable ? "nothing" : "no response", style: "dim" };
 }
 
 /** The state of a replica that does not respond is unknown. */
@@ -49,9 +49,9 @@ function differenceOf(owners: readonly ExplainedReplica[]): string {
   const [first, ...others] = owners.filter(({ reachable }) => reachable);
   const silent = owners.filter(({ reachable }) => !reachable).map(({ node }) => node);
   if (silent.length === 0 || others.some(({ stateHash }) => stateHash !== first!.stateHash))
-    return "the owners do not all hold the same";
-  const noAnswer = `no answer from ${silent.join(", ")}`;
-  return others.length === 0 ? noAnswer : `the owners that answer hold the same; ${noAnswer}`;
+    return "the replicas differ";
+  const noAnswer = `no response from ${silent.join(", ")}`;
+  return others.length === 0 ? noAnswer : `the replicas that respond agree; ${noAnswer}`;
 }
 
 export function explainLines(
@@ -60,7 +60,7 @@ export function explainLines(
   width: number,
 ): readonly string[] {
   const verdict = equal
-    ? styled("green", "all owners hold the same")
+    ? styled("green", "all replicas agree")
     : styled("yellow", differenceOf(owners));
   return [
     `${visible(address)} is in partition ${partition}: ${verdict}`,

@@ -37,7 +37,7 @@ export async function runLeased(
     if (performance.now() >= untilMs) break;
     await Bun.sleep(LOOK_MS);
   }
-  note(`hutch: somebody has ${visible(address)}; --wait 5m tries again for so long`);
+  note(`hutch: another client holds ${visible(address)}; --wait 5m retries for five minutes`);
   process.exitCode = EXIT.temporary;
 }
 

@@ -41,7 +41,7 @@ export async function link(bucket: string, options: Options): Promise<void> {
     await here.client.ask("PATCH", path, { links: here.links });
     throw thrown;
   }
-  note(`bucket ${bucket} is linked; \`hutch links --watch\` shows how far the copy is`);
+  note(`bucket ${bucket} is linked; \`hutch links --watch\` shows the progress of replication`);
 }
 
 async function sideOf(path: string, options: Options): Promise<Side> {

@@ -63,7 +63,8 @@ export class StatefulSet {
     const answer = await this.#ask("GET", this.#path);
     // The API version in the path fixes the shape, if the response is a StatefulSet.
     const set = (await answer.json().catch(() => undefined)) as StatefulSetAnswer | undefined;
-    if (set?.kind !== "StatefulSet") throw this.#failure("GET", "its answer is none");
+    if (set?.kind !== "StatefulSet")
+      throw this.#failure("GET", "the response is not a StatefulSet");
     const { spec } = set;
     const volumes = (spec.volumeClaimTemplates ?? []).map(({ metadata }) => metadata.name);
     return { count: spec.replicas ?? 1, volumes };

@@ -30,7 +30,7 @@ function notYet(request: Request, nodeId: string): Response {
   // A request without a usable Host has no URL, and is no reason for a line in the log.
   const path = URL.parse(request.url)?.pathname ?? "";
   if (path === "/healthz") return new Response("starting\n", { headers: base });
-  const thrown = new HutchError("unavailable", "Cannot answer yet: the node is starting");
+  const thrown = new HutchError("unavailable", "Cannot respond yet: the node is starting");
   const problem = problemDocument(thrown, { path, id, bucket: "", key: undefined });
   const { status } = problem;
   const headers = { ...base, ...problemHeaders(thrown, status) };

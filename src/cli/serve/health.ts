@@ -50,5 +50,5 @@ export async function requireHealth(options: Options, path: "/healthz" | "/ready
     });
   }
   if (!response.ok)
-    throw new HutchError("unavailable", `${url} answers ${path} with ${response.status}`);
+    throw new HutchError("unavailable", `${url} responds to ${path} with ${response.status}`);
 }

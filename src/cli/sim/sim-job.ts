@@ -170,6 +170,6 @@ function withRejections(report: SimReport, rejections: readonly unknown[]): SimR
   if (rejections.length === 0 || report.verdict.violations.length > 0) return report;
   const [first] = rejections;
   const where = first instanceof Error ? `\n${first.stack}` : "";
-  const what = `nobody has handled a rejection: ${messageOf(first)}${where}`;
+  const what = `unhandled promise rejection: ${messageOf(first)}${where}`;
   return failedReport(report.name, what, report.path);
 }

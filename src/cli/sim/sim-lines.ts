@@ -78,7 +78,7 @@ export function storyLines({ name, sizes, verdict }: SimReport, isWhole: boolean
 
 function cut(told: readonly string[], isWhole: boolean): readonly string[] {
   if (isWhole || told.length <= TOLD_MAX) return told;
-  return [...told.slice(0, TOLD_MAX), `... and ${told.length - TOLD_MAX} more (--trace tells all)`];
+  return [...told.slice(0, TOLD_MAX), `... and ${told.length - TOLD_MAX} more (--trace shows all)`];
 }
 
 function sizeText({ nodes, clients, steps, faults, changes }: PlanSizes): string {
@@ -174,7 +174,7 @@ function storyOf(story: string, isWhole: boolean): string[] {
       ? lines
       : [
           ...lines.slice(0, STORY_LINES_MAX),
-          `... ${left} more lines (--trace tells all, --shrink looks for a shorter story)`,
+          `... ${left} more lines (--trace shows all, --shrink looks for a shorter story)`,
           ...lines.slice(-STORY_LINES_MAX),
         ];
   return shown.map((line) => cutTo(line, STORY_LINE_MAX));

@@ -171,7 +171,7 @@ function knobOf(name: string): SettingKey {
   const key = open.find((own) => settingName(own) === name);
   if (key !== undefined) return key;
   const question = guess(name, open.map(settingName));
-  throw new HutchError("usage", `--set: there is no knob "${name}" to set here${question}`);
+  throw new HutchError("usage", `--set: there is no setting "${name}" to set here${question}`);
 }
 
 function guess(word: string, known: readonly string[]): string {

@@ -71,7 +71,7 @@ const STEPS: readonly Step[] = [
   {
     title: "Write a key",
     words:
-      "Any node takes any request. The answer comes once two of the three copies have it: a quorum.",
+      "Any node takes any request. It responds once two of the three replicas have the write: a quorum.",
     async act(cluster) {
       const url = key(cluster, 0, "hello");
       await tell({ method: "PUT", url, body: "world", shown: ["X-Acks"], status: 204 });
@@ -79,7 +79,7 @@ const STEPS: readonly Step[] = [
   },
   {
     title: "Read it from all",
-    words: "Another node answers, and is told to ask all three copies before it does.",
+    words: "Another node coordinates this read, and waits for all three replicas.",
     async act(cluster) {
       const headers = { "X-Consistency": "ALL" };
       const url = key(cluster, 1, "hello");
@@ -101,7 +101,7 @@ const STEPS: readonly Step[] = [
   },
   {
     title: "See the hint",
-    words: "What n2 has missed is kept for it as a hint, on disk.",
+    words: "The write that n2 missed is kept for it on disk as a hint.",
     async act(cluster) {
       const request = { url: `${cluster.url(0)}/v1/admin/hints`, status: 200 };
       await tell(request, (body) => hintsIn(body) > 0);
@@ -109,7 +109,7 @@ const STEPS: readonly Step[] = [
   },
   {
     title: "Bring it back",
-    words: "It starts again on its data; the hints are delivered, and all three copies are equal.",
+    words: "It starts again on its data; the hints are delivered, and all three replicas agree.",
     async act(cluster) {
       await cluster.restart(1);
       const hints = { url: `${cluster.url(0)}/v1/admin/hints`, status: 200 };
@@ -140,7 +140,7 @@ const STEPS: readonly Step[] = [
   },
   {
     title: "Repair",
-    words: "Nodes compare their copies all the time, by hash trees; this asks one to do it now.",
+    words: "Anti-entropy compares replicas by Merkle trees in the background; this runs it now.",
     async act(cluster) {
       const url = `${cluster.url(0)}/v1/admin/repair`;
       const { body } = await tell({ method: "POST", url, status: 202 });
@@ -170,7 +170,7 @@ async function tell(request: TourRequest, isSo = (_body: string) => true): Promi
   let answer = await sendRequest(request);
   for (; !isSo(answer.body); answer = await sendRequest(request)) {
     if (performance.now() > deadlineMs)
-      throw new HutchError("internal", `The tour waited in vain; the last answer: ${answer.body}`);
+      throw new HutchError("internal", `The tour timed out; the last response: ${answer.body}`);
     await Bun.sleep(LOOK_EVERY_MS);
   }
   show(request, answer);

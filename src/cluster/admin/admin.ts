@@ -168,7 +168,7 @@ export class Admin {
           : scrubAndHeal(store, cluster.healer, onProgress);
       case "repair":
         return cluster === undefined
-          ? "a node alone has no other copies to compare with"
+          ? "a single node has no other replicas to compare with"
           : repairNow(this.#node, cluster.antiEntropy, onProgress);
       case "drain":
         this.drain();
@@ -179,7 +179,7 @@ export class Admin {
   /** Collects tombstones first, so that the compaction need not rewrite them. */
   async #compact(onProgress: OnProgress): Promise<string> {
     const { collected, postponed } = await this.#tombstones.collector.run();
-    const told = `${collected} deletions are collected, ${postponed} have to wait; `;
+    const told = `${collected} tombstones are collected, ${postponed} have to wait; `;
     onProgress(HALF, `${told}merging tables`);
     await this.#node.store.compact();
     return `${told}all tables are merged into one level`;

@@ -158,7 +158,7 @@ export class LayoutOperations {
     const held = waitingFor.length === 0 ? "" : `; waiting for ${waitingFor.join(", ")}`;
     return (
       `version ${version}: ${acknowledged} of ${nodes} nodes have acknowledged, ${synced} have ` +
-      `handed over, this one ${transfers.done} of ${transfers.total} copies${held}`
+      `handed over, this one ${transfers.done} of ${transfers.total} replicas${held}`
     );
   }
 

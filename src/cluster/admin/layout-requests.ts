@@ -149,7 +149,7 @@ function underreplication({ current, next, n }: Move): Objection[] {
   const [before, after] = [current.members.length, next.members.length];
   if (after >= n || after >= before) return [];
   const nodes = after === 1 ? "1 node" : `${after} nodes`;
-  const detail = `Cannot go from ${before} to ${nodes}: ${n} copies of each key want ${n} nodes; add a node first`;
+  const detail = `Cannot go from ${before} to ${nodes}: ${n} replicas of each key need ${n} nodes; add a node first`;
   return [{ code: "would-underreplicate", detail }];
 }
 

@@ -39,7 +39,7 @@ export class OtherNodes {
   };
   readonly #node: LocalNode;
   #answer: Answerer = async () => {
-    throw new HutchError("unavailable", "Cannot answer yet: the node is starting");
+    throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   };
 
   constructor(node: LocalNode) {
@@ -62,7 +62,7 @@ export class OtherNodes {
     } catch (cause) {
       if (!(cause instanceof PeerError)) throw cause;
       const isSafe = request.method === "GET" || cause.outcome === "not-sent";
-      throw new HutchError("unavailable", `Cannot ask node "${name}": it does not answer`, {
+      throw new HutchError("unavailable", `Cannot ask node "${name}": it does not respond`, {
         retry: isSafe ? "safe" : "safe-with-idempotency-key",
         cause,
       });

@@ -39,7 +39,7 @@ const COUNTS: readonly Fact[] = [
     "abandonedColdWaits",
   ],
   ["delayed_writes", "Writes that had to wait for flush or compaction", "delayedWrites"],
-  ["refused_writes", "Writes refused for want of room or speed", "refusedWrites"],
+  ["refused_writes", "Writes refused because the disk was full or too slow", "refusedWrites"],
 ];
 
 const TIMES: readonly (readonly [string, string, keyof StoreTimes])[] = [

@@ -32,11 +32,11 @@ export async function repairNow(
   while (!(await Promise.race([isDone, clock.sleep(PROGRESS_EVERY_MS).then(() => false)])))
     onProgress(round.done / Math.max(1, round.total), pairsInWords(round));
   if (round.failed === 0) return pairsInWords(round);
-  throw new HutchError("unavailable", `${pairsInWords(round)}; want all owners up, and again`);
+  throw new HutchError("unavailable", `${pairsInWords(round)}; retry when all replicas are up`);
 }
 
 function pairsInWords({ done, total, differing, failed }: RepairRound): string {
-  const compared = `${done} of ${total} pairs of copies are compared, ${differing} differed`;
+  const compared = `${done} of ${total} pairs of replicas are compared, ${differing} differed`;
   return failed === 0 ? compared : `${compared}, ${failed} could not be finished`;
 }
 
@@ -65,8 +65,8 @@ export async function scrubAndHeal(
     return unlessPostponed(damaged === 0 ? read : `${read} and healed`, postponed);
   const left =
     healer.report().state === "lost"
-      ? ", and no other node has a copy"
-      : " until they can be fetched from the other owners";
+      ? ", and no other replica has them"
+      : " until they can be fetched from the other replicas";
   const ranges = `${store.lostRanges.length} key ranges are lost`;
   throw new HutchError("data-corrupt", `${read}; ${ranges}${left}`);
 }

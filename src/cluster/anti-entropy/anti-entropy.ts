@@ -313,8 +313,8 @@ export class AntiEntropy implements Mechanism {
     );
     metrics.gauge(
       "hutch_anti_entropy_last_round_age_seconds",
-      "Time since this node last ended a round of comparing all that it holds with the other " +
-        "owners, or since its start",
+      "Time since this node last finished an anti-entropy round with the other " +
+        "replicas, or since its start",
       () => ageSeconds(log.lastRoundMs, clock.wallMs()),
     );
     metrics.gauge(

@@ -76,7 +76,7 @@ export class ExchangeAnswers {
     const { partition, n, branches } = message;
     const { trees } = this.side;
     if (!trees.isReady(partition))
-      throw new HutchError("unavailable", "Cannot tell hashes: the tree is being built");
+      throw new HutchError("unavailable", "Cannot return hashes: the Merkle tree is being built");
     const tree = trees.tree(partition, n);
     return encodeHashes(
       branches.length === 0 ? [tree.branches()] : branches.map((branch) => tree.leaves(branch)),

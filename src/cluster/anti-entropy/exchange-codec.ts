@@ -142,7 +142,7 @@ const ROOT_REPLIES: readonly RootReply[] = [
   "unknown",
   "not-held",
 ];
-const VERDICT = struct({ reply: choice(ROOT_REPLIES, "answer about a root"), gcFloor: varint });
+const VERDICT = struct({ reply: choice(ROOT_REPLIES, "response about a root"), gcFloor: varint });
 export type RootVerdict = ValueOf<typeof VERDICT>;
 /** @param count the number of trees in the request */
 export const rootVerdicts = (count: number): Message<readonly RootVerdict[]> =>

@@ -196,7 +196,7 @@ export class Buckets {
   private unwrittenBucket(name: string): Bucket {
     if (this.isIncomplete || this.damaged.has(name))
       throw new CorruptionError(
-        `Cannot tell the properties of bucket "${name}": what held them is damaged`,
+        `Cannot read the properties of bucket "${name}": their record is damaged`,
         "",
         -1,
       );

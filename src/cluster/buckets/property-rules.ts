@@ -73,7 +73,10 @@ function checkLinks(properties: BucketProperties): void {
   if (strong && (links.length > 0 || readOnly))
     throw badProperty("links", "none: the keys of a strong bucket have one order, in one cluster");
   if (cache !== null && (links.length > 0 || readOnly))
-    throw badProperty("links", "none: what a cache forgets another cluster would bring back");
+    throw badProperty(
+      "links",
+      "none: a linked cluster would bring back the keys that a cache evicts",
+    );
   // Larger values are stored in chunks, which are not replicated to other clusters.
   if (valueBytesMax > WHOLE_VALUE_BYTES_MAX && (links.length > 0 || readOnly))
     throw badProperty("valueBytesMax", "at most 16MiB where the bucket is linked or read-only");

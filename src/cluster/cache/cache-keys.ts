@@ -141,7 +141,7 @@ export class CacheKeys implements KeyProtocol {
   private inDoubt(node: NodeId): HutchError {
     return new HutchError(
       "write-indeterminate",
-      `Cannot tell whether the cache has the write: node "${this.node.view.nameOf(node)}" did not answer`,
+      `Cannot tell whether the cache has the write: node "${this.node.view.nameOf(node)}" did not respond`,
     );
   }
 
@@ -199,7 +199,7 @@ export class CacheKeys implements KeyProtocol {
 
   private expectFirst(place: KeyPlace): void {
     if (this.isFirst(place)) return;
-    throw new HutchError("unavailable", "Cannot answer for the cache: another node has the key");
+    throw new HutchError("unavailable", "Cannot serve the cache key: another node holds it");
   }
 
   /** Decides and applies the write in one turn. Writes that this node received itself take this path too. */
@@ -258,6 +258,6 @@ export class CacheKeys implements KeyProtocol {
 
 function noAnswer(asked: string): HutchError {
   const why =
-    asked === "" ? "no node serves yet" : `node "${asked}" has the key, and does not answer`;
+    asked === "" ? "no node serves yet" : `node "${asked}" holds the key and does not respond`;
   return new HutchError("unavailable", `Cannot reach the cache: ${why}`);
 }

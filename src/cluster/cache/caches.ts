@@ -86,7 +86,7 @@ export class Caches {
       );
     const { expiresAtMs } = single.payload;
     if (memory.write(key, place.hashHigh, record, expiresAtMs, this.node.nowMs())) return record;
-    throw cacheFull(`bucket "${bucket.name}" is full, and its policy lets nobody go`);
+    throw cacheFull(`bucket "${bucket.name}" is full, and its policy allows no eviction`);
   }
 
   delete(place: KeyPlace): void {

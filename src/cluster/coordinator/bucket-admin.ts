@@ -145,7 +145,7 @@ export class BucketAdmin {
     const wanted = { ...(mode === "put" ? DEFAULT_BUCKET_PROPERTIES : before), ...properties };
     checkProperties(wanted);
     if (wanted.cache !== null && (properties.n ?? 1) !== 1)
-      throw badProperty("n", "1, as a cache has one copy of each key");
+      throw badProperty("n", "1, as a cache has one replica of each key");
     if (kindOf(wanted) !== kindOf(before) || (wanted.strong && wanted.n !== before.n))
       return (
         (await this.changeNFirst(name, before, wanted)) && this.setKind(setting, before, wanted)
@@ -282,7 +282,7 @@ export class BucketAdmin {
     if (silent.length > 0)
       throw new HutchError(
         "unavailable",
-        `Cannot tell whether the cache is empty: node "${silent[0]}" does not answer`,
+        `Cannot tell whether the cache is empty: node "${silent[0]}" does not respond`,
       );
     if (caches.some(({ bucket, keys }) => bucket === name && keys > 0))
       throw notEmpty(
@@ -347,8 +347,8 @@ export class BucketAdmin {
     if (await this.isUntouched(name)) return this.expectFixedN(name, before, wanted);
     throw new HutchError(
       "bucket-not-empty",
-      `Cannot change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or deleted ` +
-        "ones that are not forgotten yet (gc-delay); want a new bucket",
+      `Cannot change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
+        "that are not garbage-collected yet (gc-delay); want a new bucket",
     );
   }
 

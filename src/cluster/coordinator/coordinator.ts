@@ -280,7 +280,7 @@ export class Coordinator implements Mechanism {
     if (bucket.kind.isListable) return bucket;
     throw new HutchError(
       "bad-request",
-      `Cannot ${what} bucket "${bucketName}": it is a cache, whose keys nobody knows together; ` +
+      `Cannot ${what} bucket "${bucketName}": it is a cache, which has no list of its keys; ` +
         "want them read one by one, or kept in another bucket",
     );
   }
@@ -395,7 +395,7 @@ function expectSessions({ name, kind }: Bucket): void {
   if (kind.hasSessions) return;
   throw new HutchError(
     "bad-session",
-    `Cannot use a session with bucket "${name}": it is a ${kind.name}, which shows everybody the last write; ` +
+    `Cannot use a session with bucket "${name}": it is a ${kind.name}, where every read returns the last write; ` +
       "want no X-Session",
   );
 }

@@ -106,7 +106,7 @@ class Proposer {
     if (outcome === "aborted") throw failure;
     throw new HutchError(
       "write-indeterminate",
-      `Cannot tell whether bucket "${ballot.bucket}" has changed its kind: a node fell silent during the vote; ` +
+      `Cannot tell whether bucket "${ballot.bucket}" has changed its kind: a node did not respond in the vote; ` +
         "the bucket is unavailable until that node responds or is removed",
       { cause: failure },
     );

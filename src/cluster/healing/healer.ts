@@ -249,7 +249,7 @@ export class Healer {
     const { restorer } = this;
     if (!restorer.holds(partition)) return true;
     if (await restorer.fetchRange(partition, { lower: start, upper: end })) return true;
-    this.told.reason = `not enough of the other owners of partition ${partition} could be asked`;
+    this.told.reason = `not enough of the other replicas of partition ${partition} could be asked`;
     return false;
   }
 

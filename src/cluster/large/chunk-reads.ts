@@ -56,7 +56,7 @@ export class ChunkReads {
     }
     throw new HutchError(
       "unavailable",
-      `Cannot read part ${index} of the large value ${uploadName(large)}: none of its owners shows it`,
+      `Cannot read part ${index} of the large value ${uploadName(large)}: none of its replicas returned it`,
     );
   }
 

@@ -164,7 +164,7 @@ export class LayoutManager {
       throw new HutchError(
         "layout-conflict",
         `Cannot revert: bucket "${copies.bucket}" is on its way from ${copies.before} to ` +
-          `${copies.n} copies; want that finished, and n changed back`,
+          `${copies.n} replicas; want that finished, and n changed back`,
       );
     await this.adopt({ layout: current.nextAs(current.readLayout), lost: [] }, false);
   }

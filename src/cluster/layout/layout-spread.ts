@@ -48,7 +48,7 @@ export class LayoutSpread {
     if (answers.includes(true)) return;
     throw new HutchError(
       "layout-conflict",
-      "Cannot apply the layout: this node is no member yet, and no member has answered; want it " +
+      "Cannot apply the layout: this node is not a member yet, and no member has responded; want it " +
         "applied again, or at a member",
       { retry: "safe" },
     );

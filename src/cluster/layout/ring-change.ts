@@ -56,7 +56,7 @@ export class RingChange implements Mechanism {
     if (isAboutLayouts || !this.layouts.isRemoved(from)) return;
     throw new HutchError(
       "unavailable",
-      "Cannot answer: the node left the cluster; want an empty data directory, with which it may join anew",
+      "Cannot respond: the node left the cluster; want an empty data directory, with which it may join anew",
     );
   }
 
@@ -69,18 +69,18 @@ export class RingChange implements Mechanism {
     );
     metrics.gauge(
       "hutch_handover_partitions",
-      "Partitions that this node has to hand over to new owners in the present or last change " +
-        "of the ring",
+      "Partitions that this node has to hand over to new replicas in the current or last layout " +
+        "change",
       () => handover.total,
     );
     metrics.gauge(
       "hutch_handover_partitions_done",
-      "Of them, those that their new owners have",
+      "Partitions of that handover that their new replicas have received",
       () => handover.done,
     );
     metrics.count(
       "hutch_handover_sent_bytes",
-      "Bytes sent to new owners of partitions",
+      "Bytes sent to new replicas of partitions",
       () => handover.bytesSentEver,
     );
     const { counters } = this.node.store.ingestion;

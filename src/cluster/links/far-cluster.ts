@@ -124,7 +124,7 @@ export class FarCluster {
     if (equalBytes(cluster, identity.clusterId))
       return "it is this cluster, or a copy of it; want one that was founded by itself";
     if (this.#known !== undefined && !equalBytes(cluster, this.#known))
-      return `cluster ${hex(cluster)} answers where ${hex(this.#known)} did; set the links again if that is meant`;
+      return `cluster ${hex(cluster)} responds where ${hex(this.#known)} did; set the links again if that is meant`;
     if (Math.abs(nowMs - this.#node.nowMs()) > config.driftMaxMs + GREET_TIMEOUT_MS)
       return "its clock and ours are too far apart; want both set by NTP";
     const own = buckets.get(this.bucket).properties.conflicts;
@@ -188,12 +188,12 @@ export class FarCluster {
       const post = this.#outbound.post(origin, path, question, timeoutMs);
       const { status, body } = await this.#whileUp(post);
       if (status === 200) return body;
-      throw new FarFailure(`${origin} answers ${status}${reasonIn(body)}`);
+      throw new FarFailure(`${origin} responds with ${status}${reasonIn(body)}`);
     } catch (thrown) {
       // A concurrent request may have switched the address already.
       if (this.#at === at) this.#at = (at + 1) % this.#addresses.length;
       if (thrown instanceof FarFailure) throw thrown;
-      throw new FarFailure(`${origin} does not answer: ${messageOf(thrown)}`);
+      throw new FarFailure(`${origin} does not respond: ${messageOf(thrown)}`);
     }
   }
 

@@ -98,7 +98,7 @@ export class LinkAnswers {
     if (link === undefined || link.far.state === "refused")
       throw new HutchError(
         "link-conflict",
-        `Cannot answer for bucket "${bucketName}": it is not linked to the cluster that asks`,
+        `Cannot serve bucket "${bucketName}": it is not linked to the cluster that asks`,
         { retry: "safe" },
       );
     if (this.#node.nowMs() - readAtMs <= linkTimeoutMs + driftMaxMs) return;

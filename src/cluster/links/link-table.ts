@@ -86,7 +86,7 @@ export class LinkTable {
 }
 
 const WHY_RESTORED =
-  "this cluster was put back to an earlier time, and may hold what was deleted since; empty " +
+  "this cluster was rolled back to an earlier time, and may hold keys that were deleted since; empty " +
   "it, or set the links again to merge, in each cluster: the others send all only then";
 export const WHY_FORKED =
   "this cluster is a fork (--fork-cluster), and the links of a fork are off";

@@ -203,8 +203,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     if (far.state !== "refused" && greeting.holds === "nothing") return;
     const why =
       far.why ||
-      'both sides hold keys, or deletions that are not forgotten yet; with "merge": true each gets ' +
-        "what the other one has, deletions too";
+      'both sides hold keys, or tombstones that are not garbage-collected yet; with "merge": true each gets ' +
+        "the other side's keys and tombstones";
     throw new HutchError("link-conflict", `Cannot link bucket "${bucketName}" to ${link}: ${why}`);
   }
 
@@ -221,8 +221,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
         this.#table.all.map((link) => [[link.far.bucket, link.far.link], read(link)]);
       metrics[kind](`hutch_link_${name}`, help, ["bucket", "link"], each);
     };
-    const up = "1 while a linked cluster answers and has the bucket in the same way";
-    const lag = "Time since when something that this node has may be missing there";
+    const up = "1 while a linked cluster responds and has the bucket with matching properties";
+    const lag = "Age of the oldest write on this node that the linked cluster may lack";
     const dropped = "Writes that did not go there at once and are left to the check";
     const refused = "States that a linked cluster can never take";
     define("gauges", "up", up, ({ far }) => (far.isUp ? 1 : 0));

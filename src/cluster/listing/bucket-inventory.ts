@@ -132,7 +132,7 @@ export class BucketInventory {
           { cause: thrown },
         );
       survey.hasDamage ||= code === "data-corrupt";
-      survey.failures.set(id, `has failed to answer (${messageOf(thrown)})`);
+      survey.failures.set(id, `has failed to respond (${messageOf(thrown)})`);
     }
   }
 
@@ -148,7 +148,7 @@ export class BucketInventory {
       if (page.next.length === 0) return;
       from = page.next;
     }
-    throw new HutchError("unavailable", `its answer has more than ${PAGES_MAX} pages`);
+    throw new HutchError("unavailable", `its response has more than ${PAGES_MAX} pages`);
   }
 
   private async pageOf(id: NodeId, question: InventoryQuestion): Promise<InventoryPage> {
@@ -234,7 +234,7 @@ function expectQuorums(view: ClusterView, survey: Survey): void {
     : "start these nodes or wait until they are up";
   throw new HutchError(
     "unavailable",
-    `Cannot list all buckets: ${shortCount} of ${q} partitions lack a quorum of their owners: ${why}; ${advice}`,
+    `Cannot list all buckets: ${shortCount} of ${q} partitions lack a quorum of their replicas: ${why}; ${advice}`,
   );
 }
 

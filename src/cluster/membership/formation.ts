@@ -155,7 +155,7 @@ export class Formation {
       if (reason === undefined && fresh[0]?.id === self.id) {
         if (await this.isOnlyMine(seeds[0]!)) return this.found(fresh);
         reason =
-          `${seeds[0]}: this node answers, and elsewhere it may be another one; want the first ` +
+          `${seeds[0]}: this address reaches this node here, and may reach another one elsewhere; want the first ` +
           `seed as others reach it, such as ${self.peerAddress} (advertise)`;
       }
       if (round % LOG_EVERY_ROUNDS === 0) {

@@ -100,7 +100,7 @@ export class NodeMembership implements Mechanism {
     );
     metrics.gauge(
       "hutch_syncing",
-      "1 while this node asks the others for what it has missed and answers no reads by itself",
+      "1 while this node fetches missed writes from other replicas and serves no reads on its own",
       () => Number(syncing.isSyncing),
     );
     defineMemberMetrics(metrics, this.node, gossip);

@@ -133,7 +133,10 @@ export class BucketExchange implements Mechanism {
   /** Exchanges the table with any one node. Rejects if none responds. */
   async learnFromOne(): Promise<void> {
     if (this.node.view.others.length === 0) return;
-    let failure: unknown = new HutchError("unavailable", "Cannot learn of buckets: nobody is up");
+    let failure: unknown = new HutchError(
+      "unavailable",
+      "Cannot fetch the buckets: no other node is up",
+    );
     for (const node of this.others)
       try {
         await this.exchange(node);
@@ -192,7 +195,7 @@ export class BucketExchange implements Mechanism {
       const news = entriesWith(own, (hash) => wantedHashes.has(hash));
       if (news.length > 0) await this.send(other, news, timeoutMs);
       if (entries.length === BUCKET_ENTRIES_MAX)
-        throw new HutchError("unavailable", "Cannot learn of all buckets in one exchange");
+        throw new HutchError("unavailable", "Cannot fetch all buckets in one exchange");
     }
   }
 

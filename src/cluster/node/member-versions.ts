@@ -32,7 +32,7 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
   if (silent !== undefined)
     throw new HutchError(
       "unavailable",
-      `Cannot ${what} yet: node "${silent.name}" is away, and has not said what program it runs`,
+      `Cannot ${what} yet: node "${silent.name}" is down, and has not reported its version`,
     );
 }
 

@@ -20,7 +20,10 @@ export interface Expiring extends Slotted {
 }
 
 export function readTimeout(timeoutMs: number): HutchError {
-  return new HutchError("read-timeout", `Cannot answer: nothing durable within ${timeoutMs} ms`);
+  return new HutchError(
+    "read-timeout",
+    `Cannot respond: the value was not durable within ${timeoutMs} ms`,
+  );
 }
 
 export class Deadlines {

@@ -186,7 +186,7 @@ export class PeerClient implements Peers {
       metrics,
       "hutch_peer_call",
       "Time of a request to another node until its reply, or until its time was up: read (a " +
-        "copy), merge (a copy to an owner), hint (a copy to a fallback), coordinate (a whole " +
+        "replica), merge (to a replica), hint (to a fallback node), coordinate (a whole " +
         "write), and others",
       this.times,
     );

@@ -118,7 +118,7 @@ export function decodeWriteRequest(reader: ByteReader): WriteRequest {
 function kindOf(flags: number): WriteRequest["kind"] {
   if ((flags & IS_PATCH) === 0) return (flags & IS_DELETE) === 0 ? "put" : "delete";
   if ((flags & IS_DELETE) === 0) return "patch";
-  throw new DecodeError("Cannot read write: it is a patch and a deletion");
+  throw new DecodeError("Cannot read write: it is both a patch and a delete");
 }
 
 function readConsistency(reader: ByteReader, isSloppy: boolean): Consistency {

@@ -38,7 +38,7 @@ const DOUBLINGS_MAX = 6;
 const WRONG_NODE: Refusal = {
   status: 421,
   code: "wrong-node",
-  message: "another node answers at this address",
+  message: "another node responds at this address",
 };
 
 export interface ConnectionPorts {

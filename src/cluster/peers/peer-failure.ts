@@ -34,7 +34,7 @@ export function failedReply(code: ErrorCode, message: string): FailedReply {
 /** The reply for anything that a handler threw. */
 export function failedReplyOf(thrown: unknown): FailedReply {
   if (!(thrown instanceof HutchError))
-    return failedReply("internal", "Cannot answer: the node failed, its log says why");
+    return failedReply("internal", "Cannot respond: the node failed, its log says why");
   const { code, message, retry, data } = thrown;
   return { kind: "failed", code, message, retry, data };
 }

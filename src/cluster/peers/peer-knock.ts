@@ -47,7 +47,7 @@ export async function knock(
     link = opened;
     return { message: answer.resolve, ended: (reason) => answer.reject(new Error(reason)) };
   });
-  const late = (): void => answer.reject(new Error(`no answer within ${timeoutMs} ms`));
+  const late = (): void => answer.reject(new Error(`no response within ${timeoutMs} ms`));
   const timer = clock.after(Math.max(0, deadlineMs - clock.monoMs()), late);
   try {
     const theirs = decodeHello(welcome);
@@ -80,7 +80,7 @@ function questionOf(message: KnockMessage, version: number, budgetMs: number): U
 function replyOf(bytes: Uint8Array, version: number): KnockReply | FailedReply {
   const frames = new FrameReader(bytes, version);
   if (!frames.next() || !frames.isReply || frames.id !== REQUEST_ID)
-    throw new DecodeError("Cannot take message: it answers nothing that was asked");
+    throw new DecodeError("Cannot take message: it is a response to no pending request");
   const reply = frames.readReply();
   if (reply.kind === "knock" || reply.kind === "failed") return reply;
   throw new DecodeError(`Cannot take reply: want knock, got ${reply.kind}`);

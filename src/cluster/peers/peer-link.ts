@@ -292,7 +292,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
   /** A reply to a call that has timed out is ignored. A reply to an id that was never used is a protocol error. */
   private match(frames: FrameReader, nowMs: number): void {
     if (!frames.isReply || frames.id > this.lastId)
-      throw new DecodeError("Cannot take message: it answers nothing that was asked");
+      throw new DecodeError("Cannot take message: it is a response to no pending request");
     const call = this.inFlight.get(frames.id);
     if (call === undefined) return;
     const reply = frames.readReply();

@@ -45,13 +45,13 @@ const STARVED_SHARE = 0.8;
 
 const NOT_IMPLEMENTED = failedReply(
   "not-implemented",
-  "Cannot answer: this version of hutch does not know the request",
+  "Cannot respond: this version of hutch does not know the request",
 );
 const ONLY_KNOCKS = failedReply(
   "forbidden",
-  "Cannot answer: a node that is no member may only ask to be let in",
+  "Cannot respond: a node that is not a member may only ask to join",
 );
-const OVERLOADED = failedReply("overloaded", "Cannot answer: too many requests are in work");
+const OVERLOADED = failedReply("overloaded", "Cannot respond: too many requests are in progress");
 
 /** For metrics; only grow, except the last two. */
 export class ServerCounters {
@@ -203,7 +203,7 @@ export class ServerLink implements LinkEvents, Flushable {
     try {
       writeReplyFrame(writer, id, reply);
       if (writer.length - start > FRAME_BYTES_MAX)
-        throw new HutchError("value-too-large", "Cannot answer: the reply is too long to travel");
+        throw new HutchError("value-too-large", "Cannot respond: the reply is too long to send");
     } catch (error) {
       writer.length = start;
       this.context.logger.error("peer_reply_failed", {

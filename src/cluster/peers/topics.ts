@@ -42,7 +42,10 @@ export async function ask(
   const reply = await peers.call(node, requestOf(question), timeoutMs, priority);
   if (reply.kind === "failed") throw errorOfReply(reply);
   if ("body" in reply) return reply.body;
-  throw new HutchError("internal", `Cannot read the answer to ${question.topic}: a ${reply.kind}`);
+  throw new HutchError(
+    "internal",
+    `Cannot read the response to ${question.topic}: a ${reply.kind}`,
+  );
 }
 
 /** Like `ask`, but returns `undefined` for a missing response, a refusal, or a malformed response. */

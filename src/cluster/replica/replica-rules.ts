@@ -41,7 +41,7 @@ export function notAsExpected(): HutchError {
 export function changeNotHere(): HutchError {
   return new HutchError(
     "unavailable",
-    "Cannot repeat the answer: the change was made elsewhere, and has not come here yet",
+    "Cannot repeat the response: another node made the change, and it has not replicated here yet",
   );
 }
 

@@ -474,8 +474,8 @@ export class Replica {
     if (this.gate?.isSuspect(partition, before, incoming) !== true) return;
     throw new HutchError(
       "suspect-state",
-      "Cannot merge the state: it is older than deletions that were collected, and the other " +
-        "owners have not been asked about it",
+      "Cannot merge the state: it is older than tombstones that were collected, and the other " +
+        "replicas have not been asked about it",
       { retry: "safe" },
     );
   }

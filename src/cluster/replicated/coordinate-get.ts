@@ -317,7 +317,7 @@ export class ReadOperation {
     if (this.hasUnprovenAbsence && this.merged === undefined)
       return new HutchError(
         "absence-unproven",
-        "Cannot tell whether the key is absent: too few replicas that have all of the partition answered",
+        "Cannot tell whether the key is absent: too few replicas that have all of the partition responded",
       );
     if (this.hasTimeout) return readTimeout(this.options.timeoutMs);
     return unavailable("read", this.quorum.ok, r);
@@ -473,6 +473,6 @@ function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
 function incomplete(): HutchError {
   return new HutchError(
     "unavailable",
-    "Cannot answer: replicas differ, and what was read could not be written back to a quorum in time",
+    "Cannot respond: replicas differ, and the merged value could not be written back to a quorum in time",
   );
 }

@@ -81,7 +81,7 @@ export async function importState(shared: Coordination, imported: ImportedState)
 export function mayBeDeleted(cause?: unknown): HutchError {
   return new HutchError(
     "precondition-failed",
-    "Cannot import the state: it is older than deletions that were collected in this bucket, " +
+    "Cannot import the state: it is older than tombstones that were collected in this bucket, " +
       "and may be one of them; import with mode=write, or see /v1/admin/suspects to accept it",
     { cause },
   );

@@ -42,6 +42,6 @@ export function writeIndeterminate(
 function shortfall(acks: readonly Ack[], timeoutMs: number): string {
   if (acks.some(({ result }) => result === "timeout")) return ` within ${timeoutMs} ms`;
   const failed = acks.filter(({ result }) => result === "failed").map(({ node }) => node);
-  if (failed.length === 0) return ", too few of them by owners or on disk";
+  if (failed.length === 0) return ", too few of them by replicas or on disk";
   return `: ${failed.join(", ")} failed`;
 }

@@ -194,9 +194,9 @@ function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   if (target === nodes.length) return "";
   if (obstacle !== "") return obstacle;
   // Overloaded nodes cause hints too, so hints do not hold back scaling up.
-  if (!isMore && cluster.hints > 0) return `${cluster.hints} writes still wait for their owners`;
-  if (!isMore && target < copies) return `${copies} copies of a key want ${copies} nodes`;
-  if (!isMore && (disk * nodes.length) / target > 1) return "the other disks have no room";
+  if (!isMore && cluster.hints > 0) return `${cluster.hints} writes still wait for their replicas`;
+  if (!isMore && target < copies) return `${copies} replicas of a key need ${copies} nodes`;
+  if (!isMore && (disk * nodes.length) / target > 1) return "the other nodes lack disk space";
   if (isOutside) return "";
   const wantedSpans = isMore ? SPANS_UP : SPAN_COUNT;
   const told = isMore ? [] : nodes.map(({ spans }) => spans.length);

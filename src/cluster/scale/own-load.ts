@@ -28,7 +28,7 @@ export class OwnLoad implements Mechanism {
       if (answer !== undefined) return LOAD_ANSWER.encode(answer);
       throw new HutchError(
         "not-implemented",
-        "Cannot say how busy the node is: nobody measures it",
+        "Cannot report the load of the node: it is not measured",
       );
     },
   };
@@ -67,7 +67,7 @@ export class OwnLoad implements Mechanism {
   defineMetrics(metrics: Metrics): void {
     metrics.gauge(
       "hutch_busy_ratio",
-      "Part of the last second for which the thread that answers had work; 0.6 counts as full",
+      "Fraction of the last second for which the request thread was busy; 0.6 counts as full",
       () => this.busy,
     );
   }

@@ -105,10 +105,10 @@ export class LeaderRoute {
 export function notDecidedInTime(): HutchError {
   return new HutchError(
     "write-indeterminate",
-    "The node that decides on the key took the request and has not answered in time",
+    "The leader of the key accepted the request and has not responded in time",
   );
 }
 
 function noLeader(): HutchError {
-  return new HutchError("unavailable", "Cannot decide on the key: none of its owners serves");
+  return new HutchError("unavailable", "Cannot decide on the key: none of its replicas is serving");
 }

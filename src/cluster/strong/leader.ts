@@ -303,6 +303,6 @@ function later(a: Dotted | undefined, b: Dotted | undefined): Dotted | undefined
 }
 
 export function noMajority(silence?: string): HutchError {
-  const why = silence ?? "a majority of its owners does not answer";
+  const why = silence ?? "a majority of its replicas does not respond";
   return new HutchError("unavailable", `Cannot decide on the strong key: ${why}`);
 }

@@ -82,7 +82,7 @@ export class StrongCopy {
   get silence(): string | undefined {
     const { view, config } = this.node;
     if (!config.isDurable) return "it does not sync what it stores";
-    if (this.node.terms.isSilent) return "it may have forgotten what it promised";
+    if (this.node.terms.isSilent) return "it may have lost its record of promises to leaders";
     return view.isServing(view.self) ? undefined : "it is catching up";
   }
 
@@ -90,7 +90,7 @@ export class StrongCopy {
     if (!this.node.isOwner(place)) throw notOwner(this.node.view, place);
     const { silence } = this;
     if (silence === undefined) return;
-    throw new HutchError("unavailable", `Cannot answer for a strong key: ${silence}`);
+    throw new HutchError("unavailable", `Cannot serve a strong key: ${silence}`);
   }
 
   /** @param from the node that wants to lead, which is this node when it starts a term */

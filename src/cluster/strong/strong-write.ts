@@ -302,7 +302,7 @@ function indeterminate(acks: number, owners: number, { timeoutMs }: WriteRequest
   const required = (owners >> 1) + 1;
   return new HutchError(
     "write-indeterminate",
-    `${acks} of ${required} owners have the write for certain, within ${timeoutMs} ms`,
+    `${acks} of ${required} replicas acknowledged the write within ${timeoutMs} ms`,
     { data: { required } },
   );
 }

@@ -94,14 +94,14 @@ export class Suspects implements MergeGate {
     if (outcome === "no-room" && isWrite)
       throw new HutchError(
         "suspect-state",
-        "Cannot merge the state: it may have been deleted, and there is no room to keep it aside",
+        "Cannot merge the state: it may have been deleted, and the limit of suspect records is reached",
       );
     if (outcome === "open" || outcome === "no-room") throw undecided();
     // A hint has no other destination, and is equally safe in quarantine.
     if (outcome === "quarantined" && options.source?.purpose !== "handoff")
       throw new HutchError(
         "suspect-state",
-        "Cannot merge the state: it may have been deleted, and no owner can vouch for it; it " +
+        "Cannot merge the state: it may have been deleted, and no replica can vouch for it; it " +
           "is kept aside for the operator",
       );
   }
@@ -305,6 +305,6 @@ export class Suspects implements MergeGate {
 function undecided(): HutchError {
   return new HutchError(
     "unavailable",
-    "Cannot decide on a state that may have been deleted: too few owners of its key answer",
+    "Cannot decide on a state that may have been deleted: too few replicas of its key respond",
   );
 }

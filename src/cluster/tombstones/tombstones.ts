@@ -81,7 +81,12 @@ export class Tombstones implements Mechanism {
   defineMetrics(metrics: Metrics): void {
     const { collector, suspects } = this;
     const about = "States that may be deleted ones";
-    defineCounters(metrics, "collect", "Collection of deletions", () => collector.counters);
+    defineCounters(
+      metrics,
+      "collect",
+      "Garbage collection of tombstones",
+      () => collector.counters,
+    );
     defineCounters(metrics, "suspect", about, () => suspects.counters);
     metrics.gauge(
       "hutch_suspects_held",

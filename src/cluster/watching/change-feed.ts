@@ -109,7 +109,7 @@ export class ChangeFeed implements RecordObserver {
   async answer(question: ChangesQuestion): Promise<Changes> {
     const { clock } = this.#node;
     if (this.#isStopped)
-      throw new HutchError("shutting-down", "Cannot tell of changes: the node is shutting down");
+      throw new HutchError("shutting-down", "Cannot report changes: the node is shutting down");
     this.#asked();
     if (question.isFromNow) return { reached: await this.#here(), after: EMPTY_BYTES, keys: [] };
     const endMs = clock.monoMs() + Math.min(question.waitMs, WAIT_MS_MAX);

@@ -132,7 +132,7 @@ export class Watch implements WatchEvents {
         withValues,
       });
       if (page.isPartial)
-        throw new HutchError("unavailable", "Cannot tell all keys: some cannot be read now");
+        throw new HutchError("unavailable", "Cannot report all keys: some cannot be read now");
       const step = withValues ? 1 : LIST_KEYS;
       for (let i = 0; i < page.keys.length && !this.#isClosed; i += step) {
         const keys = page.keys.slice(i, i + step);

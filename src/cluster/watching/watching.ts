@@ -42,7 +42,7 @@ export class Watching {
     if (agoMs <= gcDelayMs) return marker;
     throw new HutchError(
       "too-old",
-      `Cannot watch since ${roughly(agoMs)} ago: deletions are remembered for ` +
+      `Cannot watch since ${roughly(agoMs)} ago: tombstones are kept for ` +
         `${formatDurationMs(gcDelayMs)}, want 0 for all that is there`,
       { data: { gcDelayMs } },
     );

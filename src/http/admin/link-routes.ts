@@ -39,7 +39,7 @@ async function answerLink(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PREFIX);
   const { links, bodies } = exchange.services;
   if (links === undefined)
-    throw new HutchError("link-conflict", "Cannot answer: this server has no linked buckets");
+    throw new HutchError("link-conflict", "Cannot respond: this server has no linked buckets");
   const answer = await links.answer(bucket, await bodies.read(exchange, BODY_BYTES_MAX));
   return bytesAnswer(exchange, 200, answer, {
     ...baseHeaders(exchange),

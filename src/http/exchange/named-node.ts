@@ -111,7 +111,10 @@ async function answerHere(exchange: Exchange, routes: readonly Route[]): Promise
   const route = routes.find((each) => each.method === method && pathPattern(each.path).test(path));
   try {
     if (route === undefined || !isOfOneNode(route))
-      throw new HutchError("not-implemented", `Cannot answer another node: want a later version`);
+      throw new HutchError(
+        "not-implemented",
+        `Cannot respond for another node: want a later version`,
+      );
     // These handlers do not look at the framework's context.
     return await route.handle(exchange, {} as Parameters<Handler>[1]);
   } catch (thrown) {

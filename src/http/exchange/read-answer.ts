@@ -172,7 +172,7 @@ function chosenSibling(exchange: Exchange, state: KeyState): Sibling | undefined
     const named = state.siblings.find((sibling) => sibling.dot === dot);
     if (named === undefined)
       throw notFound(state, `Cannot read sibling "${dot.slice(0, 64)}": the key has no such value`);
-    if (named.isDeleted) throw notFound(state, "The sibling is a deletion", true);
+    if (named.isDeleted) throw notFound(state, "The sibling is a tombstone", true);
     return named;
   }
   const resolve = query.text("resolve");
@@ -182,7 +182,7 @@ function chosenSibling(exchange: Exchange, state: KeyState): Sibling | undefined
   }
   const newest = visibleSiblings(exchange, state)[0];
   if (newest?.isDeleted === true)
-    throw notFound(state, "The newest sibling is a deletion, older ones hold values", true);
+    throw notFound(state, "The newest sibling is a tombstone, older ones hold values", true);
   return newest;
 }
 

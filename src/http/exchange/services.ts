@@ -97,7 +97,7 @@ export function httpServices(options: AppOptions) {
   );
   metrics?.count(
     "hutch_replaced_unread",
-    "PUTs minted here that took the place of a value, and whose writers sent no context of a read",
+    "PUTs coordinated by this node that replaced a value without a causal context",
     () => kv.counters.replacedUnread,
   );
   return {

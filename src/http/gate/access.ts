@@ -146,7 +146,7 @@ function unauthenticated(): HutchError {
 function tooOften(grant: Grant, waitMs: number): HutchError {
   return new HutchError(
     "rate-limited",
-    `Cannot answer token "${grant.id}" that often: its requests per second are used up`,
+    `Cannot serve token "${grant.id}" that often: its requests per second are used up`,
     { data: { retryAfterSeconds: Math.max(1, Math.ceil(waitMs / 1000)) } },
   );
 }

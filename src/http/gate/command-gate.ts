@@ -62,7 +62,7 @@ export class CommandGate implements ClientGate, Requester {
     const grant = this.#currentGrant();
     if (grant !== undefined && !UNMETERED.has(name)) access?.charge(grant);
     if (memory?.isOver === true && operationOf(name) === "write")
-      throw new HutchError("overloaded", "Cannot write: the node is near the end of its memory");
+      throw new HutchError("overloaded", "Cannot write: the node is near its memory limit");
   }
 
   get isOpen(): boolean {

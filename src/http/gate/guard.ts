@@ -62,7 +62,7 @@ export class Guard {
     if (!this.#isOurs(host)) {
       throw new HutchError(
         "wrong-cluster",
-        `Cannot answer for host "${host.slice(0, 64)}": this node does not have that name; add it to host-names`,
+        `Cannot serve host "${host.slice(0, 64)}": this node does not have that name; add it to host-names`,
       );
     }
     this.#lastAllowed = origin;
@@ -109,7 +109,7 @@ function hostOf(origin: string): string {
 }
 
 function nearTheEnd(): HutchError {
-  return new HutchError("overloaded", "Cannot take a body: the node is near the end of its memory");
+  return new HutchError("overloaded", "Cannot take a body: the node is near its memory limit");
 }
 
 function refuseChunks(exchange: RequestContext): void {

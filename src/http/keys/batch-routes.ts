@@ -301,7 +301,7 @@ async function runRead(
 function noRoom({ services }: Exchange): HutchError {
   return new HutchError(
     "value-too-large",
-    `Cannot answer with more than ${services.limits.batchAnswerBytesMax} bytes of values in ` +
+    `Cannot respond with more than ${services.limits.batchAnswerBytesMax} bytes of values in ` +
       "one batch: want this one asked for in another",
   );
 }

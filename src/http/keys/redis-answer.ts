@@ -41,7 +41,7 @@ export async function answerOf(
       // Escapes make a string up to six times as long, so memory is reserved by its escaped length.
       takenBytes += room.takeBytes(
         text.length,
-        "the answer of commands that have run",
+        "the response to commands that have run",
         ANSWER_COPIES,
       );
       pieces.push(utf8(text));

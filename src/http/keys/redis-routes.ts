@@ -193,7 +193,7 @@ class ReadingCaller extends TokenCaller {
     if (isWrite)
       throw new HutchError(
         "forbidden",
-        "Cannot write by GET for somebody without an Authorization header: want one with any text, or POST",
+        "Cannot write by GET without an Authorization header: want one with any text, or POST",
       );
     return super.grantFor(isWrite);
   }

@@ -81,7 +81,7 @@ export class LiveFeed {
    */
   events(mayListen: () => boolean): AsyncGenerator<Uint8Array, void, undefined> {
     if (this.#isDraining)
-      throw new HutchError("shutting-down", "Cannot tell more: the node is draining");
+      throw new HutchError("shutting-down", "Cannot send more events: the node is draining");
     return this.#eventsFor(mayListen);
   }
 

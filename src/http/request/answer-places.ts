@@ -34,11 +34,11 @@ export class AnswerPlaces {
   take(token: string | undefined, count = 1): () => void {
     this.requireMemory();
     if (this.#taken + count > this.#count)
-      throw overloaded(`Cannot begin another long answer: ${this.#taken} places are taken`);
+      throw overloaded(`Cannot begin another long response: ${this.#taken} places are taken`);
     if (token !== undefined) {
       const held = this.#held.get(token) ?? 0;
       if (held + count > this.#count / 2)
-        throw overloaded(`Cannot begin another long answer for token "${token}": it has ${held}`);
+        throw overloaded(`Cannot begin another long response for token "${token}": it has ${held}`);
       this.#held.set(token, held + count);
     }
     this.#taken += count;
@@ -61,7 +61,7 @@ export class AnswerPlaces {
   /** Throws `overloaded` where the node has no memory left for a response with so many bytes of values. */
   requireMemory(bytes = Infinity): void {
     if (bytes > LARGE_VALUE_BYTES_MIN && this.#memory?.isOver === true)
-      throw overloaded("Cannot begin a long answer: the node is near the end of its memory");
+      throw overloaded("Cannot begin a long response: the node is near its memory limit");
   }
 }
 

@@ -64,7 +64,7 @@ export class HttpCounters {
   constructor(metrics: Metrics = new Metrics()) {
     const durations = metrics.histogram(
       "hutch_http_kv",
-      "Time from request to answer of single-key operations and of commands of Redis on keys; " +
+      "Time from request to response of single-key operations and of Redis commands on keys; " +
         "outcome is ok, refused (4xx) or failed (5xx)",
       "operation",
       "outcome",
@@ -73,14 +73,14 @@ export class HttpCounters {
     this.kv = { read: kv("read"), write: kv("write"), delete: kv("delete") };
     this.#requests = metrics.histogram(
       "hutch_http_request",
-      "Time from request to the head of the answer of all requests but GET, PUT and DELETE " +
+      "Time from request to the response headers of all requests but GET, PUT and DELETE " +
         "of a key; outcome is ok, refused (4xx) or failed (5xx)",
       "method",
       "outcome",
     );
     this.siblings = metrics.distribution(
       "hutch_read_siblings",
-      "Values and deletions beside each other that a read of one key has found; 1 without a conflict",
+      "Siblings, including tombstones, that a read of one key found; 1 without a conflict",
       SIBLING_EDGES,
     );
     [this.#readLevels, this.#writeLevels] = defineLevels(metrics);
@@ -92,7 +92,7 @@ export class HttpCounters {
     this.clientAborted = counterOf(
       metrics,
       "hutch_http_client_aborted",
-      "Requests whose client went away in the middle of the body",
+      "Requests whose client disconnected in the middle of the body",
     );
     this.slowBodies = counterOf(
       metrics,
@@ -162,8 +162,8 @@ function defineLevels(metrics: Metrics): [Levels<LevelCounters>, Levels<WriteLev
   );
   const replies = metrics.counter(
     "hutch_replies",
-    "Replies that these operations had when they were answered, by level and by role: owners " +
-      "(primary), nodes that stand in for one (fallback), hints kept for one (hinted)",
+    "Replies that these operations had when they completed, by level and by role: replicas " +
+      "(primary), fallback nodes (fallback), hints stored for a replica (hinted)",
     "operation",
     "level",
     "role",

@@ -64,7 +64,7 @@ export function requireType(accept: string | null, offered: readonly string[]): 
   if (type !== undefined) return type;
   throw new HutchError(
     "not-acceptable",
-    `Cannot answer as "${accept?.slice(0, 64)}": want one of ${offered.join(", ")}`,
+    `Cannot respond as "${accept?.slice(0, 64)}": want one of ${offered.join(", ")}`,
   );
 }
 

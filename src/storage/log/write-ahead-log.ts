@@ -331,7 +331,7 @@ export class WriteAheadLog {
     syncing.reject(
       new HutchError(
         "disk-stuck",
-        `Cannot sync the log: no answer from the disk within ${syncStuckMs} ms`,
+        `Cannot sync the log: no response from the disk within ${syncStuckMs} ms`,
       ),
     );
   }

@@ -23,13 +23,13 @@ export function HintsView() {
       <div class="page-head">
         <h1>Hints</h1>
         <p>
-          A write that an owner could not take is kept by another node and delivered when the owner
-          is back. Until then it is one copy less.
+          When a replica misses a write, another node keeps it as a hint and delivers it when the
+          replica is back. Until then the write has one replica fewer.
         </p>
       </div>
       <section class="card">
         {hints.length === 0 ? (
-          <p class="empty">None: every owner has what was written for it.</p>
+          <p class="empty">None: no write is waiting for a replica.</p>
         ) : (
           <Table label="Hints" columns={columns} rows={hints} keyOf={({ node }) => node} />
         )}

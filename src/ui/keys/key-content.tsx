@@ -109,8 +109,8 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
           onAnswer={(isYes) => (close(), isYes && remove())}
         >
           <p>
-            What you have read is deleted on every node. A value that somebody else has written
-            since stays.
+            The version that you read is deleted on every node. A value that another client has
+            written since stays.
           </p>
         </Confirm>
       )}

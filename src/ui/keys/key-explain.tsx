@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<JudgedNode>[] = [
   column("Node", ({ node }) => node),
   column("Role", ({ place, state }) => (
     <>
-      {place === 0 ? "fallback" : `owner ${place}`}
+      {place === 0 ? "fallback" : `replica ${place}`}
       {state !== "up" && <span class="soft">, {state}</span>}
     </>
   )),
@@ -44,7 +44,7 @@ const COLUMNS: readonly Column<JudgedNode>[] = [
       </code>
     )),
   ),
-  numbers("Answer", ({ reachable, latencyMs }) => (reachable ? formatMs(latencyMs) : "–")),
+  numbers("Latency", ({ reachable, latencyMs }) => (reachable ? formatMs(latencyMs) : "–")),
 ];
 
 export interface KeyExplainProps {
@@ -69,7 +69,7 @@ export function KeyExplain({ stored, turn }: KeyExplainProps): preact.JSX.Elemen
       <header class="key-head">
         <h3>Where it is</h3>
         <Button kind="quiet" onClick={explained.again}>
-          Ask the owners again
+          Ask the replicas again
         </Button>
       </header>
       <Failure words={explained.error} />

@@ -9,7 +9,7 @@ export const VERDICT_WORDS: Readonly<Record<Verdict, string>> = {
   same: "has it",
   other: "has another state",
   nothing: "has nothing",
-  silent: "no answer",
+  silent: "no response",
 };
 export const VERDICT_SIGNS: Readonly<Record<Verdict, string>> = {
   same: "✓",
@@ -52,13 +52,14 @@ export function judgedNodes(explanation: ExplainAnswer): readonly JudgedNode[] {
 /** Summarises the health of the key in one sentence. */
 export function summaryOf(explanation: ExplainAnswer): string {
   const hasAny = explanation.owners.some(({ dots }) => dots.length > 0);
-  if (explanation.equal) return hasAny ? "All owners have the same." : "No owner has anything.";
+  if (explanation.equal) return hasAny ? "All replicas agree." : "No replica has the key.";
   const silent = explanation.owners.filter(({ reachable }) => !reachable);
-  if (silent.length === 0) return "The owners differ; reads and repair make them equal.";
+  if (silent.length === 0)
+    return "The replicas differ; read repair and anti-entropy make them equal.";
   const names = silent.map(({ node }) => node).join(", ");
   const verb = silent.length === 1 ? "does" : "do";
-  const keeps = explanation.fallbacks.length > 0 ? " A fallback keeps it meanwhile." : "";
-  return `${names} ${verb} not answer.${keeps}`;
+  const keeps = explanation.fallbacks.length > 0 ? " A fallback node keeps it meanwhile." : "";
+  return `${names} ${verb} not respond.${keeps}`;
 }
 
 /** Enough of a dot to tell it from its neighbours: `b5e2…01.…7024`. */

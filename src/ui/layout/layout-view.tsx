@@ -40,7 +40,7 @@ export function LayoutView() {
         <h1>Layout</h1>
         <p>
           Version {layout.version}: {counted(layout.nodes.length, "node has", "nodes share")}{" "}
-          {counted(layout.q, "partition")} in {counted(layout.n, "copy", "copies")} each, by weight.
+          {counted(layout.q, "partition")} with {counted(layout.n, "replica")} each, by weight.
           Changes are staged first; nothing moves before they are applied.
         </p>
         <Advice />
@@ -137,7 +137,7 @@ function applyWords({ preview }: LayoutSummary, isForced: boolean): string {
   const moves = preview?.moves ?? { partitions: 0, bytes: 0 };
   const forced = isForced ? " The cluster advises against it; it would be forced." : "";
   return (
-    `${counted(moves.partitions, "copy", "copies")} of partitions move, about ` +
+    `${counted(moves.partitions, "replica")} of partitions move, about ` +
     `${formatBytes(moves.bytes)}. Reads and writes go on meanwhile.${forced}`
   );
 }
@@ -156,12 +156,12 @@ function Change({ change }: { readonly change: NonNullable<LayoutSummary["change
   const { done, total } = transfers;
   return (
     <Card title={`On the way to version ${version}`}>
-      <progress value={synced} max={nodes} aria-label="Nodes that have all that is theirs" />
+      <progress value={synced} max={nodes} aria-label="Nodes that have all their data" />
       <p>
-        {synced} of {counted(nodes, "node")} have all that is theirs.{" "}
+        {synced} of {counted(nodes, "node")} have all their data.{" "}
         {total === 0
           ? "This node has nothing to hand over."
-          : `This node has handed over ${done} of ${counted(total, "copy", "copies")}, ${formatBytes(bytesSent)}.`}
+          : `This node has handed over ${done} of ${counted(total, "replica")}, ${formatBytes(bytesSent)}.`}
       </p>
       {waitingFor.length > 0 && (
         <p class="notice is-warn">

@@ -11,7 +11,7 @@ export function Preview({ preview }: { readonly preview: PreviewSummary }) {
   const most = Math.max(1, ...nodes.flatMap(({ before, after }) => [before, after]));
   const columns: readonly Column<PreviewSummary["nodes"][number]>[] = [
     column("Node", ({ id }) => id),
-    column("Copies before, after", ({ before, after }) => (
+    column("Replicas before, after", ({ before, after }) => (
       <>
         <span class="change-meter" aria-hidden="true">
           <i style={{ width: `${(100 * before) / most}%` }} />
@@ -27,8 +27,8 @@ export function Preview({ preview }: { readonly preview: PreviewSummary }) {
   return (
     <div class="stack">
       <p>
-        <strong>{counted(moves.partitions, "copy", "copies")}</strong> of partitions would move,
-        about <strong>{formatBytes(moves.bytes)}</strong>.{" "}
+        <strong>{counted(moves.partitions, "replica")}</strong> of partitions would move, about{" "}
+        <strong>{formatBytes(moves.bytes)}</strong>.{" "}
         {spreadWords(spread.before.least, spread.after.least)}
       </p>
       {objections.map(({ code, detail }) => (
@@ -45,6 +45,6 @@ function spreadWords(before: SpreadCounts, after: SpreadCounts): string {
   const words = ({ dcs, racks, hosts }: SpreadCounts): string =>
     [counted(dcs, "data centre"), counted(racks, "rack"), counted(hosts, "host")].join(", ");
   return words(before) === words(after)
-    ? `The copies of a partition stay spread over at least ${words(after)}.`
-    : `The copies of a partition would be spread over at least ${words(after)}; now it is ${words(before)}.`;
+    ? `The replicas of a partition stay spread over at least ${words(after)}.`
+    : `The replicas of a partition would be spread over at least ${words(after)}; now it is ${words(before)}.`;
 }

@@ -20,7 +20,7 @@ const CACHE_COLUMNS: readonly Column<CacheSummary>[] = [
   numbers(
     "Evicted",
     ({ evictions }) => formatCount(evictions),
-    "Had to go before their time, to make room",
+    "Keys evicted before their expiry to free memory",
   ),
 ];
 

@@ -28,7 +28,7 @@ export function healthOf(sample: LiveSample): Health {
     return {
       level: "warn",
       title: `${listed(syncing)} ${syncing.length === 1 ? "is" : "are"} catching up`,
-      detail: `It gets what it missed before it speaks for its partitions again. Reads and writes go on.`,
+      detail: `It fetches missed writes before it serves its partitions again. Reads and writes go on.`,
     };
   const strained = underStrain(nodes);
   if (strained !== undefined) return strained;
@@ -45,8 +45,8 @@ export function healthOf(sample: LiveSample): Health {
     level: "good",
     title: members === 1 ? "The node is well" : `All ${members} nodes are well`,
     detail:
-      `${formatCount(cluster.q)} partitions in ${counted(copies, "copy", "copies")} each; ` +
-      "every owner is up and holds what it should.",
+      `${formatCount(cluster.q)} partitions with ${counted(copies, "replica")} each; ` +
+      "every replica is up and has its data.",
   };
 }
 
@@ -94,6 +94,6 @@ function withoutNodes(down: readonly string[], copies: number, sample: LiveSampl
   return {
     level: "bad",
     title,
-    detail: `Keys that have ${missable + 1} of their ${copies} copies there have no quorum of owners.${kept}`,
+    detail: `Keys that have ${missable + 1} of their ${copies} replicas there have no strict quorum.${kept}`,
   };
 }

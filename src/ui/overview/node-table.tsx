@@ -8,7 +8,7 @@ import { NodeState, zoneText } from "../parts/node-state.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
 
 const PHI_HINT =
-  "How long nothing was heard of it, against what is usual; the greater, the likelier it is down";
+  "How long the node has been silent, relative to its usual interval; a higher value means it is more likely down";
 
 const REFUSED: Column<NodeSummary> = numbers(
   "Refused",
@@ -26,13 +26,13 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
     column("State", ({ state, slow }) => <NodeState state={state} slow={slow} />),
     numbers("Phi", ({ id, phi }) => (id === self ? "" : phi.toFixed(1)), PHI_HINT),
     column("Zone", ({ zone }) => zoneText(zone)),
-    column("Load, of all copies", ({ partitions }) => (
+    column("Share of replicas", ({ partitions }) => (
       <Meter part={copies === 0 ? 0 : partitions / copies} />
     )),
     column("Data on disk", ({ bytes }) => (
       <Meter part={bytes / bytesMost} words={formatBytes(bytes)} />
     )),
-    numbers("Keys", ({ keys }) => formatCount(keys), "Of which this node has a copy"),
+    numbers("Keys", ({ keys }) => formatCount(keys), "Keys of which this node is a replica"),
     numbers("Hints for it", ({ hintsFor }) => formatCount(hintsFor)),
     ...(nodes.some(({ refusedLastMinute }) => refusedLastMinute) ? [REFUSED] : []),
   ];

@@ -27,7 +27,7 @@ export function OverviewView() {
       </div>
       <Facts sample={sample} />
       <Charts state={state} />
-      <Card title="Nodes" beside={<a href="#/ring">Who owns what</a>}>
+      <Card title="Nodes" beside={<a href="#/ring">Replica placement</a>}>
         <NodeTable sample={sample} />
       </Card>
       <Caches />
@@ -41,7 +41,11 @@ export function Waiting() {
   return (
     <section class="empty">
       <h1>{status === "gone" ? "No news from the node" : "Asking the node"}</h1>
-      <p>{status === "gone" ? `${reason}. Trying again.` : "It tells how it is once a second."}</p>
+      <p>
+        {status === "gone"
+          ? `${reason}. Trying again.`
+          : "The node reports its state once a second."}
+      </p>
     </section>
   );
 }

@@ -36,8 +36,8 @@ export function RepairView() {
       <div class="page-head">
         <h1>Repair</h1>
         <p>
-          {sample.node} compares each of its partitions with the other owners, by hash trees, all
-          the time. What differs is copied, in both directions.
+          {sample.node} compares each of its partitions with the other replicas, by Merkle trees,
+          all the time. Keys that differ are copied, in both directions.
         </p>
       </div>
       <Failure words={error} />

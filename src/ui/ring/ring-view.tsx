@@ -34,10 +34,10 @@ export function RingView() {
       <div class="page-head">
         <h1>Ring</h1>
         <p>
-          A key is hashed to one of {counted(cluster.q, "partition")}; its owners, clockwise, keep
-          the copies. Layout version {cluster.layoutVersion}
+          A key is hashed to one of {counted(cluster.q, "partition")}; its replicas, clockwise,
+          store the key. Layout version {cluster.layoutVersion}
           {cluster.partitions.syncing > 0 &&
-            `; ${counted(cluster.partitions.syncing, "partition")} with an owner that is away or catching up`}
+            `; ${counted(cluster.partitions.syncing, "partition")} with a replica that is down or syncing`}
           .
         </p>
       </div>
@@ -95,7 +95,7 @@ function GroupingChoice({ grouping, onChange }: GroupingProps) {
             checked={grouping === one}
             onChange={() => onChange(one)}
           />
-          Colour by {one}
+          Colour by {one === "owner" ? "node" : one}
         </label>
       ))}
     </fieldset>
@@ -112,7 +112,7 @@ interface NodeListProps {
 function NodeList({ nodes, colourOf, focused, onFocus }: NodeListProps) {
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
   return (
-    <ul class="plain ring-nodes" aria-label="Owners; press one to see its partitions alone">
+    <ul class="plain ring-nodes" aria-label="Nodes; press one to see its partitions alone">
       {nodes.map(({ id, state, slow, zone, partitions }) => (
         <li key={id}>
           <button
@@ -143,7 +143,7 @@ function Notes({ q }: { readonly q: number }) {
   const shared = partitionsPerSegment(q);
   return (
     <p class="soft">
-      A red outline: the owner is down. Point at the ring, or move along it with the arrow keys.
+      A red outline: the replica is down. Point at the ring, or move along it with the arrow keys.
       {shared > 1 &&
         ` Each segment stands for ${shared} partitions, in the colour most of them have.`}
     </p>
@@ -155,11 +155,11 @@ const ROWS_MAX = 1024;
 
 const PARTITION_COLUMNS: readonly Column<RingPartition>[] = [
   column("Partition", ({ partition }) => partition),
-  column("Owners", ({ owners }) => owners.join(", ")),
+  column("Replicas", ({ owners }) => owners.join(", ")),
   column("State", ({ state }) => state),
 ];
 const OWNERS_COLUMNS: readonly Column<readonly [string, number]>[] = [
-  column("Owners", ([names]) => names),
+  column("Replicas", ([names]) => names),
   column("Partitions", ([, count]) => count),
 ];
 

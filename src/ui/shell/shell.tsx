@@ -125,13 +125,13 @@ function GoneBanner() {
       <span>
         <strong>
           {reason === NO_ANSWER
-            ? `${sample?.node ?? "The node"} does not answer.`
+            ? `${sample?.node ?? "The node"} does not respond.`
             : `No news from ${sample?.node ?? "the node"}.`}
         </strong>{" "}
         {reason !== NO_ANSWER && `${reason}. `}
         {sample === undefined
           ? "Trying again."
-          : "Trying again; what you see is the last that it told."}
+          : "Retrying; this page shows the last data received."}
       </span>
       <span class="banner-links">
         {others.map(({ id, address }) => (

@@ -28,7 +28,7 @@ export function TokenDialog() {
   };
   return (
     <Dialog title="Sign in" onCancel={() => close(undefined)}>
-      <p>{question.reason} It stays in this page and is forgotten with it.</p>
+      <p>{question.reason} The token is kept only until you close or reload this page.</p>
       <form onSubmit={submit}>
         <label class="field">
           Token

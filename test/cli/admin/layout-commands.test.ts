@@ -50,7 +50,7 @@ describe("changes of the ring from the shell", () => {
       ] as const) {
         const { exitCode, stdout, stderr } = await run(...args, "--yes");
         expect([exitCode, stderr]).toEqual([0, "done: all nodes have followed\n"]);
-        expect(stdout).toContain("version 7 moves 12 copies of partitions, about 4.0 KiB");
+        expect(stdout).toContain("version 7 moves 12 replicas of partitions, about 4.0 KiB");
         const [preview, change] = admin.layout.asked.splice(0);
         expect(preview).toStartWith(`preview [{"id":"n3","action":"${args[0]}"`);
         expect(change).toBe(asked);

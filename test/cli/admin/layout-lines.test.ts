@@ -47,17 +47,17 @@ describe("hutch layout", () => {
     ];
     const lines = layoutLines({ ...settled, spread: { ...spread, without } }, WIDE);
     expect(lines.slice(2, 4).map(Bun.stripANSI)).toEqual([
-      "          without eu: at least 2 copies of each partition, a quorum of every partition",
-      "          without us: at least 1 copy of each partition, a quorum of 70 % of them",
+      "          without eu: at least 2 replicas of each partition, a quorum of every partition",
+      "          without us: at least 1 replica of each partition, a quorum of 70 % of them",
     ]);
   });
 
   test("a layout that is settled: who carries what, and how far the copies are apart", () => {
     expect(layoutLines(settled, WIDE)).toEqual([
-      "layout    version 6, 16 partitions, 2 copies of each",
-      "spread    the copies of each partition lie in 1 data centre, 2 racks, 2 hosts, as wide as can be",
+      "layout    version 6, 16 partitions, 2 replicas of each",
+      "spread    the replicas of each partition span 1 data centre, 2 racks, 2 hosts, the widest possible spread",
       "",
-      "node  zone       weight  partitions  share of all copies",
+      "node  zone       weight  partitions  share of replicas",
       "n1    dc1/r1/h1       1          16  ██████████            50.0 %",
       "n2    dc1/r2/h1       1          16  ██████████            50.0 %",
     ]);
@@ -87,12 +87,12 @@ describe("hutch layout", () => {
       "          n3: takes the place of n1, weight 2, in dc1/r3/h1",
       "          n4: weight 3",
       "",
-      "node  zone       weight  now  then  in  out  to receive  share of all copies then",
+      "node  zone       weight  now  then  in  out  to receive  share of replicas after",
       "n1    dc1/r1/h1       1   16     0   0   16         0 B                         0.0 %",
       "n3    dc1/r3/h1       2    0    32  32    0    10.0 KiB  ████████████████████ 100.0 %",
       "",
-      "version 7 moves 10 copies of partitions, about 10.0 KiB",
-      "then 2 partitions could lie in 1 data centre, 2 racks, 2 hosts, and do in as few as 1, 2 and 2: 4, 5",
+      "version 7 moves 10 replicas of partitions, about 10.0 KiB",
+      "then 2 partitions could span 1 data centre, 2 racks, 2 hosts, but span as few as 1, 2 and 2: 4, 5",
       "Cannot declare node n1 lost: it is up",
     ]);
   });
@@ -109,16 +109,16 @@ describe("hutch layout", () => {
       WIDE,
     );
     expect(lines.slice(1, 7)).toEqual([
-      "spread    12 partitions could lie in 1 data centre, 2 racks, 2 hosts, and do in as few as 1, 1 and 1: 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, ...",
+      "spread    12 partitions could span 1 data centre, 2 racks, 2 hosts, but span as few as 1, 1 and 1: 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, ...",
       "conflict  version 7 was made 2 times, differently",
       "change    on the way to version 7; reads use version 6",
       "          4 of 4 nodes have acknowledged, 1 have handed over  █████",
-      "          this node has handed over 12 of 40 copies, 1.0 MiB",
+      "          this node has handed over 12 of 40 replicas, 1.0 MiB",
       "          waiting for n3: start it, or remove or replace it",
     ]);
     expect(changeText(change)).toBe("waiting for n3");
     expect(changeText({ ...change, waitingFor: [] })).toBe(
-      "1 of 4 nodes ready, 12 of 40 copies sent from here",
+      "1 of 4 nodes ready, 12 of 40 replicas sent from this node",
     );
   });
 

@@ -31,7 +31,7 @@ class FakeCluster implements Disposable {
     if (request.method === "POST" && node === this.failing) this.silent = node;
     if (node === this.silent) {
       this.#isNoticed = true;
-      const detail = `Cannot ask node "${node}": it does not answer`;
+      const detail = `Cannot ask node "${node}": it does not respond`;
       return Response.json({ code: "unavailable", detail }, { status: 503, headers });
     }
     const taken = this.taken.get(node)!;
@@ -67,7 +67,7 @@ test("hutch snapshot take names a node that stands still, and how to take it of 
   const refused = await cluster.run("take", "monday");
   expect([refused.exitCode, refused.stdout]).toEqual([69, ""]);
   expect(refused.stderr).toBe(
-    "hutch: Cannot take the snapshot: n3 does not answer, so no node takes one; " +
+    "hutch: Cannot take the snapshot: n3 does not respond, so no node takes one; " +
       "--node n1,n2 takes it without n3\n",
   );
   expect([...cluster.taken.values()]).toEqual([[], [], []]);

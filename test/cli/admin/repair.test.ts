@@ -12,7 +12,7 @@ test("hutch repair --show says that a node alone has nothing to compare", async 
     });
     expect(said).toEqual({
       exitCode: 0,
-      stdout: "a node alone has no other copies to compare with\n",
+      stdout: "a single node has no other replicas to compare with\n",
       stderr: "",
     });
   });

@@ -53,7 +53,7 @@ describe("hutch top", () => {
 
   test("has a row for every node, also for one that tells nothing, and their sum", () => {
     const lines = topLines(samples, 200);
-    expect(lines[0]).toContain("2,005 requests/s   2 up, 1 away");
+    expect(lines[0]).toContain("2,005 requests/s   2 up, 1 down");
     expect(lines.find((line) => /\bn3\b/.test(line))).toMatch(/^down +n3 +7$/);
     expect(lines.find((line) => /\bn1\b/.test(line))).toMatch(/1,000 +0\.50 +12\.3 +2\.5 +2\.0 +/);
     expect(lines.find((line) => /^ +all /.test(line))).toMatch(/2,000 +5\.0 +4\.0 +4\.0 KiB/);
@@ -66,9 +66,9 @@ describe("hutch top", () => {
       const cluster = { ...sample.cluster, partitions, nodes: { up: 3, suspect: 0, down } };
       return topLines([{ ...sample, cluster }], 200)[0]!;
     };
-    expect(headOf(0, 0)).toEndWith("all copies of 16 partitions are up");
-    expect(headOf(12, 1)).toEndWith("a copy of 12 partitions is away");
-    expect(headOf(12, 0)).toEndWith("a copy of 12 partitions is catching up");
+    expect(headOf(0, 0)).toEndWith("all replicas of 16 partitions are up");
+    expect(headOf(12, 1)).toEndWith("a replica of 12 partitions is down");
+    expect(headOf(12, 0)).toEndWith("a replica of 12 partitions is syncing");
   });
 
   test("a key that several nodes were asked for is one; its share is of all requests", () => {

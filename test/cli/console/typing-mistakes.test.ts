@@ -112,7 +112,7 @@ test.each(["7001", ":7001", "ftp://localhost", ","])("--url %p names no node", (
 });
 
 test.each([
-  ["ECONNREFUSED", "http://localhost", "nobody listens on port 80", "--url HOST:7001"],
+  ["ECONNREFUSED", "http://localhost", "nothing is listening on port 80", "--url HOST:7001"],
   ["EAI_AGAIN", "http://kv.exmaple:7001", "no machine is known by that name", ""],
   ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "https://a:1", '"ca.pem" has not signed', "--ca FILE"],
   ["ERR_TLS_CERT_ALTNAME_INVALID", "https://a:1", "for another name", "--url with a name"],

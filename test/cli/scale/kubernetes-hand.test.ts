@@ -205,6 +205,6 @@ describe("StatefulSet", () => {
     using page = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("<html>") });
     const api = `http://127.0.0.1:${page.port}`;
     const elsewhere = new StatefulSet({ api, name: "hutch", namespace: "shop" });
-    await expect(elsewhere.pods()).rejects.toThrow(/its answer is none/);
+    await expect(elsewhere.pods()).rejects.toThrow(/the response is not a StatefulSet/);
   });
 });

@@ -10,7 +10,7 @@ test("while the node starts, a request is refused with the document that any oth
     type: "urn:hutch:problem:unavailable",
     title: "Not available",
     status: 503,
-    detail: "Cannot answer yet: the node is starting",
+    detail: "Cannot respond yet: the node is starting",
     instance: "/v1/kv/a/b",
     code: "unavailable",
     requestId: answer.headers.get("x-request-id"),

@@ -169,7 +169,7 @@ describe("options", () => {
     [{ changes: "join,crash" }, "usage", 'there is no "crash"'],
     [{ faults: "" }, "usage", 'there is no ""'],
     [{ set: ["hint-windw=2s"] }, "usage", 'did you mean "hint-window"?'],
-    [{ set: ["seeds=127.0.0.1:1"] }, "usage", 'there is no knob "seeds"'],
+    [{ set: ["seeds=127.0.0.1:1"] }, "usage", 'there is no setting "seeds"'],
     [{ set: ["hint-window"] }, "usage", "is not KNOB=VALUE"],
     [{ plan: "broken.json" }, "usage", "it is not JSON"],
     [{ plan: "shop.json" }, "usage", "Cannot read the plan"],
@@ -411,7 +411,7 @@ describe("the verdict", () => {
     expect(reportLine(broken("seed 43"))).toStartWith("seed 43: BROKEN S1, 100 operations");
     const many = report("seed 42", { told: Array.from({ length: 50 }, (_, i) => `fault ${i}`) });
     expect(storyLines(many, false)).toHaveLength(1 + 40 + 1);
-    expect(storyLines(many, false).at(-1)).toBe("  ... and 10 more (--trace tells all)");
+    expect(storyLines(many, false).at(-1)).toBe("  ... and 10 more (--trace shows all)");
     expect(storyLines(many, true)).toHaveLength(1 + 50);
     expect(storyLines(many, true)[0]).toBe(
       "seed 42: 5 nodes, 1 client with up to 120 operations, 2 faults and 0 changes planned",

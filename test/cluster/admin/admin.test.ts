@@ -86,7 +86,7 @@ describe("Admin", () => {
     expect(await ended(alone, "repair")).toMatchObject({ state: "done" });
     expect(await ended(alone, "scrub")).toMatchObject({ detail: "tables are sound: 0 (0 bytes)" });
     expect(await ended(alone, "compact")).toMatchObject({
-      detail: "0 deletions are collected, 0 have to wait; all tables are merged into one level",
+      detail: "0 tombstones are collected, 0 have to wait; all tables are merged into one level",
     });
     expect(alone.repair()).toEqual({});
     expect(alone.scrub()).toEqual({ quarantinedTables: 0, lostRanges: 0 });
@@ -112,7 +112,7 @@ describe("Admin", () => {
     expect(job).toMatchObject({
       state: "done",
       progress: 1,
-      detail: "16 of 16 pairs of copies are compared, 0 differed",
+      detail: "16 of 16 pairs of replicas are compared, 0 differed",
     });
     expect(admin.repair()).toEqual({ partitions: [{ partition: 3, lastPeer: "n1" }], totals: {} });
     expect(admin.scrub()).toMatchObject({ lostRanges: 0, state: "sound" });

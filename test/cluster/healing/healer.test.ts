@@ -368,7 +368,7 @@ test("an error while older entries are settled postpones the piece, and nothing 
   const { offer } = { offer: world["offer"].bind(world) };
   let failures = 3;
   world["offer"] = async (key, record) => {
-    if (failures-- > 0) throw new HutchError("unavailable", "Cannot ask the other owners");
+    if (failures-- > 0) throw new HutchError("unavailable", "Cannot ask the other replicas");
     return offer(key, record);
   };
   await world.pass(500);
@@ -391,7 +391,7 @@ test("a scrub on request finds damage that nobody has read, heals it and says so
   expect(world.healer.report()).toMatchObject({ state: "sound", lostRanges: 0 });
   world.isAlone = true;
   damageOf(world.disk).flipBit(world.tables().at(-1)!, 8 * 40);
-  await expect(scrub()).rejects.toThrow("no other node has a copy");
+  await expect(scrub()).rejects.toThrow("no other replica has them");
 });
 
 test("a scrub that could not open the tables does not call them sound", async () => {

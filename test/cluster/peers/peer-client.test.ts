@@ -494,7 +494,7 @@ describe("knock", () => {
     );
     await settle();
     pair.clock.advance(500);
-    expect(await ended).toBe("no answer within 500 ms");
+    expect(await ended).toBe("no response within 500 ms");
     expect(pair.network.links[0]!.isOpen).toBe(false);
   });
 });

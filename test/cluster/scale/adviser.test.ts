@@ -106,8 +106,18 @@ describe("advise() holds back", () => {
       clusterOf(many(4, { busy: 0.9 }, { bytes: 40 * GIB, diskBytes: 400 * GIB })),
       /^it would take about 4 hours$/,
     ],
-    ["fewer nodes than copies", clusterOf(many(5, {}), { copies: 5 }), /^5 copies .* 5 nodes$/, 4],
-    ["fewer disks than needed", clusterOf(many(5, {}, { diskBytes: 2 * GIB })), /no room/, 4],
+    [
+      "fewer nodes than copies",
+      clusterOf(many(5, {}), { copies: 5 }),
+      /^5 replicas .* 5 nodes$/,
+      4,
+    ],
+    [
+      "fewer disks than needed",
+      clusterOf(many(5, {}, { diskBytes: 2 * GIB })),
+      /lack disk space/,
+      4,
+    ],
   ] as const)("%s", (_, cluster, hold, max = 12) => {
     const advice = advise(cluster, { ...LIMITS, max });
     expect(advice.wanted).toBe(cluster.nodes.length);

@@ -126,7 +126,7 @@ test("FLUSHDB empties one cache on all nodes, or is refused while a node is down
   cluster.world.run(30_000);
   const left = redis("other", "EXISTS", ...KEYS);
   expect(left).toBeGreaterThan(0);
-  expect(redis("other", "FLUSHDB")).toContain('node "n3" does not answer');
+  expect(redis("other", "FLUSHDB")).toContain('node "n3" does not respond');
   expect(redis("other", "EXISTS", ...KEYS)).toBe(left);
 });
 

@@ -124,7 +124,8 @@ export class SealedDatagrams implements Datagrams {
   }
 
   defineMetrics(metrics: Metrics): void {
-    const help = "Datagrams that were dropped, by why; strangers, damage, wrong keys, wrong clocks";
+    const help =
+      "Datagrams that were dropped, by reason: unknown senders, corruption, wrong keys, wrong clocks";
     const family = metrics.counter("hutch_gossip_datagrams_refused", help, "reason");
     for (const [reason, counter] of this.refused) family.adopt(counter, reason);
   }
