@@ -39,6 +39,11 @@ export class SecondChanceCache<Key extends string | number, Value> {
     return this.#placeOf.has(key);
   }
 
+  /** Can an entry of this size be added without an eviction? */
+  hasSpaceFor(bytes: number): boolean {
+    return this.usedBytes + bytes <= this.#bytesMax && this.count < this.#countMax;
+  }
+
   get(key: Key): Value | undefined {
     const place = this.#placeOf.get(key);
     if (place === undefined) return undefined;
@@ -51,7 +56,7 @@ export class SecondChanceCache<Key extends string | number, Value> {
   set(key: Key, value: Value, bytes: number): void {
     assert(bytes <= this.#bytesMax, "what is kept fits into the cache");
     this.delete(key);
-    while (this.usedBytes + bytes > this.#bytesMax || this.count >= this.#countMax) this.#dropOne();
+    while (!this.hasSpaceFor(bytes)) this.#dropOne();
     this.#placeOf.set(key, this.#places.take({ key, value, bytes, wasUsed: false }));
     this.usedBytes += bytes;
   }

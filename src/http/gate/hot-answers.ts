@@ -9,7 +9,8 @@
  * produced without waiting. Measured with 100-byte values and 64 connections: 0.59x of a bare
  * handler without; 0.89x with it on 100 keys, 0.74x on 10,000.
  *
- * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; unused entries are evicted first.
+ * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; unused entries are evicted first. A full cache admits
+ * one in `ADMISSION_INTERVAL` of the repeated responses.
  */
 import { SecondChanceCache } from "../../base/second-chance.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
@@ -27,6 +28,11 @@ const VALUE_BYTES_MAX = 4096;
 /** The approximate size of a header block and a map entry. */
 const ENTRY_BYTES = 1024;
 const CANDIDATES = 16_384;
+/**
+ * Random reads of more keys than fit often look repeated, and each would evict an entry that is as
+ * likely to be read next. A hot key is repeated often enough to be admitted soon anyway.
+ */
+export const ADMISSION_INTERVAL = 16;
 
 interface HotAnswer {
   readonly freshness: number;
@@ -48,6 +54,8 @@ export class HotAnswers {
    * leaves nothing.
    */
   readonly #candidates = new Float64Array(CANDIDATES).fill(-1);
+  /** The repeated responses that found the cache full since one was last admitted. */
+  #waitedCount = 0;
 
   /** @param access absent if reads are unrestricted */
   constructor(
@@ -103,13 +111,21 @@ export class HotAnswers {
       this.#candidates[place] = freshness;
       return;
     }
+    const bytes = body.length + ENTRY_BYTES;
+    if (!this.#admits(bytes)) return;
     const answer: HotAnswer = {
       freshness,
       headers: new Headers(headers),
       body: new Uint8Array(body),
       level: this.#counters.levelOfReads(consistency),
     };
-    this.#answers.set(exchange.url, answer, body.length + ENTRY_BYTES);
+    this.#answers.set(exchange.url, answer, bytes);
+  }
+
+  #admits(bytes: number): boolean {
+    if (this.#answers.hasSpaceFor(bytes)) return true;
+    this.#waitedCount = (this.#waitedCount + 1) % ADMISSION_INTERVAL;
+    return this.#waitedCount === 0;
   }
 }
 

@@ -1,0 +1,37 @@
+/** Which responses enter the cache of hot responses. */
+import { expect, test } from "bun:test";
+import { ADMISSION_INTERVAL } from "../../../src/http/gate/hot-answers.ts";
+import { fixture } from "../fixture.ts";
+
+/** More responses of `VALUE` than the cache has bytes for. */
+const OVERFULL_KEYS = 4000;
+const VALUE = "v".repeat(4096);
+
+test("a cache with space admits a repeated response at once, and a full one admits few", async () => {
+  const { send, kv } = fixture();
+  const read = kv.read.bind(kv);
+  let reads = 0;
+  let keyNumber = 0;
+  kv.isFresh = () => true;
+  kv.read = (...args) => {
+    reads++;
+    return { ...read(...args), freshness: keyNumber };
+  };
+  /** Requests a new key so many times, and returns how many of the requests reached the store. */
+  const readsOfNewKey = async (requests: number): Promise<number> => {
+    const path = `/v1/kv/demo/key-${++keyNumber}`;
+    await send(`PUT ${path}`, VALUE);
+    const before = reads;
+    for (let i = 0; i < requests; i++) expect(await (await send(`GET ${path}`)).text()).toBe(VALUE);
+    return reads - before;
+  };
+
+  expect(await readsOfNewKey(5)).toBe(2);
+  while (keyNumber < OVERFULL_KEYS) await readsOfNewKey(2);
+
+  let admitted = 0;
+  for (let i = 0; i < 10 * ADMISSION_INTERVAL; i++) if ((await readsOfNewKey(3)) === 2) admitted++;
+  expect(admitted).toBeLessThanOrEqual(2 * 10);
+  // A hot key still gets in.
+  expect(await readsOfNewKey(100)).toBeLessThanOrEqual(ADMISSION_INTERVAL + 1);
+});
