@@ -151,6 +151,8 @@ export interface WriteRequest extends ReadRequest {
   readonly idempotencyKey: string;
   /** The client has just generated `idempotencyKey`, and has not sent it before. Only a hint: a proxy may repeat it. */
   readonly isFirstAttempt?: boolean;
+  /** The caller ignores `WriteResult.context`, which may then be "". It is not sent with a forwarded write. */
+  readonly isContextUnused?: boolean;
 }
 
 /** A write whose value or options are still to come. */
@@ -175,6 +177,7 @@ export function emptyWrite(
     condition: NO_CONDITION,
     idempotencyKey: "",
     isFirstAttempt: false,
+    isContextUnused: false,
     consistency,
     timeoutMs,
     session: "",

@@ -425,6 +425,7 @@ export class BucketCommands {
     request.value = value;
     request.expiry = expiry;
     request.condition = condition;
+    request.isContextUnused = condition === NO_CONDITION;
     return this.#reads.write(() => this.world.store.write(this.bucket, key, request));
   }
 

@@ -262,7 +262,8 @@ export class Replica {
   ): MintOutcome {
     // A write may have taken several dots.
     this.clock.last = Math.max(this.clock.last, counter);
-    const context = this.answers.tokens.encode(place.fingerprint, seen, seenHlc);
+    const isUnused = request.isContextUnused === true && retryKey === undefined;
+    const context = isUnused ? "" : this.answers.tokens.encode(place.fingerprint, seen, seenHlc);
     // The response waits for the sync, so it must not point into storage. The new value belongs to the request.
     const isOwned = request.kind === "patch" && stored !== undefined;
     const record = isOwned ? after : ownedRecord(after, request.value);

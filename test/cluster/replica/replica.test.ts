@@ -52,6 +52,15 @@ test("a value of 0 bytes is stored and is not a missing key", async () => {
   expect(await node.values("k")).toEqual([""]);
 });
 
+test("a writer that ignores the context gets none, unless a retry may ask for it", async () => {
+  const node = await OneNode.start();
+  expect((await node.put("k", "1", { isContextUnused: true })).context).toBe("");
+  expect((await node.get("k")).context).not.toBe("");
+  await node.put("k", "2", { isContextUnused: true, idempotencyKey: "once" });
+  const retried = await node.put("k", "2", { idempotencyKey: "once" });
+  expect(retried).toMatchObject({ isReplay: true, context: (await node.get("k")).context });
+});
+
 test("PUTs without a context replace each other", async () => {
   const node = await OneNode.start();
   await node.put("k", "1");
