@@ -1,10 +1,14 @@
 /**
  * Bulk transfer between nodes through a relay that delays each direction:
  *
- *   bun run bench distance [--round-trips 0,2,10] [--seconds 5] [--handover-mib 256] [--only link]
+ *   bun run bench distance [--round-trips 2,10] [--rounds 5] [--seconds 5] [--handover-mib 256] [--only link,puts]
+ *
+ * Each figure is the median of the rounds, with its range. A round of `handover` moves a fixed amount of data instead
+ * of lasting a fixed time. The part `small` runs only if `--only` names it. The default run takes three to four
+ * minutes, half of it for `handover`.
  *
  * The relay's timers add to the delay, so the measured round trip is printed too. The relay shares the machine with
- * the nodes, so the row without a delay shows what the CPU allows.
+ * the nodes, so `--round-trips 0` shows what the CPU allows.
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -15,18 +19,22 @@ import { silentLogger as logger } from "../src/ports/logger.ts";
 import type { Link } from "../src/ports/transport.ts";
 import { hutch, NodeProcess, withCluster, withDirectory } from "../test/e2e/node-process.ts";
 import { PeerRelay } from "../test/support/peer-relay.ts";
-import { inMs, median, printTable } from "./support/figures.ts";
+import { inMs, median, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { runLoad, runThrough } from "./support/run-load.ts";
 
 const { values } = parseArgs({
   options: {
-    "round-trips": { type: "string", default: "0,2,10" },
+    "round-trips": { type: "string", default: "2,10" },
+    rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "5" },
     "handover-mib": { type: "string", default: "256" },
-    only: { type: "string" },
+    only: { type: "string", default: "link,puts,handover" },
   },
 });
 const SECONDS = Number(values.seconds);
+const ROUNDS = Number(values.rounds);
+const SMALL_BYTES = 2048;
+const SMALL_IN_FLIGHT = 16;
 const VALUE_BYTES = 100_000;
 const CONNECTIONS = 32;
 /** 8 MB, so that the transport limits the link and the bench does not. */
@@ -37,8 +45,16 @@ const NOTHING = new Uint8Array(0);
 
 type Figures = Record<string, string>;
 
-const megabytesPerSecond = (bytes: number, sinceMs: number): string =>
-  (bytes / 1000 / (performance.now() - sinceMs)).toFixed(1);
+const megabytesText = (rates: readonly number[]): string =>
+  rangeText(rates, (bytesPerSecond) => (bytesPerSecond / 1e6).toFixed(1));
+
+const secondsSince = (startMs: number): number => (performance.now() - startMs) / 1000;
+
+async function inRounds(measure: (round: number) => Promise<number>): Promise<number[]> {
+  const figures: number[] = [];
+  while (figures.length < ROUNDS) figures.push(await measure(figures.length));
+  return figures;
+}
 
 function loadOn(url: string) {
   const { hostname, port } = new URL(url);
@@ -47,7 +63,7 @@ function loadOn(url: string) {
 }
 
 /** The transport alone, from the side that opens the link; the other side acknowledges each message. */
-async function link(relay: PeerRelay): Promise<Figures> {
+async function exchange(relay: PeerRelay, messageBytes: number, inFlight: number) {
   const bind = (index: number) => bindPeerPorts({ ...relay.listenerOf(index), logger });
   const [sender, receiver] = await Promise.all([bind(0), bind(1)]);
   receiver.transport.onConnect(() => ({
@@ -73,19 +89,31 @@ async function link(relay: PeerRelay): Promise<Figures> {
   };
   const pings: number[] = [];
   while (pings.length < PINGS) pings.push(await exchangeMs(1));
-  const startMs = performance.now();
-  let bytes = 0;
-  const send = async (): Promise<void> => {
-    for (; performance.now() - startMs < SECONDS * 1000; bytes += VALUE_BYTES)
-      await exchangeMs(VALUE_BYTES);
-  };
-  await Promise.all(Array.from({ length: MESSAGES_IN_FLIGHT }, send));
-  const rate = megabytesPerSecond(bytes, startMs);
+  const rates = await inRounds(async () => {
+    const startMs = performance.now();
+    let count = 0;
+    const send = async (): Promise<void> => {
+      for (; secondsSince(startMs) < SECONDS; count++) await exchangeMs(messageBytes);
+    };
+    await Promise.all(Array.from({ length: inFlight }, send));
+    return count / secondsSince(startMs);
+  });
   for (const { transport, datagrams } of [sender, receiver]) {
     datagrams.close();
     await transport.close();
   }
-  return { "measured, ms": inMs(median(pings)), "one link, MB/s": rate };
+  return { pingMs: median(pings), rates };
+}
+
+async function link(relay: PeerRelay): Promise<Figures> {
+  const { pingMs, rates } = await exchange(relay, VALUE_BYTES, MESSAGES_IN_FLIGHT);
+  const megabytes = megabytesText(rates.map((rate) => rate * VALUE_BYTES));
+  return { "measured, ms": inMs(pingMs), "one link, MB/s": megabytes };
+}
+
+async function small(relay: PeerRelay): Promise<Figures> {
+  const { rates } = await exchange(relay, SMALL_BYTES, SMALL_IN_FLIGHT);
+  return { "messages of 2 KiB per second": rangeText(rates, perSecond) };
 }
 
 /** QUORUM PUTs of new keys through one of three nodes. */
@@ -93,18 +121,27 @@ async function puts(relay: PeerRelay): Promise<Figures> {
   const figures: Figures = {};
   const measure = async ({ urls }: { readonly urls: readonly string[] }): Promise<void> => {
     const workload = eachKeyOnce("write", Number.MAX_SAFE_INTEGER);
-    const stretch = { warmupSeconds: 1, seconds: SECONDS };
-    const tally = await runLoad({ ...loadOn(urls[0]!), workload }, stretch);
-    figures["PUT of 100 KB, MB/s"] = ((tally.succeeded * VALUE_BYTES) / 1e6 / SECONDS).toFixed(1);
-    figures["failed PUTs"] = String(tally.failed);
+    let failed = 0;
+    const rates = await inRounds(async (round) => {
+      const stretch = { warmupSeconds: round === 0 ? 1 : 0, seconds: SECONDS };
+      const tally = await runLoad({ ...loadOn(urls[0]!), workload }, stretch);
+      failed += tally.failed;
+      return (tally.succeeded * VALUE_BYTES) / SECONDS;
+    });
+    figures["PUT of 100 KB, MB/s"] = megabytesText(rates);
+    figures["failed PUTs"] = String(failed);
   };
   await withCluster(3, measure, { argsOf: (index) => relay.argsOf(index) });
   return figures;
 }
 
-/** A second node joins a node without clients, and becomes a replica of all its keys. */
 async function handover(relay: PeerRelay): Promise<Figures> {
-  const figures: Figures = {};
+  return { "handover, MB/s": megabytesText(await inRounds(() => handoverRate(relay))) };
+}
+
+/** A second node joins a node without clients, and becomes a replica of all its keys. */
+async function handoverRate(relay: PeerRelay): Promise<number> {
+  let bytesPerSecond = 0;
   const keyCount = Math.ceil((Number(values["handover-mib"]) * 2 ** 20) / VALUE_BYTES);
   await withDirectory(async (directory) => {
     const nodes: NodeProcess[] = [];
@@ -125,12 +162,12 @@ async function handover(relay: PeerRelay): Promise<Figures> {
       });
       // The new node is not ready before it has joined.
       const [startMs] = await Promise.all([applyLayout(url), start(1)]);
-      figures["handover, MB/s"] = megabytesPerSecond(keyCount * VALUE_BYTES, startMs);
+      bytesPerSecond = (keyCount * VALUE_BYTES) / secondsSince(startMs);
     } finally {
       for (const node of nodes) await node.end("SIGKILL");
     }
   });
-  return figures;
+  return bytesPerSecond;
 }
 
 /** Waits for the staged join and for its handover; returns when the command that applied it was started. */
@@ -144,14 +181,19 @@ async function applyLayout(url: string): Promise<number> {
   }
 }
 
-const parts = Object.entries({ link, puts, handover }).filter(
-  ([name]) => name === (values.only ?? name),
-);
-if (parts.length === 0) throw new Error(`Cannot run "${values.only}": want link, puts or handover`);
+const PARTS = new Map(Object.entries({ link, small, puts, handover }));
+const parts = values.only.split(",").map((name) => {
+  const part = PARTS.get(name);
+  if (part === undefined)
+    throw new Error(`Cannot run "${name}": want link, small, puts or handover`);
+  return part;
+});
+if (!Number.isInteger(ROUNDS) || ROUNDS < 1)
+  throw new Error(`Cannot run "${values.rounds}" rounds: want a positive integer`);
 const rows: Figures[] = [];
 for (const roundTripMs of values["round-trips"].split(",").map(Number)) {
   const row: Figures = { "round trip, ms": String(roundTripMs) };
-  for (const [, measure] of parts) {
+  for (const measure of parts) {
     const relay = await PeerRelay.start(3);
     for (const from of [0, 1, 2])
       for (const to of [0, 1, 2]) relay.shape(from, to, { delayMs: roundTripMs / 2 });
@@ -160,3 +202,4 @@ for (const roundTripMs of values["round-trips"].split(",").map(Number)) {
   rows.push(row);
 }
 printTable("Bulk transfer between nodes", rows);
+console.log(`The run took ${Math.round(secondsSince(0))} s.`);

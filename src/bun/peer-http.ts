@@ -8,6 +8,18 @@ export const PEER_PATH = "/hutch/peer/1";
  * sends no headers before a body.
  */
 export const HELLO_HEADER = "hutch-hello";
+/** The connecting side offers striping (`transport-stripes.ts`) with this header, whose value is the version. */
+export const STRIPES_HEADER = "hutch-stripes";
+/**
+ * The response accepts the offer with a random token in this header. The request of each further stream repeats the
+ * token. Without the header, the link stays on one stream.
+ */
+export const TOKEN_HEADER = "hutch-link-token";
+/** A further stream of a link is a POST to this path, with its index in `STREAM_HEADER`. */
+export const STREAM_PATH = `${PEER_PATH}/stream`;
+export const STREAM_HEADER = "hutch-stream";
+/** The status of a further stream whose link has ended. */
+export const LINK_GONE = 410;
 
 /** Undefined when it is not base64url, or longer than a hello may be. */
 export function decodeHello(text: string | null, bytesMax: number): Uint8Array | undefined {

@@ -1,5 +1,5 @@
 /**
- * The side that opens links: one `node:http2` session, with one stream, for each.
+ * The side that opens links: one `node:http2` session for each, with one stream or with striped ones.
  *
  * A session of its own makes ends simple: whatever happens to stream, session or socket ends the link, and ending the
  * link destroys all three. The other node never has to drain anything of us.
@@ -8,12 +8,27 @@ import * as http2 from "node:http2";
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { base64url } from "../base/bytes.ts";
+import { messageOf } from "../base/errors.ts";
 import type { Link, LinkEvents, PeerAddress } from "../ports/transport.ts";
 import { HELLO_BYTES_MAX, LinkRefusedError } from "../ports/transport.ts";
 import { formatPeerAddress, type HostAndPort } from "./peer-address.ts";
-import { HELLO_HEADER, PEER_PATH } from "./peer-http.ts";
+import {
+  HELLO_HEADER,
+  LINK_GONE,
+  PEER_PATH,
+  STREAM_HEADER,
+  STREAM_PATH,
+  STRIPES_HEADER,
+  TOKEN_HEADER,
+} from "./peer-http.ts";
 import { handshakeTrouble, namesOf, type PeerTls, TLS_VERSION_MIN } from "./peer-tls.ts";
 import { StreamLink } from "./transport-link.ts";
+import {
+  type ByteSink,
+  CAN_SEND_STRIPES,
+  STRIPES_VERSION,
+  StripeWriter,
+} from "./transport-stripes.ts";
 
 /**
  * The flow-control window of a stream and of its connection. They must be equal: the runtime renews
@@ -51,6 +66,8 @@ export class LinkConnection {
   private readonly outcome = Promise.withResolvers<Uint8Array>();
   private readonly onEnded: () => void;
   private isEnded = false;
+  /** Present if the other side has accepted striping. */
+  private token: string | undefined;
   /** The operating system's name for what ended the connection, `ECONNREFUSED`. */
   private systemCode: string | undefined;
 
@@ -62,7 +79,12 @@ export class LinkConnection {
     this.address = formatPeerAddress(dial.target.host, dial.target.port);
     this.session = connectSession(dial, this.address, (code) => (this.systemCode = code));
     this.stream = this.session.request(
-      { ":method": "POST", ":path": PEER_PATH, [HELLO_HEADER]: base64url(dial.hello) },
+      {
+        ":method": "POST",
+        ":path": PEER_PATH,
+        [HELLO_HEADER]: base64url(dial.hello),
+        ...(CAN_SEND_STRIPES ? { [STRIPES_HEADER]: STRIPES_VERSION } : {}),
+      },
       { endStream: false },
     );
     this.timer = setTimeout(
@@ -111,6 +133,7 @@ export class LinkConnection {
   private answered(headers: http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader): void {
     const status = headers[":status"] ?? 0;
     if (status !== 200) return this.refused(status);
+    this.token = headers[TOKEN_HEADER]?.toString();
     const { stream, link } = this;
     stream.on("data", (chunk: Uint8Array) => link.received(chunk));
     stream.on("end", () => this.end("closed by the peer"));
@@ -119,14 +142,45 @@ export class LinkConnection {
   private welcomed(hello: Uint8Array): void {
     if (hello.length > HELLO_BYTES_MAX) return this.end("the hello is too long");
     clearTimeout(this.timer);
-    const { stream, link } = this;
+    const { stream, link, token } = this;
     if (this.dial.tls !== undefined) link.certified = certifiedBy(this.session);
     link.begin(this.dial.open);
     this.outcome.resolve(hello);
+    const sink: ByteSink =
+      token === undefined
+        ? stream
+        : new StripeWriter(stream, (index) => this.openStream(token, index));
     link.attach({
-      write: (bytes, taken) => void stream.write(bytes, taken),
+      write: (bytes, taken) => void sink.write(bytes, taken),
       end: () => this.end("closed"),
     });
+  }
+
+  /** Opens a further stream. The link cannot continue without it. */
+  private openStream(token: string, index: number): ByteSink {
+    let stream: http2.ClientHttp2Stream;
+    try {
+      stream = this.session.request(
+        { ":method": "POST", ":path": STREAM_PATH, [TOKEN_HEADER]: token, [STREAM_HEADER]: index },
+        { endStream: false },
+      );
+    } catch (thrown) {
+      // The session can be destroyed before it has reported that, and `send` must not throw.
+      this.end(messageOf(thrown));
+      return { write: () => undefined };
+    }
+    let isLinkGone = false;
+    const lost = (reason: string): void => {
+      // If the other side has closed the link, its last messages and its end follow on the first stream.
+      if (!isLinkGone) this.end(reason);
+    };
+    stream.on("response", (headers) => {
+      isLinkGone = headers[":status"] === LINK_GONE;
+      lost(`the peer refused a stream with ${headers[":status"]}`);
+    });
+    stream.on("error", (error) => lost(error.message));
+    stream.on("close", () => lost(RESET));
+    return stream;
   }
 
   private refused(status: number): void {

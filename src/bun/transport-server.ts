@@ -1,17 +1,27 @@
 /**
  * The side that accepts links: `Bun.serve` with HTTP/2 on the peer port.
  *
- * A link is one POST whose request and response bodies both stay open. Nothing else is served here;
- * any other request gets 404 or 400, and the routes of clients do not exist. A peer that vanishes
- * is reported by `request.signal` as soon as its system says so.
+ * A link is one POST whose request and response bodies both stay open. Further POSTs carry stripes of its request
+ * body (`transport-stripes.ts`). Any other request gets 404 or 400, and the routes of clients do not exist. A peer that
+ * vanishes is reported by `request.signal` as soon as its system says so.
  */
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../ports/logger.ts";
 import type { AcceptedLink, PeerAddress, RefusedLink } from "../ports/transport.ts";
 import { HELLO_BYTES_MAX } from "../ports/transport.ts";
 import { formatPeerAddress } from "./peer-address.ts";
-import { decodeHello, HELLO_HEADER, PEER_PATH } from "./peer-http.ts";
+import {
+  decodeHello,
+  HELLO_HEADER,
+  LINK_GONE,
+  PEER_PATH,
+  STREAM_HEADER,
+  STREAM_PATH,
+  STRIPES_HEADER,
+  TOKEN_HEADER,
+} from "./peer-http.ts";
 import { StreamLink } from "./transport-link.ts";
+import { StripeReader, STRIPES_VERSION } from "./transport-stripes.ts";
 
 /** Links that others may have opened to us; more are refused with 503. */
 export const LINKS_MAX = 4096;
@@ -58,9 +68,10 @@ interface DirectController {
   close(): void;
 }
 
-/** A reader of a body. */
-interface ByteSource {
-  read(): Promise<{ readonly done: boolean; readonly value?: Uint8Array | undefined }>;
+interface StripedLink {
+  readonly link: StreamLink;
+  readonly stripes: StripeReader;
+  readonly ended: Promise<void>;
 }
 
 export class PlainLinkServer implements LinkServer {
@@ -68,6 +79,8 @@ export class PlainLinkServer implements LinkServer {
   private readonly server: Bun.Server<undefined>;
   private readonly logger: Logger;
   private readonly links = new Set<StreamLink>();
+  /** The open links that use striping, by token. */
+  private readonly striped = new Map<string, StripedLink>();
 
   /** Throws an error of the system when the port cannot be bound. */
   constructor(options: LinkServerOptions) {
@@ -98,17 +111,36 @@ export class PlainLinkServer implements LinkServer {
     await this.server.stop(true);
   }
 
-  private answer(request: Request, server: Bun.Server<undefined>): Response {
+  private answer(request: Request, server: Bun.Server<undefined>): Response | Promise<Response> {
     if (!URL.canParse(request.url)) return new Response(null, { status: 400 });
-    const isLink = request.method === "POST" && new URL(request.url).pathname === PEER_PATH;
-    if (!isLink) return new Response(null, { status: 404 });
-    const hello = decodeHello(request.headers.get(HELLO_HEADER), HELLO_BYTES_MAX);
+    const { pathname } = new URL(request.url);
+    const isKnown =
+      request.method === "POST" && (pathname === PEER_PATH || pathname === STREAM_PATH);
+    if (!isKnown) return new Response(null, { status: 404 });
     // A body over HTTP/1 announces itself with one of these; ours, over HTTP/2, with none.
     const isOld = request.headers.has("transfer-encoding") || request.headers.has("content-length");
-    if (hello === undefined || isOld || request.body === null) {
-      return new Response(null, { status: 400 });
-    }
+    if (isOld || request.body === null) return new Response(null, { status: 400 });
+    if (pathname === STREAM_PATH) return this.attachStream(request, request.body, server);
+    const hello = decodeHello(request.headers.get(HELLO_HEADER), HELLO_BYTES_MAX);
+    if (hello === undefined) return new Response(null, { status: 400 });
     return this.meet(request, request.body, hello, server);
+  }
+
+  /** Adds a further stream to the link of its token. The response waits for the end of the link. */
+  private async attachStream(
+    request: Request,
+    body: ReadableStream<Uint8Array>,
+    server: Bun.Server<undefined>,
+  ): Promise<Response> {
+    const striped = this.striped.get(request.headers.get(TOKEN_HEADER) ?? "");
+    if (striped === undefined) return new Response(null, { status: LINK_GONE });
+    const index = Number(request.headers.get(STREAM_HEADER));
+    if (!striped.stripes.lacks(index)) return new Response(null, { status: 400 });
+    server.timeout(request, 0);
+    request.signal.addEventListener("abort", () => striped.link.end("the peer has gone"));
+    striped.stripes.attach(index, body.getReader());
+    await striped.ended;
+    return new Response(null, { status: LINK_GONE });
   }
 
   private meet(
@@ -128,7 +160,10 @@ export class PlainLinkServer implements LinkServer {
       return new Response(answer.body.slice(), { status: answer.status });
     }
     server.timeout(request, 0);
-    return new Response(this.serve(request, body, answer));
+    const isStriped = request.headers.get(STRIPES_HEADER) === STRIPES_VERSION;
+    const token = isStriped ? crypto.randomUUID() : undefined;
+    const headers = token === undefined ? {} : { [TOKEN_HEADER]: token };
+    return new Response(this.serve(request, body, answer, token), { headers });
   }
 
   /** Opens the link. Its outgoing messages are the response's body. */
@@ -136,14 +171,18 @@ export class PlainLinkServer implements LinkServer {
     request: Request,
     body: ReadableStream<Uint8Array>,
     answer: AcceptedLink,
+    token: string | undefined,
   ): ReadableStream {
     const link = new StreamLink();
     const ended = Promise.withResolvers<void>();
     this.links.add(link);
     const reader = body.getReader();
+    const stripes = new StripeReader(reader, token !== undefined);
+    if (token !== undefined) this.striped.set(token, { link, stripes, ended: ended.promise });
     request.signal.addEventListener("abort", () => link.end("the peer has gone"));
     const end = (): void => {
       this.links.delete(link);
+      if (token !== undefined) this.striped.delete(token);
       // It may have ended by itself, with an error.
       reader.cancel().catch(() => undefined);
       ended.resolve();
@@ -159,7 +198,7 @@ export class PlainLinkServer implements LinkServer {
     };
     link.send(answer.hello);
     link.begin((self) => answer.open(self));
-    void receiveAll(link, reader);
+    void stripes.readInto(link).then(() => link.end("closed by the peer"));
     return new ReadableStream(source);
   }
 }
@@ -178,13 +217,3 @@ function attach(link: StreamLink, controller: DirectController, end: () => void)
     },
   });
 }
-
-async function receiveAll(link: StreamLink, reader: ByteSource): Promise<void> {
-  for (;;) {
-    const { done, value } = await reader.read().catch(() => ENDED);
-    if (done || value === undefined) return link.end("closed by the peer");
-    link.received(value);
-  }
-}
-
-const ENDED = { done: true, value: undefined } as const;
