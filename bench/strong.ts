@@ -1,5 +1,5 @@
 /**
- * A strong bucket on three nodes beside three nodes of etcd: bun bench/strong.ts [--rounds 5] [--seconds 5]
+ * A strong bucket on three nodes beside three nodes of etcd: bun bench/strong.ts [--rounds 5] [--seconds 5] [--only PUT,GET]
  *
  * Both give each key one order. Writes, reads, names that are new, and 16 clients that swap the value of one key; then how long it takes until the keys of a killed
  * leader are written again. The same load goes to one and then to the other, each first in every other round. Strong keys are also set beside QUORUM of the same nodes.
@@ -20,6 +20,8 @@ const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "5" },
+    /** The rows to measure, such as `PUT,GET`. */
+    only: { type: "string" },
   },
 });
 const ROUNDS = Number(values.rounds);
@@ -185,8 +187,10 @@ const comparisons: readonly Comparison[] = [
   },
 ];
 
-const rounds = new Map<Comparison, RatePair[]>(comparisons.map((own) => [own, []]));
-const measurements = [...new Set(comparisons.flatMap(({ own, theirs }) => [own, theirs]))];
+const selected = comparisons.filter(({ what }) => values.only?.split(",").includes(what) ?? true);
+if (selected.length === 0) throw new Error(`Cannot select "${values.only}": no row has that name`);
+const rounds = new Map<Comparison, RatePair[]>(selected.map((own) => [own, []]));
+const measurements = [...new Set(selected.flatMap(({ own, theirs }) => [own, theirs]))];
 for (const measure of measurements) await measure();
 seconds = SECONDS;
 for (let round = 0; round < ROUNDS; round++) {
