@@ -20,6 +20,7 @@ import type { ClusterNode } from "./cluster/cluster-node.ts";
 import { Coordinator } from "./cluster/coordinator/coordinator.ts";
 import { BucketExchange } from "./cluster/node/bucket-exchange.ts";
 import { recoverBucketsAtStart } from "./cluster/healing/bucket-recovery.ts";
+import { dueOfEntry } from "./cluster/keyspace/replica-store.ts";
 import { Links } from "./cluster/links/links.ts";
 import { LocalNode } from "./cluster/node/local-node.ts";
 import { MechanismList } from "./cluster/node/mechanism.ts";
@@ -190,7 +191,7 @@ function storeOptionsOf(
   const memtableBytes = Math.min(config.memtableBytes, most);
   const mayScrub = (): boolean => retention.mayScrub();
   const retained = (): Readonly<Record<string, number>> => retention.instants();
-  return { ...config, memtableBytes, retention: retained, mayScrub };
+  return { ...config, memtableBytes, retention: retained, mayScrub, dueOf: dueOfEntry };
 }
 
 /** A corrupt layout is obtained again: the other nodes have it, and a single node computes the same one. */

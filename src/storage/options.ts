@@ -1,4 +1,5 @@
 import { BLOBS_FROM_FORMAT } from "./levels/manifest-edit.ts";
+import type { DueOf } from "./table/block-summary.ts";
 
 /** Knobs of one store. Every field is required here; `config.ts` has the defaults that users meet. */
 export interface StoreOptions {
@@ -71,6 +72,11 @@ export interface StoreOptions {
   readonly syncStuckMs: number;
   /** Called at the start of each compaction for the parameters of its retention function; see `jobs.ts`. */
   readonly retention: () => RetentionParameters;
+  /**
+   * The `dueOf` of the jobs (`jobs.ts`), for values that no flush reads. Without it they count as due until a
+   * compaction has read them.
+   */
+  readonly dueOf?: DueOf;
 }
 
 export type FsyncMode = "always" | "group" | "os";

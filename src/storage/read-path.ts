@@ -11,7 +11,8 @@ import { CorruptionError } from "../base/errors.ts";
 import type { Histogram } from "../base/metrics.ts";
 import { hashKey } from "../kernels/kernels.ts";
 import type { Clock } from "../ports/clock.ts";
-import { EntryLookup, PUT_ENTRY } from "./iterators/entry-iterator.ts";
+import { decodeReference } from "./blobs/blob.ts";
+import { BLOB_ENTRY, EntryLookup, PUT_ENTRY } from "./iterators/entry-iterator.ts";
 import { lostRangeOf } from "./levels/lost-ranges.ts";
 import type { Memtable } from "./memory/memtable.ts";
 import { type StoreView, tableFor } from "./store-view.ts";
@@ -73,9 +74,9 @@ export class ReadPath {
     hashKey(key, 0, key.length, this.hash);
     const hash = this.hash[0]!;
     const { found } = this;
-    if (view.active.find(key, hash, found)) return this.answer(view, key, view.active.bytes);
+    if (view.active.find(key, hash, found)) return this.answerFrom(view, key, view.active);
     for (const memtable of view.frozen)
-      if (memtable.find(key, hash, found)) return this.answer(view, key, memtable.bytes);
+      if (memtable.find(key, hash, found)) return this.answerFrom(view, key, memtable);
     if (this.findInTables(view, key)) return this.answer(view, key, found.valueBytes);
     if (view.lostRanges.length > 0) refuseLost(view, key, -1);
     return undefined;
@@ -99,6 +100,14 @@ export class ReadPath {
     if (probe !== undefined)
       return table.mayContain(hash[0]!, hash[1]!, hash[2]!, hash[3]!) && table.probe(key, probe);
     return table.get(key, hash[0]!, hash[1]!, hash[2]!, hash[3]!, this.found);
+  }
+
+  private answerFrom(view: StoreView, key: Uint8Array, memtable: Memtable): StoreRead | undefined {
+    const { kind, sequence, valueStart, valueEnd } = this.found;
+    if (kind !== BLOB_ENTRY) return this.answer(view, key, memtable.bytes);
+    if (view.lostRanges.length > 0) refuseLost(view, key, sequence);
+    const reference = decodeReference(memtable.bytes, valueStart, valueEnd);
+    return { value: memtable.blob!.read(reference), sequence };
   }
 
   /** @param bytes the array that holds the found value */

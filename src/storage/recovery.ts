@@ -9,7 +9,8 @@
  *
  * Recovery can restart after a crash at any point: step 1 writes nothing, steps 2 and 3 each take effect atomically,
  * and the leftovers of a half-done step are orphans. Replayed writes end in synced SSTables, so nothing depends on data
- * that is only in the page cache.
+ * that is only in the page cache. References into a segment's blob are replayed without reading it: it was synced
+ * before they were written, and a value that is corrupt there is found like any other in a blob.
  *
  * The end of the log (docs/decisions/torn-tail.md): replay stops at the first record that is missing or does not
  * verify. If any later record proves that its sequence had been synced, acknowledged data is damaged and the
@@ -168,7 +169,11 @@ function removeTemporaries(disk: Disk): void {
 }
 
 function removeUnlisted(disk: Disk, state: ManifestState, kinds: readonly NumberedFile[]): void {
-  const listed = new Set([...dataFilesOf(state), ...state.walIds.map((id) => fileName("wal", id))]);
+  const listed = new Set([
+    ...dataFilesOf(state),
+    ...state.walIds.map((id) => fileName("wal", id)),
+    ...state.blobWalIds.map((id) => fileName("blob", id)),
+  ]);
   for (const name of disk.list("")) {
     const kind = parseFileName(name)?.kind;
     if (kind !== undefined && kinds.includes(kind) && !listed.has(name)) disk.unlink(name);
@@ -408,16 +413,25 @@ export class ReplaySink {
     this.format = format;
   }
 
-  /** A batch of that segment; sequences must rise from call to call. */
-  async add({ bytes }: LogScan, { payloadStart, end, sequence }: LogRecord): Promise<void> {
+  /**
+   * A batch of that segment; sequences must rise from call to call.
+   *
+   * @param omitted the sequence numbers of entries to leave out
+   */
+  async add(
+    { bytes }: LogScan,
+    { payloadStart, end, sequence }: LogRecord,
+    omitted?: ReadonlySet<number>,
+  ): Promise<void> {
     const batch = decodeBatch(bytes, payloadStart, end);
     const memtable = await this.memtableFor(batch.count, end - payloadStart);
     for (let i = 0; i < batch.count; i++) {
+      if (omitted?.has(sequence + i) === true) continue;
+      this.count++;
       const key = batch.keys[i]!;
       hashKey(key, 0, key.length, this.hash);
       memtable.put(batch.kinds[i]!, key, batch.values[i]!, sequence + i, this.hash[0]!);
     }
-    this.count += batch.count;
   }
 
   async flush(): Promise<void> {

@@ -16,14 +16,17 @@
  * storage-level delete a compaction had already dropped can return from an input table that was not unlinked yet; the
  * cluster's next repair writes collected tombstones again.
  */
-import { attempt, HutchError, messageOf } from "../base/errors.ts";
+import { attempt, CorruptionError, HutchError, messageOf } from "../base/errors.ts";
 import type { Disk } from "../ports/disk.ts";
+import { BlobReader } from "./blobs/blob-reader.ts";
+import { decodeReference } from "./blobs/blob.ts";
 import { LevelSizes } from "./compaction/level-sizes.ts";
 import type { MergeResult } from "./compaction/merge-tables.ts";
 import type { SalvageJob, SalvageResult } from "./compaction/salvage-table.ts";
 import type { VerifyJob } from "./compaction/verify-table.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { CURRENT_FILE, type FileIds, fileName, filesOf, quarantinedName } from "./file-names.ts";
+import { BLOB_ENTRY } from "./iterators/entry-iterator.ts";
 import type { CompactJob } from "./jobs.ts";
 import { LAST_LEVEL, type Levels } from "./levels/levels.ts";
 import { Manifest, loadManifest } from "./levels/manifest.ts";
@@ -46,6 +49,7 @@ import { firstFreeId, lastSequenceOf, ReplaySink } from "./recovery.ts";
 import type { StorePorts } from "./store-ports.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
 import { readTableMetadata } from "./table/table-file.ts";
+import { decodeBatch } from "./write-batch.ts";
 
 export interface RepairReport {
   readonly tablesKept: number;
@@ -76,6 +80,7 @@ export async function repairStore(
   // Without a readable manifest, the SSTables may hold any format that this version knows.
   const format = state === EMPTY_STATE ? CONTENT_FORMAT : state.format;
   losses.push(...missingData(disk, state), ...missingWrites(segments, state));
+  const unreadable = unreadableValues(ports, segments, state, losses);
   if (losses.length > 0 && !acceptLoss)
     throw new HutchError(
       "data-refused",
@@ -86,7 +91,7 @@ export async function repairStore(
   const ids = new FreeIds(disk);
   const sink = new ReplaySink(ports, options, ids, format);
   for (const { scan, batches } of segments)
-    for (const batch of batches) await sink.add(scan, batch);
+    for (const batch of batches) await sink.add(scan, batch, unreadable);
   await sink.flush();
   const kept = found.filter((table) => !damagedFiles.includes(fileName("table", table.id)));
   const inputs = [...kept];
@@ -181,6 +186,40 @@ function readSegments(
     damaged.push(name);
   }
   return segments.sort((a, b) => (a.batches[0]?.sequence ?? 0) - (b.batches[0]?.sequence ?? 0));
+}
+
+/**
+ * The sequence numbers of the logged entries whose values cannot be read from their blobs. An entry that was flushed
+ * is no loss: its segment is a leftover, and may have outlived its blob.
+ */
+function unreadableValues(
+  { disk, compression }: StorePorts,
+  segments: readonly ReadSegment[],
+  { flushedSequence }: ManifestState,
+  losses: string[],
+): ReadonlySet<number> {
+  const blobs = new BlobReader(disk, compression);
+  const unreadable = new Set<number>();
+  try {
+    for (const { scan, batches } of segments) {
+      let lostCount = 0;
+      for (const { payloadStart, end, sequence } of batches) {
+        const { kinds, values } = decodeBatch(scan.bytes, payloadStart, end);
+        for (const [at, value] of values.entries()) {
+          if (kinds[at] !== BLOB_ENTRY) continue;
+          const reference = decodeReference(value, 0, value.length);
+          if (attempt(CorruptionError, () => blobs.read(reference)) !== undefined) continue;
+          unreadable.add(sequence + at);
+          if (sequence + at > flushedSequence) lostCount++;
+        }
+      }
+      if (lostCount > 0)
+        losses.push(`log segment "${scan.name}": ${lostCount} values in its blob cannot be read`);
+    }
+  } finally {
+    blobs.close();
+  }
+  return unreadable;
 }
 
 /** Zeros at the end are prepared space, unless a later write was synced: the segment was trimmed before that. */

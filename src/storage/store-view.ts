@@ -114,9 +114,14 @@ export class ViewOwner {
 
   private closeUnused(released: StoreView): void {
     const views = [...this.pins.keys()];
-    for (const memtable of released.frozen)
-      if (!views.some(({ active, frozen }) => active === memtable || frozen.includes(memtable)))
+    for (const memtable of [released.active, ...released.frozen]) {
+      if (views.some(({ active, frozen }) => active === memtable || frozen.includes(memtable)))
+        continue;
+      if (memtable !== released.active)
         this.usedArena.keep(memtable.bytes.buffer as SharedArrayBuffer); // made by Memtable
+      if (memtable.blob !== undefined)
+        this.removals = Promise.all([this.removals, this.blobs.letGoOfMemtable(memtable.blob.id)]);
+    }
     for (const level of released.levels) {
       if (!this.levelUses.remove(level)) continue;
       for (const table of level) if (this.tableUses.remove(table)) this.drop(table);

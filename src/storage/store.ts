@@ -30,6 +30,7 @@ import { Ingestion } from "./ingest/ingestion.ts";
 import { sumsOf } from "./levels/level-sums.ts";
 import type { LostRange } from "./levels/lost-ranges.ts";
 import type { LogOwner } from "./log/log-format.ts";
+import type { Memtable } from "./memory/memtable.ts";
 import type { StoreOptions } from "./options.ts";
 import { type Damage, Quarantine } from "./quarantine.ts";
 import { ReadPath, type StoreRead } from "./read-path.ts";
@@ -285,7 +286,25 @@ export class Store {
   /** Reports corruption that a scan has hit, which takes the SSTable out of service. Other errors are ignored. */
   reportDamage(error: unknown): void {
     if (error instanceof CorruptionError && error.file !== "")
-      void this.failStop.supervise(this.quarantine.replace(error.file));
+      void this.failStop.supervise(this.replaceDamaged(error.file));
+  }
+
+  /** Quarantine works on SSTables, so a memtable whose blob is corrupt is flushed first. */
+  private async replaceDamaged(file: string): Promise<void> {
+    const hasFile = ({ blob }: Memtable): boolean =>
+      blob !== undefined && fileName("blob", blob.id) === file;
+    const isRunning = this.failure === undefined && !this.failStop.isClosing;
+    if (isRunning && hasFile(this.views.current.active)) this.writePath.tryFreeze();
+    // After a failed flush, the next read of the value reports it again.
+    while (this.views.current.frozen.some(hasFile))
+      if (
+        !(await this.flusher.next().then(
+          () => true,
+          () => false,
+        ))
+      )
+        return;
+    await this.quarantine.replace(file);
   }
 
   /** Flushes all applied writes to SSTables. */

@@ -3,11 +3,14 @@
  *
  * The payload of a log record of type `batch`:
  *   count varint, then for each entry: kind u8 | key length varint | key | value length varint | value
+ *
+ * The value of an entry of kind 2 is a reference into the blob of the log segment (`blobs/log-blob.ts`).
  */
 import { assert } from "../base/assert.ts";
 import { ByteReader, DecodeError } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
-import { DELETE_ENTRY, PUT_ENTRY, type EntryKind } from "./iterators/entry-iterator.ts";
+import { decodeReference } from "./blobs/blob.ts";
+import { BLOB_ENTRY, DELETE_ENTRY, PUT_ENTRY, type EntryKind } from "./iterators/entry-iterator.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "./options.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 
@@ -30,7 +33,8 @@ export class WriteBatch {
     return this.add(DELETE_ENTRY, key, EMPTY_BYTES);
   }
 
-  private add(kind: EntryKind, key: Uint8Array, value: Uint8Array): this {
+  /** For storage itself; other callers use `put` and `delete`. */
+  add(kind: EntryKind, key: Uint8Array, value: Uint8Array): this {
     assert(key.length > 0 && key.length <= KEY_BYTES_MAX, "a key has 1..KEY_BYTES_MAX bytes");
     this.kinds.push(kind);
     this.keys.push(key);
@@ -72,7 +76,9 @@ export function decodeBatch(bytes: Uint8Array, start: number, end: number): Writ
     const value = reader.view();
     if (key.length === 0 || key.length > KEY_BYTES_MAX)
       throw new DecodeError(`Cannot read batch: key of ${key.length} bytes`);
+    if (kind === BLOB_ENTRY) decodeReference(value, 0, value.length);
     if (kind === PUT_ENTRY) batch.put(key, value);
+    else if (kind === BLOB_ENTRY) batch.add(kind, key, value);
     else if (kind === DELETE_ENTRY) batch.delete(key);
     else throw new DecodeError(`Cannot read batch: entry kind ${kind}`);
   }

@@ -6,18 +6,24 @@
  *   between needs no lock. It is acknowledged only when the log says that it is durable.
  * - One log segment belongs to one memtable. When either is full, both are continued by new ones; the memtable waits,
  *   frozen, for its flush and the segment lives until the flushed table is in the manifest.
+ * - A segment that follows one with many large values has a blob. Large values are then written only there, and the
+ *   log and the memtable get references (docs/decisions/blobs.md).
  */
 import { HutchError, messageOf } from "../base/errors.ts";
 import { hashKey } from "../kernels/kernels.ts";
 import { DiskError } from "../ports/disk.ts";
+import { REFERENCE_BYTES_MAX } from "./blobs/blob.ts";
+import { LogBlob } from "./blobs/log-blob.ts";
 import { isPassing, toFailure } from "./failure.ts";
 import type { Flusher } from "./flusher.ts";
+import { PUT_ENTRY } from "./iterators/entry-iterator.ts";
 import { type LogOwner, encodeLogHeader } from "./log/log-format.ts";
 import { type LogSegment, WriteAheadLog } from "./log/write-ahead-log.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
 import { FROZEN_MEMTABLES_MAX, type StoreOptions, blobValueBytesAt } from "./options.ts";
 import type { SpaceGuard } from "./space-guard.ts";
 import type { ViewOwner } from "./store-view.ts";
+import { SUMMARY_VERSION } from "./table/footer.ts";
 import type { TableSet } from "./table-set.ts";
 import { type WriteBatch, encodedBatchBytes } from "./write-batch.ts";
 import { fileName } from "./file-names.ts";
@@ -26,6 +32,8 @@ import { removeUnused } from "./remove-unused.ts";
 /** Longer than any request waits; then the store gives up. */
 const REGISTER_ATTEMPTS_MAX = 60;
 const REGISTER_RETRY_MS = 1000;
+/** Large values of this share of `memtableBytes` in one segment give the next segment a blob. */
+const STREAM_SHARE = 1 / 16;
 
 export class WritePath {
   lastSequence: number;
@@ -61,7 +69,7 @@ export class WritePath {
     this.flusher = flusher;
     this.space = space;
     this.lastSequence = lastSequence;
-    this.segment = this.newSegment(views.current.active.walId, lastSequence);
+    this.segment = this.newSegment(views.current.active.walId, lastSequence, false);
     this.log = new WriteAheadLog(this.segment, lastSequence, {
       fsync: options.fsync,
       syncStuckMs: options.syncStuckMs,
@@ -95,16 +103,48 @@ export class WritePath {
     return this.views.current.active.largeValueBytes >= this.options.memtableBytes / 2;
   }
 
-  /** A full blob is flushed early only by an idle flusher, so it never makes a small write wait. */
-  get isFreezeDue(): boolean {
-    return this.isMemtableFull || (this.isBlobFull && this.views.current.frozen.length === 0);
+  /**
+   * The segment's blob, while it takes values. It grows to `walSegmentBytes` only while flushes lag; further values
+   * then fill the memtable, which slows their writers down.
+   */
+  private get openBlob(): LogBlob | undefined {
+    return this.blobBytes < this.options.walSegmentBytes ? this.segment.blob : undefined;
   }
 
-  /** See `Store.apply`. Throws `disk-full` when a full memtable cannot be continued. */
-  apply(batch: WriteBatch): Promise<void> {
-    const bytes = encodedBatchBytes(batch);
-    if (!this.views.current.active.hasRoomFor(batch.count, bytes))
-      this.makeRoom(batch.count, bytes);
+  private get blobBytes(): number {
+    return this.segment.blob?.bytes ?? 0;
+  }
+
+  /**
+   * Whether the next segment gets a blob. Table version 1 promises a directory that releases can open, and mode `os`
+   * has no sync that could order a value before its reference.
+   */
+  private get wantsBlob(): boolean {
+    const { memtableBytes, tableVersion, fsync } = this.options;
+    const bytes = this.views.current.active.largeValueBytes + this.blobBytes;
+    return (
+      bytes >= memtableBytes * STREAM_SHARE && tableVersion >= SUMMARY_VERSION && fsync !== "os"
+    );
+  }
+
+  /** A full blob is flushed early only by an idle flusher, so it never makes a small write wait. */
+  get isFreezeDue(): boolean {
+    if (this.isMemtableFull) return true;
+    if (this.views.current.frozen.length > 0) return false;
+    if (this.isBlobFull || this.blobBytes >= this.options.memtableBytes) return true;
+    return this.segment.blob === undefined && this.wantsBlob;
+  }
+
+  /** See `Store.apply`. Throws `disk-full` when a full memtable cannot be continued, or a blob cannot grow. */
+  apply(applied: WriteBatch): Promise<void> {
+    const bytes = this.openBlob?.separatedBytes(applied) ?? encodedBatchBytes(applied);
+    if (!this.views.current.active.hasRoomFor(applied.count, bytes))
+      // The next segment may or may not have a blob, and a reference can be longer than a tiny value.
+      this.makeRoom(
+        applied.count,
+        encodedBatchBytes(applied) + applied.count * REFERENCE_BYTES_MAX,
+      );
+    const batch = this.separate(applied);
     const active = this.views.current.active;
     active.reserveKeys(batch.count); // before the log has it: from there on nothing may fail
     const sequence = this.lastSequence + 1;
@@ -116,11 +156,21 @@ export class WritePath {
       hashKey(key, 0, key.length, hash);
       active.put(batch.kinds[i]!, key, batch.values[i]!, sequence + i, hash[0]!);
       const valueBytes = batch.values[i]!.length;
-      if (valueBytes >= blobValueBytes) active.largeValueBytes += valueBytes;
+      if (valueBytes >= blobValueBytes && batch.kinds[i] === PUT_ENTRY)
+        active.largeValueBytes += valueBytes;
     }
     this.lastSequence += batch.count;
     if (this.isFreezeDue) this.tryFreeze();
     return durable;
+  }
+
+  /** The batch as the log and the memtable get it. */
+  private separate(batch: WriteBatch): WriteBatch {
+    try {
+      return this.openBlob?.separate(batch) ?? batch;
+    } catch (error) {
+      throw this.refusal(error, "write to the blob");
+    }
   }
 
   /** A full disk may roll back the state that this batch was merged on. This batch must then fail too. */
@@ -142,8 +192,9 @@ export class WritePath {
       this.tables.ports.clock.monoMs(),
       this.views.usedArena.take(),
       // An index for small keys would take 16 MiB for about a hundred chunks.
-      this.isBlobFull ? this.views.current.active.keyCount : undefined,
+      this.isBlobFull || this.wantsBlob ? this.views.current.active.keyCount : undefined,
     );
+    memtable.blob = next.blob;
     try {
       this.log.rotate(next);
     } catch (error) {
@@ -170,27 +221,28 @@ export class WritePath {
 
   private nextSegment(): LogSegment {
     try {
-      return this.newSegment(this.tables.manifest.reserveFileIds(1), this.log.syncedSequence);
+      const id = this.tables.manifest.reserveFileIds(1);
+      return this.newSegment(id, this.log.syncedSequence, this.wantsBlob);
     } catch (error) {
       throw this.refusal(error);
     }
   }
 
-  /** A lack of disk space or descriptors is transient. Any other failure to create a file stops the store. */
-  private refusal(error: unknown): unknown {
+  /** A lack of disk space or descriptors is transient. Any other failure to create or write a file stops the store. */
+  private refusal(error: unknown, action = "start a new log segment"): unknown {
     if (!(error instanceof DiskError)) return error;
     const options = { retry: "safe", cause: error } as const;
     if (error.kind === "too-many-files")
       return new HutchError(
         "overloaded",
-        "Cannot start a new log segment: no file descriptor is left, nothing was written",
+        `Cannot ${action}: no file descriptor is left, nothing was written`,
         options,
       );
     if (error.kind === "no-space" || error.kind === "read-only") {
       this.diskFull(error);
       return new HutchError(
         "disk-full",
-        "Cannot start a new log segment: the disk is full, nothing was written",
+        `Cannot ${action}: the disk is full, nothing was written`,
         options,
       );
     }
@@ -204,30 +256,45 @@ export class WritePath {
    * the header is synced, the name is on disk and the manifest lists the segment, in this order, and nothing is
    * acknowledged before that.
    */
-  private newSegment(id: number, syncedSequence: number): LogSegment {
+  private newSegment(id: number, syncedSequence: number, wantsBlob: boolean): LogSegment {
     const { disk, random } = this.tables.ports;
     const salt = random.u32();
     const name = fileName("wal", id);
     const file = disk.create(name);
+    let blob: LogBlob | undefined;
     try {
       file.append(encodeLogHeader("wal", id, this.owner, 0, syncedSequence, salt));
+      if (wantsBlob) blob = this.newBlob(id);
     } catch (error) {
       file.close();
       removeUnused(disk, name);
       throw error;
     }
-    const registered = file.sync().then(() => this.register(id));
+    const registered = file.sync().then(() => this.register(id, blob !== undefined));
     registered.catch((error: unknown) => this.tables.failStop.fail(error));
-    return { id, salt, file, registered };
+    return { id, salt, file, blob, registered };
+  }
+
+  /** Without disk space or descriptors for a blob, large values go through the log. */
+  private newBlob(id: number): LogBlob | undefined {
+    const { ports, blobs } = this.tables;
+    try {
+      const blob = new LogBlob(ports, this.options, blobs.reader, id);
+      blobs.holdForMemtable(id);
+      return blob;
+    } catch (error) {
+      if (!isPassing(error)) throw error;
+      return undefined;
+    }
   }
 
   /** A full disk is waited out. The writes in the segment are not acknowledged until then. */
-  private async register(id: number): Promise<void> {
+  private async register(id: number, hasBlob: boolean): Promise<void> {
     const { ports, manifest } = this.tables;
     for (let attempt = 1; ; attempt++) {
       try {
         await ports.disk.syncDirectorySoon("");
-        await manifest.append({ addedWalIds: [id] });
+        await manifest.append({ addedWalIds: [id], blobWalIds: hasBlob ? [id] : [] });
         return;
       } catch (error) {
         if (!isPassing(error) || attempt === REGISTER_ATTEMPTS_MAX) throw error;

@@ -30,6 +30,8 @@ import {
   RECORD_TYPES,
 } from "../../src/storage/log/log-format.ts";
 import { scanLog } from "../../src/storage/log/log-scan.ts";
+import { encodeReference, HEAD_BYTES } from "../../src/storage/blobs/blob.ts";
+import { BLOB_ENTRY } from "../../src/storage/iterators/entry-iterator.ts";
 import { decodeBatch, encodeBatch, WriteBatch } from "../../src/storage/write-batch.ts";
 import { type Decoder, decoder, encoded, isBeginning, REFUSED } from "./decoder.ts";
 import { diskWith, OWNER, setU32 } from "./disks.ts";
@@ -43,12 +45,24 @@ const MANIFEST_ID = 42;
 
 // Logs.
 
+const reference = fc
+  .record({
+    blobId: whole,
+    offset: whole,
+    sectionBytes: whole,
+    valueBytes: whole,
+    head: fc.uint8Array({ minLength: HEAD_BYTES, maxLength: HEAD_BYTES }),
+    dueMs: fc.constantFrom(undefined, 0, Infinity),
+  })
+  .map(encodeReference);
+
 const batch: fc.Arbitrary<WriteBatch> = fc
-  .array(fc.tuple(fc.boolean(), key, bytes), { maxLength: 5 })
+  .array(fc.tuple(fc.boolean(), key, bytes, fc.option(reference, { freq: 2 })), { maxLength: 5 })
   .map((entries) => {
     const made = new WriteBatch();
-    for (const [isPut, name, value] of entries)
-      if (isPut) made.put(name, value);
+    for (const [isPut, name, value, inBlob] of entries)
+      if (isPut && inBlob !== null) made.add(BLOB_ENTRY, name, inBlob);
+      else if (isPut) made.put(name, value);
       else made.delete(name);
     return made;
   });
@@ -202,6 +216,7 @@ const edit: fc.Arbitrary<ManifestEdit> = fc.record({
   added: few(fc.record({ level: fc.nat(6), table })),
   removed: few(whole),
   addedWalIds: few(whole),
+  blobWalIds: few(whole),
   removedWalIds: few(whole),
   lostRanges: few(range),
   healed: few(range),

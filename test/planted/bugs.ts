@@ -147,6 +147,54 @@ const ASKED_FOR: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "reference-before-blob",
+    what: "The log writes a reference before the value is synced in the segment's blob.",
+    foundBy: "one store",
+    edits: [
+      {
+        file: "storage/log/write-ahead-log.ts",
+        find: "    group.blobBytes = this.segment.blob?.bytes ?? 0;\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "blob-sync-covers-later-values",
+    what: "A sync of a segment's blob counts for values that were appended while it ran.",
+    foundBy: "one store",
+    edits: [
+      {
+        file: "storage/blobs/log-blob.ts",
+        find: "Math.max(this.syncedBytes, bytes)",
+        replace: "this.bytes",
+      },
+    ],
+  },
+  {
+    name: "logged-blob-swept",
+    what: "Recovery removes the blob of a listed log segment as an orphan.",
+    foundBy: "one store",
+    edits: [
+      {
+        file: "storage/recovery.ts",
+        find: '    ...state.blobWalIds.map((id) => fileName("blob", id)),\n',
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "rotation-skips-blob-sync",
+    what: "A rotation of the log takes the segment's blob for synced.",
+    foundBy: "one store",
+    edits: [
+      {
+        file: "storage/blobs/log-blob.ts",
+        find: "    this.reader.open(this.id).syncNow();\n",
+        replace: "",
+      },
+    ],
+  },
+  {
     name: "blob-named-late",
     what: "A blob gets its name after the names in the directory were synced.",
     foundBy: "one store",

@@ -156,6 +156,8 @@ class CrashRun {
       else if (dice < 30 && this.options.isDeep === true)
         await Promise.allSettled(pending.splice(0)).then(() => this.rest(store));
       else pending.push(this.applyOne(store).catch(ignoreCrash));
+      // A commit begins meanwhile, so the next batch arrives while a blob is being synced.
+      if (dice >= 80 && this.storeOptions.blobValueBytes < Infinity) await Promise.resolve();
     }
     await Promise.allSettled(pending);
   }

@@ -39,6 +39,7 @@ export interface OpenStore {
 export const DEFAULT_STORE_OPTIONS: StoreOptions = {
   ...loadConfig({ flags: {}, environment: {} }).config,
   retention: () => ({}),
+  dueOf: dueOfEntry,
 };
 
 /** Small sizes, so that every rare path happens within a few hundred operations. */

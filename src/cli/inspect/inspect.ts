@@ -114,6 +114,7 @@ function stateLines(scan: LogScan): string[] {
   return [
     `  next file ${state.nextFileId}, everything up to sequence ${state.flushedSequence} is in tables`,
     `  log segments ${state.walIds.join(" ") || "none"}`,
+    ...state.blobWalIds.map((id) => `  log segment ${id} has values in ${fileName("blob", id)}`),
     ...levels,
     ...(lost === 0 ? [] : [`  lost ranges ${lost}`]),
   ];

@@ -1,4 +1,7 @@
-/** Counts how much of each blob the open SSTables refer to. A blob is removed with the last SSTable that needs it. */
+/**
+ * Counts how much of each blob the open SSTables refer to. A blob is removed with the last SSTable or memtable that
+ * needs it.
+ */
 import type { Disk } from "../../ports/disk.ts";
 import type { StorePorts } from "../store-ports.ts";
 import { fileName } from "../file-names.ts";
@@ -22,6 +25,8 @@ export class BlobUses {
   private readonly uses = new Map<number, Use>();
   /** The blobs with a live share below `USED_SHARE_MIN`. They are tracked here because every flush needs them. */
   private readonly sparse = new Map<number, Use>();
+  /** The blobs of log segments whose memtables are not flushed yet, or still have readers. */
+  private readonly logged = new Set<number>();
 
   constructor({ disk, compression }: StorePorts) {
     this.disk = disk;
@@ -51,10 +56,19 @@ export class BlobUses {
       this.classify(id, use);
       if (use.tables > 0) continue;
       this.uses.delete(id);
-      this.reader.forget(id);
-      removals.push(removeUnusedSoon(this.disk, fileName("blob", id)));
+      if (!this.logged.has(id)) removals.push(this.remove(id));
     }
     return Promise.all(removals);
+  }
+
+  holdForMemtable(id: number): void {
+    this.logged.add(id);
+  }
+
+  /** The manifest no longer lists the memtable's log segment, and no reader has the memtable. */
+  letGoOfMemtable(id: number): Promise<void> | undefined {
+    this.logged.delete(id);
+    return this.uses.has(id) ? undefined : this.remove(id);
   }
 
   /**
@@ -70,6 +84,11 @@ export class BlobUses {
       wasted.add(id);
     }
     return wasted;
+  }
+
+  private remove(id: number): Promise<void> {
+    this.reader.forget(id);
+    return removeUnusedSoon(this.disk, fileName("blob", id));
   }
 
   private classify(id: number, use: Use): void {

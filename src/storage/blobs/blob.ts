@@ -6,9 +6,9 @@
  *   reference   blob id varint | offset varint | section bytes varint | value bytes varint | head 32
  *               | due varint, only in tables of version 2 (`table/block-summary.ts`)
  *
- * An entry of kind 2 has a reference in place of its value. A blob is written together with one table, has its number,
- * and never changes. It is removed when no table refers to it any more (`blob-uses.ts`). If less than half of it is
- * live, compaction rewrites that part.
+ * An entry of kind 2 has a reference in place of its value. A blob is written together with one table or one log
+ * segment (`log-blob.ts`), has its number, and never changes once a table refers to it. It is removed when nothing
+ * refers to it any more (`blob-uses.ts`). If less than half of it is live, compaction rewrites that part.
  */
 import { ByteReader } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
@@ -38,6 +38,8 @@ export interface BlobReference {
 
 /** Frozen. No shorter value lies in a blob. */
 export const HEAD_BYTES = 32;
+/** The head, and five varints of at most 8 bytes. */
+export const REFERENCE_BYTES_MAX = HEAD_BYTES + 5 * 8;
 const SAMPLE_BYTES = 4096;
 /** A section of a table does not verify in the blob of the same number. */
 const BLOB_MARK = 0x626c6f62;
@@ -71,23 +73,38 @@ export function encodeReference(reference: BlobReference): Uint8Array {
 }
 
 export class BlobWriter extends FileWriter {
+  private readonly sections: BlobSections;
+
+  constructor(disk: Disk, id: number, compression: Compression | undefined) {
+    super(disk, fileName("blob", id));
+    this.sections = new BlobSections(id, compression);
+  }
+
+  /** Writes a value of at least `HEAD_BYTES`; returns its reference, whose head is a view of the value. */
+  add(value: Uint8Array): BlobReference {
+    const { section, reference } = this.sections.encode(value, this.bytes);
+    this.append(section);
+    return reference;
+  }
+}
+
+/** Encodes the values of one blob. */
+export class BlobSections {
   private readonly id: number;
   private readonly salt: number;
   private readonly compression: Compression | undefined;
   private readonly section = new ByteWriter();
   private wasIncompressible = false;
 
-  constructor(disk: Disk, id: number, compression: Compression | undefined) {
-    super(disk, fileName("blob", id));
+  constructor(id: number, compression: Compression | undefined) {
     this.id = id;
     this.salt = blobSalt(id);
     this.compression = compression;
   }
 
-  /** Writes a value of at least `HEAD_BYTES`; returns its reference, whose head is a view of the value. */
-  add(value: Uint8Array): BlobReference {
+  /** The section that belongs at `offset`, as a view that is valid until the next call. */
+  encode(value: Uint8Array, offset: number): { section: Uint8Array; reference: BlobReference } {
     const { section } = this;
-    const offset = this.bytes;
     section.reset();
     section.raw(value); // also out of shared memory, which a codec may not take
     const packed = this.compress(section.view());
@@ -96,8 +113,7 @@ export class BlobWriter extends FileWriter {
       section.raw(packed);
     }
     endSection(section, 0, packed === undefined ? UNCOMPRESSED : ZSTD, this.salt, offset);
-    this.append(section.view());
-    return {
+    const reference = {
       blobId: this.id,
       offset,
       sectionBytes: section.length,
@@ -105,6 +121,7 @@ export class BlobWriter extends FileWriter {
       head: value.subarray(0, HEAD_BYTES),
       dueMs: undefined,
     };
+    return { section: section.view(), reference };
   }
 
   /** After an incompressible value, such as a chunk of a video, the next is tried only if a sample of it shrinks. */

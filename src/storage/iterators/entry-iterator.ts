@@ -11,7 +11,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 export const PUT_ENTRY = 0;
 /** The key is gone as far as storage is concerned; hides older entries, dropped at the bottom. */
 export const DELETE_ENTRY = 1;
-/** A put whose value lies in a blob (`blobs/blob.ts`). Only SSTables and compaction know of it. */
+/** A put whose value lies in a blob (`blobs/blob.ts`). Readers of the store see it as a put. */
 export const BLOB_ENTRY = 2;
 export type EntryKind = typeof PUT_ENTRY | typeof DELETE_ENTRY | typeof BLOB_ENTRY;
 

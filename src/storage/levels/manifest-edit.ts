@@ -28,6 +28,8 @@ export interface ManifestEdit extends LevelsEdit {
   /** Everything up to here had been synced to the log, or is in tables. */
   readonly durableSequence?: number;
   readonly addedWalIds?: readonly number[];
+  /** Those of the added segments that have a blob. */
+  readonly blobWalIds?: readonly number[];
   readonly removedWalIds?: readonly number[];
   readonly verified?: readonly VerifiedTable[];
   /** The content format of the store from now on; omitted for format 1. */
@@ -61,6 +63,8 @@ export interface ManifestState {
   readonly durableSequence: number;
   /** Segments that hold writes which are not in tables, ascending. */
   readonly walIds: readonly number[];
+  /** Those of them that have a blob of the same number (`blobs/log-blob.ts`). */
+  readonly blobWalIds: readonly number[];
   /** Unix ms by table id; a table that is not in it was never read back as a whole. */
   readonly verifiedMs: ReadonlyMap<number, number>;
   /** The latest of `CONTENT_FORMAT` that the store may hold. */
@@ -73,6 +77,7 @@ export const EMPTY_STATE: ManifestState = {
   flushedSequence: 0,
   durableSequence: 0,
   walIds: [],
+  blobWalIds: [],
   verifiedMs: new Map(),
   format: 1,
 };
@@ -87,6 +92,7 @@ export function applyEdit(state: ManifestState, edit: ManifestEdit): ManifestSta
     flushedSequence: Math.max(state.flushedSequence, edit.flushedSequence ?? 0),
     durableSequence: Math.max(state.durableSequence, edit.durableSequence ?? 0),
     walIds: walIds.sort((a, b) => a - b),
+    blobWalIds: [...state.blobWalIds.filter((id) => !removed.has(id)), ...(edit.blobWalIds ?? [])],
     format: Math.max(state.format, formatOf(edit)),
   };
 }
@@ -130,6 +136,7 @@ export function snapshotEdit(state: ManifestState): ManifestEdit {
     flushedSequence: state.flushedSequence,
     durableSequence: state.durableSequence,
     addedWalIds: state.walIds,
+    blobWalIds: state.blobWalIds,
     verified: [...state.verifiedMs].map(([id, atMs]) => ({ id, atMs })),
     format: state.format,
   };
@@ -150,6 +157,7 @@ const TAGS = {
   format: 11,
   blob: 12,
   tableVersion: 13,
+  blobWal: 14,
 } as const;
 
 /** A copy, so that the bytes of the manifest can be freed. */
@@ -190,6 +198,8 @@ export function encodeEdit(writer: ByteWriter, edit: ManifestEdit): void {
   if (edit.flushedSequence !== undefined) put(TAGS.flushedSequence, varint, [edit.flushedSequence]);
   if (edit.durableSequence !== undefined) put(TAGS.durableSequence, varint, [edit.durableSequence]);
   put(TAGS.addedWal, varint, edit.addedWalIds);
+  // Releases that cannot read references in the log refuse this field, and so do not remove the blob as an orphan.
+  put(TAGS.blobWal, varint, edit.blobWalIds);
   put(TAGS.removedWal, varint, edit.removedWalIds);
   put(TAGS.healed, RANGE, edit.healed);
   put(TAGS.lostRange, RANGE, edit.lostRanges);
@@ -211,6 +221,7 @@ export function decodeEdit(content: Uint8Array, start: number, end: number): Man
     added: [] as { level: number; table: DecodedTable }[],
     removed: [] as number[],
     addedWalIds: [] as number[],
+    blobWalIds: [] as number[],
     removedWalIds: [] as number[],
     lostRanges: [] as LostRange[],
     healed: [] as LostRange[],
@@ -234,6 +245,7 @@ export function decodeEdit(content: Uint8Array, start: number, end: number): Man
     else if (tag === TAGS.flushedSequence) edit.flushedSequence = reader.varint();
     else if (tag === TAGS.durableSequence) edit.durableSequence = reader.varint();
     else if (tag === TAGS.addedWal) edit.addedWalIds.push(reader.varint());
+    else if (tag === TAGS.blobWal) edit.blobWalIds.push(reader.varint());
     else if (tag === TAGS.removedWal) edit.removedWalIds.push(reader.varint());
     else if (tag === TAGS.lostRange) edit.lostRanges.push(RANGE.read(reader));
     else if (tag === TAGS.healed) edit.healed.push(RANGE.read(reader));

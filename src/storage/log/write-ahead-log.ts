@@ -9,6 +9,7 @@
  * - at most one fdatasync is in flight; everything appended before it started is covered by it;
  * - `durableSequence` only grows, and only after the sync that covers it returned 0 (mode `os`: after the write);
  * - a group is settled only after every segment before its own is trimmed, synced and in the manifest too;
+ * - a group is written only after the segment's blob is synced as far as the group refers to it;
  * - after a failed sync nothing is acknowledged any more: the outcome of what was waiting is unknown and stays so;
  * - a group whose *write* failed for lack of space leaves no trace: the file is truncated, `onRollback` removes the
  *   group from the memtable, and it was never acknowledged.
@@ -19,6 +20,7 @@ import { HutchError, messageOf } from "../../base/errors.ts";
 import { Histogram } from "../../base/metrics.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { DiskError, type DiskFile } from "../../ports/disk.ts";
+import type { LogBlob } from "../blobs/log-blob.ts";
 import type { FsyncMode } from "../options.ts";
 import { type WriteBatch, encodeBatch, encodedBatchBytes } from "../write-batch.ts";
 import { beginRecord, endRecord, RECORD_HEADER_BYTES, RECORD_TYPES } from "./log-format.ts";
@@ -36,6 +38,8 @@ export interface LogSegment {
   readonly id: number;
   readonly salt: number;
   readonly file: DiskFile;
+  /** Has the values that the records of this segment refer to. */
+  readonly blob: LogBlob | undefined;
   /** Resolves when the segment is in the manifest and its name is durable. Nothing in it counts as durable before. */
   readonly registered: Promise<void>;
 }
@@ -54,6 +58,10 @@ export interface WriteAheadLogOptions {
 class CommitGroup {
   content: ByteWriter;
   lastSequence = -1;
+  /** Its records refer to nothing behind this offset of the segment's blob. */
+  blobBytes = 0;
+  /** The sync of its blob values has begun, so later batches belong to another group. */
+  isSealed = false;
   readonly durable = Promise.withResolvers<void>();
 
   constructor(content: ByteWriter) {
@@ -120,6 +128,7 @@ export class WriteAheadLog {
       this.syncedSequence,
     );
     group.lastSequence = sequence + batch.count - 1;
+    group.blobBytes = this.segment.blob?.bytes ?? 0;
     if (!this.isCommitting) void this.commitAll();
     return group.durable.promise;
   }
@@ -139,10 +148,11 @@ export class WriteAheadLog {
 
   /**
    * Continues in `next`. What is pending goes to the old segment first, so that segments and memtables stay paired.
-   * After a `DiskError` the log is still in the old segment.
+   * That blocks for the sync of their values in the blob. After a `DiskError` the log is still in the old segment.
    */
   rotate(next: LogSegment): void {
     const nextTail = new SegmentTail(next.file, this.options.fsync !== "os");
+    this.segment.blob?.syncNow();
     for (const group of this.groups) if (!this.writeGroup(group)) break;
     if (this.failure === undefined) this.tail.trim();
     this.unsynced.push(this.segment);
@@ -155,7 +165,7 @@ export class WriteAheadLog {
     await this.drained();
     if (this.failure === undefined) await this.appendClose();
     this.stuckTimer?.cancel();
-    for (const segment of [...this.unsynced, this.segment]) segment.file.close();
+    for (const segment of [...this.unsynced, this.segment]) closeSegment(segment);
     this.unsynced = [];
   }
 
@@ -179,7 +189,7 @@ export class WriteAheadLog {
   /** Reserves `bytes` first, so that a failed allocation leaves no partial record. */
   private openGroup(bytes: number): CommitGroup {
     const last = this.groups[this.groups.length - 1];
-    if (last !== undefined && last.content !== WRITTEN && this.options.fsync !== "always") {
+    if (last?.isSealed === false && last.content !== WRITTEN && this.options.fsync !== "always") {
       last.content.reserve(bytes);
       return last;
     }
@@ -200,7 +210,7 @@ export class WriteAheadLog {
     try {
       while (this.groups.length > 0 && this.failure === undefined) await this.commitNext();
     } catch (error) {
-      // No error is expected here, but without this the writers would wait for ever.
+      // The sync of a blob has failed, or something unexpected. Without this the writers would wait for ever.
       this.fail(error, undefined);
     }
     this.isCommitting = false;
@@ -215,6 +225,12 @@ export class WriteAheadLog {
     const group = this.groups[0]!;
     const startMs = this.options.clock.monoMs();
     const isSynced = this.options.fsync !== "os";
+    if (this.awaitsBlob(group)) {
+      group.isSealed = true;
+      await this.syncOne(this.segment.blob!);
+      // A rotation meanwhile may have hit a full disk, and rejected the group.
+      if (this.groups[0] !== group) return;
+    }
     if (!this.writeGroup(group)) return;
     this.groups.shift();
     this.committing = group;
@@ -231,10 +247,16 @@ export class WriteAheadLog {
     }
   }
 
+  /** A group that is not written yet belongs to the current segment. */
+  private awaitsBlob({ content, blobBytes }: CommitGroup): boolean {
+    return content.length > 0 && blobBytes > (this.segment.blob?.syncedBytes ?? 0);
+  }
+
   /** False when the write failed and the pending groups were rejected. */
   private writeGroup(group: CommitGroup): boolean {
     const content = group.content;
     if (content.length === 0) return true;
+    assert(!this.awaitsBlob(group), "a value is synced before its reference is written");
     try {
       this.tail.write(content.view());
     } catch (error) {
@@ -281,13 +303,13 @@ export class WriteAheadLog {
     for (const segment of this.unsynced.splice(0)) {
       if (isSynced) await this.syncOne(segment.file);
       await segment.registered;
-      segment.file.close();
+      closeSegment(segment);
     }
     if (isSynced) await this.syncOne(file);
     await registered;
   }
 
-  private syncOne(file: DiskFile): Promise<void> {
+  private syncOne(file: Pick<DiskFile, "sync">): Promise<void> {
     const { clock } = this.options;
     const startMs = clock.monoMs();
     return new Promise((resolve, reject) => {
@@ -381,6 +403,11 @@ export class WriteAheadLog {
       return false;
     }
   }
+}
+
+function closeSegment({ file, blob }: LogSegment): void {
+  file.close();
+  blob?.close();
 }
 
 const diskFull = (cause?: unknown): HutchError =>

@@ -6,26 +6,39 @@
  */
 import { bisect } from "../../base/bisect.ts";
 import { compareRanges } from "../../base/bytes.ts";
-import { EntryIterator, type EntryKind } from "../iterators/entry-iterator.ts";
+import { type BlobReference, decodeReference } from "../blobs/blob.ts";
+import {
+  BLOB_ENTRY,
+  EntryIterator,
+  type EntryKind,
+  PUT_ENTRY,
+} from "../iterators/entry-iterator.ts";
 import { ENTRY_HEADER_WORDS, groupOf, type Memtable, sequenceAt } from "./memtable.ts";
 
 const GROUP_LAST = 65_535;
 const NO_KEYS = new Int32Array(0);
 
 export class MemtableIterator extends EntryIterator {
-  readonly valueBytes: Uint8Array;
   private readonly table: Memtable;
   private readonly sequenceMax: number;
   private group = 0;
   private keys: Int32Array = NO_KEYS;
   private index = -1;
+  /** The location of the value, if it is in the blob. */
+  private reference: BlobReference | undefined = undefined;
+  /** That value, once it has been read. */
+  private blobValue: Uint8Array | undefined = undefined;
 
   constructor(table: Memtable, sequenceMax: number) {
     super();
     this.table = table;
     this.sequenceMax = sequenceMax;
     this.keyBytes = table.bytes;
-    this.valueBytes = table.bytes;
+  }
+
+  get valueBytes(): Uint8Array {
+    if (this.reference === undefined) return this.table.bytes;
+    return (this.blobValue ??= this.table.blob!.read(this.reference));
   }
 
   seek(key: Uint8Array): void {
@@ -87,8 +100,18 @@ export class MemtableIterator extends EntryIterator {
     this.keyEnd = this.keyStart + (packed & 0xffff);
     this.valueStart = this.keyEnd;
     this.valueEnd = this.keyEnd + table.words[offset + 4]!;
+    this.reference = undefined;
+    this.blobValue = undefined;
+    if (this.kind === BLOB_ENTRY) this.takeReference();
     this.isValid = true;
     return true;
+  }
+
+  private takeReference(): void {
+    this.reference = decodeReference(this.table.bytes, this.valueStart, this.valueEnd);
+    this.kind = PUT_ENTRY;
+    this.valueStart = 0;
+    this.valueEnd = this.reference.valueBytes;
   }
 
   /** Index of the first key of the group that is >= `key`. */

@@ -19,6 +19,7 @@
  * never changed after `put` except for `newest` and `link`.
  */
 import { assert } from "../../base/assert.ts";
+import type { LogBlob } from "../blobs/log-blob.ts";
 import { DELETE_ENTRY, type EntryKind, type EntryLookup } from "../iterators/entry-iterator.ts";
 import type { StoreOptions } from "../options.ts";
 
@@ -56,6 +57,8 @@ export class Memtable {
   deletionCount = 0;
   /** Of the values that the flush will write to a blob, overwritten and rolled back ones included. */
   largeValueBytes = 0;
+  /** The blob of its log segment, which has the values of its entries of kind `BLOB_ENTRY`. */
+  blob: LogBlob | undefined = undefined;
   /** Group -> first unsorted key, 0 for none. */
   readonly groupLinks = new Int32Array(GROUPS);
   /** Group -> number of keys ever added. */

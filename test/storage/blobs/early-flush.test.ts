@@ -20,6 +20,7 @@ const OPTIONS = {
   memtableBytes: 20 * CHUNK.length,
   walSegmentBytes: 1 << 20,
   blobValueBytes: CHUNK.length,
+  tableVersion: 1, // every value goes through the memtable; `log-blob.test.ts` has the other case
 };
 
 /** A store whose jobs wait for `resume`. */
