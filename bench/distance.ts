@@ -121,15 +121,15 @@ async function puts(relay: PeerRelay): Promise<Figures> {
   const figures: Figures = {};
   const measure = async ({ urls }: { readonly urls: readonly string[] }): Promise<void> => {
     const workload = eachKeyOnce("write", Number.MAX_SAFE_INTEGER);
-    let failed = 0;
+    const problems: string[] = [];
     const rates = await inRounds(async (round) => {
       const stretch = { warmupSeconds: round === 0 ? 1 : 0, seconds: SECONDS };
       const tally = await runLoad({ ...loadOn(urls[0]!), workload }, stretch);
-      failed += tally.failed;
+      if (tally.failed > 0) problems.push(tally.problemText().trim());
       return (tally.succeeded * VALUE_BYTES) / SECONDS;
     });
     figures["PUT of 100 KB, MB/s"] = megabytesText(rates);
-    figures["failed PUTs"] = String(failed);
+    figures["failed PUTs"] = problems.join(" ") || "0";
   };
   await withCluster(3, measure, { argsOf: (index) => relay.argsOf(index) });
   return figures;
