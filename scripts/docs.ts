@@ -9,6 +9,7 @@ import { headersPage } from "./reference/headers.ts";
 import { limitsPage } from "./reference/limits.ts";
 import { settingsPage } from "./reference/settings.ts";
 import { restPage } from "./rest-doc.ts";
+import { systemdModule } from "./systemd-files.ts";
 
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "docs/bucket-properties.md": bucketPropertiesPage,
@@ -19,6 +20,7 @@ export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "docs/limits.md": limitsPage,
   "docs/rest.md": restPage,
   "docs/settings.md": settingsPage,
+  "src/cli/init/systemd.generated.ts": systemdModule,
 };
 
 if (import.meta.main)

@@ -115,7 +115,7 @@ export const SETTINGS = {
     "address of peer."),
   advertiseClient: setting("node", optionalAddress(), "",
     "The address at which clients reach this node, as /v1/cluster/nodes reports it. Empty means the address of " +
-    "listen."),
+    "listen, with the host of advertise if listen is 0.0.0.0 or [::]."),
   insecureBindPublic: setting("node", toggle(), false,
     "Allows a non-loopback listen without auth-tokens, and a non-loopback peer without cluster-key-file. Anyone who " +
     "reaches the port can then read and delete all data. The node logs a warning every minute."),

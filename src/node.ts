@@ -37,7 +37,8 @@ import { type App, appOn } from "./http/app.ts";
 import { DiskError, type DiskErrorKind } from "./ports/disk.ts";
 import type { Logger } from "./ports/logger.ts";
 import type { MemoryPressure } from "./ports/memory.ts";
-import { nodeConfigOf } from "./node-config.ts";
+import { hostOfAddress } from "./base/this-machine.ts";
+import { clientAddressOf, nodeConfigOf } from "./node-config.ts";
 import type { RespNode } from "./redis/resp-connection.ts";
 import type { LayoutState } from "./ring/layout-state.ts";
 import { ALIVE_EVERY_MS, AliveMark, lastAliveMs } from "./storage/alive-mark.ts";
@@ -341,8 +342,9 @@ function appOptionsOf(
 }
 
 /** The host names that clients may use, without ports. */
-function hostsOf({ listen, advertiseClient, hostNames }: Config): string[] {
-  const advertised = advertiseClient.slice(0, Math.max(0, advertiseClient.lastIndexOf(":")));
+function hostsOf(config: Config): string[] {
+  const { listen, hostNames } = config;
+  const advertised = hostOfAddress(clientAddressOf(config));
   return [listen.host, advertised, ...hostNames.split(",")].filter((host) => host !== "");
 }
 

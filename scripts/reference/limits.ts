@@ -7,6 +7,7 @@ import { PARTS_MAX } from "../../src/causality/change-parts.ts";
 import { CHANGES_MAX } from "../../src/causality/change.ts";
 import { SESSION_KEYS_MAX } from "../../src/causality/session-token.ts";
 import { LOCAL_NODES_MAX } from "../../src/cli/cluster/cluster-plan.ts";
+import { MACHINES_MAX } from "../../src/cli/init/machines.ts";
 import { FILE_BYTES_MAX } from "../../src/cli/keys/import.ts";
 import { CORES_MAX } from "../../src/cli/serve/core-folders.ts";
 import { UPDATE_ATTEMPTS_MAX } from "../../src/client/bucket.ts";
@@ -152,6 +153,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   "Cluster and operations": [
     ["nodes in a cluster", `${count(LAYOUT_MEMBERS_MAX)} by the format of the layout; far fewer have been run`, "the layout change is refused"],
+    ["machines of `hutch init`", `${MACHINES_MAX}`, "the command is refused"],
     ["nodes on one machine", `${CORES_MAX} with \`--cores\`, ${LOCAL_NODES_MAX} with \`hutch cluster\``, "the command is refused"],
     ["partitions", `${count(SETTINGS.partitions.default)} by default; ${PARTITION_COUNT_MIN} to ${count(PARTITION_COUNT_MAX)}, fixed when the cluster is created`, "exit code 78"],
     ["layout versions in use at once", String(ACTIVE_LAYOUTS_MAX), problem("layout-conflict")],

@@ -26,6 +26,8 @@ export interface ConfigFile {
   readonly content: Readonly<Record<string, unknown>>;
   /** True where others than the owner may read it. */
   readonly isReadableByOthers: boolean;
+  /** Warnings that arose when the file was read. */
+  readonly warnings?: readonly string[];
 }
 
 /** All sources of the configuration. */
@@ -88,7 +90,7 @@ const keyByVariable = new Map(SETTING_KEYS.map((key) => [variableName(key), key]
  * @throws HutchError `bad-config`; its message has one line per error, its data has them as `errors`.
  */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
-  const findings: Findings = { errors: [], warnings: [] };
+  const findings: Findings = { errors: [], warnings: [...(sources.file?.warnings ?? [])] };
   const settings = [
     ...(sources.file === undefined ? [] : fileSettings(sources.file, findings)),
     ...variableSettings(sources.environment, findings),

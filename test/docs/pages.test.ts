@@ -14,6 +14,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/caches.md": ["docs/caches.test.ts"],
   "docs/client.md": ["e2e/client-guide.test.ts"],
   "docs/consistency.md": ["docs/rest.test.ts"],
+  "docs/deploy.md": ["docs/deploy.test.ts"],
   "docs/from-redis.md": ["docs/from-redis.test.ts"],
   "docs/install.md": ["ops/install-page.test.ts"],
   "docs/large-values.md": ["docs/large-values.test.ts"],

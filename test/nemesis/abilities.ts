@@ -105,6 +105,12 @@ async function inTrialNamespace(command: readonly string[], input = ""): Promise
   return isOk ? undefined : firstLine(stderr);
 }
 
+/** For `makeRoutedNamespaces`. */
+export async function whyNoRoutedNamespaces(): Promise<WhyNot> {
+  const pair = ["ip", "link", "add", "one", "type", "veth", "peer", "name", "other"];
+  return notRoot() ?? missing("ip", "nsenter") ?? inTrialNamespace(pair);
+}
+
 async function whyNoNamespaces(): Promise<WhyNot> {
   const why = notRoot() ?? missing("ip", "nft", "nsenter");
   if (why !== undefined) return why;

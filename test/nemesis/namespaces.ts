@@ -42,8 +42,8 @@ table ip nemesis {
 }`;
 
 export const hubOf = (prefix: string): string => `${prefix}-hub`;
-const nodeOf = (prefix: string, index: number): string => `${prefix}-n${index + 1}`;
-const addressOf = (index: number): string => `${PREFIX}.${index + 1}.2`;
+export const nodeOf = (prefix: string, index: number): string => `${prefix}-n${index + 1}`;
+export const addressOf = (index: number): string => `${PREFIX}.${index + 1}.2`;
 const routerOf = (index: number): string => `${PREFIX}.${index + 1}.1`;
 const vethOf = (index: number): string => `veth${index + 1}`;
 const pairOf = (from: number, to: number): string => `${addressOf(from)} . ${addressOf(to)}`;
@@ -55,6 +55,12 @@ export function entering(namespace: string, command: readonly string[]): readonl
 
 /** Makes the namespaces of a run with `count` nodes; their users start inside the hub. */
 export async function makeNamespaces(prefix: string, count: number): Promise<void> {
+  await makeRoutedNamespaces(prefix, count);
+  await run(entering(hubOf(prefix), ["nft", "-f", "-"]), RULES);
+}
+
+/** The same without the rules for faults, so it needs no nftables. */
+export async function makeRoutedNamespaces(prefix: string, count: number): Promise<void> {
   const hub = hubOf(prefix);
   await run(["ip", "netns", "add", hub]);
   await run(["ip", "-n", hub, "link", "set", "lo", "up"]);
@@ -66,7 +72,6 @@ export async function makeNamespaces(prefix: string, count: number): Promise<voi
   ];
   for (const setting of settings) await run(entering(hub, ["sh", "-c", `echo ${setting}`]));
   for (let index = 0; index < count; index++) await addNode(prefix, index);
-  await run(entering(hub, ["nft", "-f", "-"]), RULES);
 }
 
 async function addNode(prefix: string, index: number): Promise<void> {

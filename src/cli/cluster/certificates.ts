@@ -1,6 +1,6 @@
 /**
- * Certificates for a cluster on one machine: a certificate authority (CA) that lives as long as its
- * data directory, and one certificate for each node.
+ * Certificates for `hutch cluster --secure` and `hutch init`: a certificate authority (CA) for the
+ * cluster, and one certificate for each node.
  *
  *   certificate  SEQUENCE { body | algorithm | BIT STRING signature }, X.509 v3 in DER (RFC 5280)
  *   body         version 3 | serial, random | algorithm | issuer | validity | subject | public key | extensions
@@ -11,8 +11,15 @@
  * and of signature (ECDSA with SHA-256): enough that nothing else has to be installed, and not
  * meant for more. If a CA already exists, use its certificates.
  */
-import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
-import { isIPv4 } from "node:net";
+import {
+  createHash,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+} from "node:crypto";
+import { isIPv4, isIPv6 } from "node:net";
 import { assert } from "../../base/assert.ts";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
 
@@ -78,14 +85,28 @@ export function makeAuthority(name: string, nowMs: number): Authority & Certifie
   return { ...authority, certificatePem: certificate(authority, wanted), keyPem: pemOfKey(key) };
 }
 
-/** @param names host names and IPv4 addresses of the subject; the first is its common name */
+/** @param names host names and IP addresses of the subject; the first is its common name */
 export function makeCertificate(
   authority: Authority,
   names: readonly string[],
   nowMs: number,
 ): Certified {
+  const keyPem = makeKeyPem();
+  return { certificatePem: certifyKey(authority, names, createPublicKey(keyPem), nowMs), keyPem };
+}
+
+export function makeKeyPem(): string {
+  return pemOfKey(generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey);
+}
+
+/** Returns a certificate (PEM) for an existing key. @param names as for `makeCertificate` */
+export function certifyKey(
+  authority: Authority,
+  names: readonly string[],
+  publicKey: KeyObject,
+  nowMs: number,
+): string {
   assert(names.length > 0, "a certificate names somebody");
-  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const uses = sequence(oid(OID.serverAuth), oid(OID.clientAuth));
   const extensions = [
     extension(OID.basicConstraints, sequence(), true),
@@ -94,7 +115,7 @@ export function makeCertificate(
     extension(OID.alternativeName, sequence(...names.map(generalName))),
   ];
   const wanted = { subject: names[0]!, publicKey, extensions, nowMs, days: NODE_DAYS };
-  return { certificatePem: certificate(authority, wanted), keyPem: pemOfKey(privateKey) };
+  return certificate(authority, wanted);
 }
 
 interface Wanted {
@@ -156,7 +177,17 @@ function timeOf(ms: number): Uint8Array {
 
 function generalName(name: string): Uint8Array {
   if (isIPv4(name)) return der(0x87, name.split(".").map(Number));
+  if (isIPv6(name)) return der(0x87, ipv6Bytes(name));
   return der(0x82, utf8(name));
+}
+
+function ipv6Bytes(address: string): Uint8Array {
+  // A URL has the canonical form, which has no dotted part.
+  const halves = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
+  const digitsOf = (half: string): string =>
+    half.replace(/([\da-f]+):?/g, (_, group: string) => group.padStart(4, "0"));
+  const [head = "", tail = ""] = halves.map(digitsOf);
+  return Uint8Array.fromHex(head + tail.padStart(32 - head.length, "0"));
 }
 
 function extension(id: string, content: Uint8Array, isCritical = false): Uint8Array {

@@ -56,7 +56,7 @@ export function secureCluster(dataDir: string, nowMs: number): ClusterSecurity {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const at = (name: string): string => join(directory, name);
   if (!existsSync(at("cluster.keys"))) writeKeyFile(at("cluster.keys"), [newSecret()]);
-  if (!existsSync(at("tokens.json"))) makeTokens(at);
+  if (!existsSync(at("tokens.json"))) makeTokens(at, TOKENS);
   const authority = authorityIn(at, nowMs);
   return {
     argsFor: (id) => {
@@ -81,8 +81,11 @@ export function secureCluster(dataDir: string, nowMs: number): ClusterSecurity {
 }
 
 /** Writes the digests last, so that all tokens are created again after an interrupted start. */
-function makeTokens(at: (name: string) => string): void {
-  const entries = Object.entries(TOKENS).map(([id, roles]) => {
+export function makeTokens(
+  at: (name: string) => string,
+  rolesById: Readonly<Record<string, Readonly<TokenEntry["roles"]>>>,
+): void {
+  const entries = Object.entries(rolesById).map(([id, roles]) => {
     const { token, sha256 } = newToken();
     writeSecretFile(at(`${id}.token`), `${token}\n`);
     return { id, sha256, roles: [...roles] };
@@ -91,7 +94,7 @@ function makeTokens(at: (name: string) => string): void {
 }
 
 /** Writes the certificate last, for the same reason. */
-function authorityIn(at: (name: string) => string, nowMs: number): Authority {
+export function authorityIn(at: (name: string) => string, nowMs: number): Authority {
   if (!existsSync(at("ca.pem"))) {
     const made = makeAuthority(AUTHORITY_NAME, nowMs);
     writeSecretFile(at("ca-key.pem"), made.keyPem);

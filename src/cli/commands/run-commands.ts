@@ -80,6 +80,28 @@ export const RUN_COMMANDS: Commands = {
     });
   },
 
+  init: (program) =>
+    program
+      .command("init <DIR>")
+      .summary("write the files for a secured cluster on several machines")
+      .description(
+        "Writes a folder for each machine, with its configuration, certificate, systemd units and " +
+          "install script, and one for the operator, with the authority and the tokens. A later " +
+          "run updates the folders, and keeps all secrets and edited files.",
+      )
+      .option("--machines <NAME=ADDRESS,...>", "the machines of a new cluster")
+      .option("--expect-nodes <NUMBER>", "largest expected size, for the partitions (default: 25)")
+      .option("--port <PORT>", "client port of all machines (default: 7001)")
+      .option("--peer-port <PORT>", "peer port of all machines (default: 7101)")
+      .option("--add <NAME=ADDRESS,...>", "add machines to the cluster in DIR")
+      .option("--renew", "renew the certificates of all machines")
+      .examples(
+        "hutch init deploy --machines a=10.0.0.1,b=10.0.0.2,c=10.0.0.3",
+        "hutch init deploy --add d=10.0.0.4",
+        "hutch init deploy --renew",
+      )
+      .does(async () => (await import("../init/init.ts")).init),
+
   tour: (program) =>
     program
       .command("tour")

@@ -16,6 +16,7 @@ import {
 } from "../../config.ts";
 import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
 import { readConfigFile } from "./config-file.ts";
+import { withSecretPaths } from "./secret-paths.ts";
 import { parseVariable } from "../../base/spellings.ts";
 import type { Options } from "./option-values.ts";
 
@@ -84,7 +85,7 @@ export function knobText(options: Options, key: SettingKey): string {
 function configFileOf({ config }: Options): ConfigFile | undefined {
   const named = config ?? ownVariable("HUTCH_CONFIG");
   if (typeof named !== "string" || named === "") return undefined;
-  return readConfigFile(atHome(named, homedir()));
+  return withSecretPaths(readConfigFile(atHome(named, homedir())), process.cwd());
 }
 
 /** A variable of the program, such as `HUTCH_URL`, which is not a node setting; "" where it is not set. */

@@ -1,0 +1,90 @@
+/** The texts of the files that follow from the deployment and its secrets. This file does no I/O. */
+import { isIPv6 } from "node:net";
+import { isLoopback } from "../../base/this-machine.ts";
+import { formatAddress } from "../../config/setting-kinds.ts";
+import { shellWord } from "../console/shell-word.ts";
+import type { Deployment } from "./deployment.ts";
+import type { Machine } from "./machines.ts";
+import { OPERATOR, type Secrets } from "./secrets.ts";
+import { SYSTEMD_FILES } from "./systemd.generated.ts";
+
+export const BACKUP_DIRECTORY = "/var/backups/hutch";
+
+/**
+ * Returns the texts by their paths in the directory.
+ * @param caPath the absolute path of the operator's `ca.pem`
+ */
+export function derivedFiles(
+  deployment: Deployment,
+  { shared, tokens }: Secrets,
+  caPath: string,
+): Map<string, string> {
+  const { machines, founders, port } = deployment;
+  const files = new Map([[".gitignore", "# This directory holds secrets.\n*\n"]]);
+  for (const [index, machine] of machines.entries()) {
+    const own = { "hutch.toml": configText(deployment, index), ...shared, ...SYSTEMD_FILES };
+    for (const [name, text] of Object.entries(own)) files.set(`${machine.name}/${name}`, text);
+  }
+  const backupUrls = urlsOf(machines.slice(0, founders), port);
+  files.set(`${machines[0]!.name}/backup.env`, backupVariables(backupUrls, tokens.backup));
+  for (const user of ["operator", "app", "metrics"] as const) {
+    const variables = {
+      HUTCH_URL: urlsOf(machines, port),
+      HUTCH_TOKEN: tokens[user],
+      HUTCH_CA: caPath,
+      ...(user === "app" && { NODE_EXTRA_CA_CERTS: caPath }),
+    };
+    const lines = Object.entries(variables).map(([name, v]) => `export ${name}=${shellWord(v)}\n`);
+    files.set(`${OPERATOR}/${user}.env`, lines.join(""));
+  }
+  return files;
+}
+
+function urlsOf(machines: readonly Machine[], port: number): string {
+  return machines.map(({ host }) => `https://${formatAddress({ host, port })}`).join();
+}
+
+/**
+ * The founders are each other's seeds, and a later machine has all earlier ones as its seeds. Adding
+ * a machine therefore changes no existing configuration, and the new one can never found a cluster.
+ */
+function configText(deployment: Deployment, index: number): string {
+  const { machines, founders, port, peerPort, partitions } = deployment;
+  const { name, host } = machines[index]!;
+  const peerOf = (peer: string): string => formatAddress({ host: peer, port: peerPort });
+  // Behind NAT the address belongs to no interface, so the node listens on all of them.
+  const bound = isLoopback(host) ? host : isIPv6(host) ? "::" : "0.0.0.0";
+  const settings = {
+    "node-id": name,
+    host: name,
+    listen: formatAddress({ host: bound, port }),
+    peer: peerOf(bound),
+    advertise: peerOf(host),
+    seeds: machines.slice(0, Math.max(founders, index)).map((seed) => peerOf(seed.host)),
+    partitions,
+    "auth-tokens": "tokens.json",
+    "cluster-key-file": "cluster.keys",
+    "tls-cert": "cert.pem",
+    "tls-key": "key.pem",
+    "peer-cert": "cert.pem",
+    "peer-key": "key.pem",
+    "peer-ca": "ca.pem",
+  };
+  return Object.entries(settings)
+    .map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`)
+    .join("");
+}
+
+function backupVariables(urls: string, token: string): string {
+  return `# The settings of the nightly backup. Write values without quotes.
+BACKUP_PLACE=${BACKUP_DIRECTORY}
+# For object storage, set BACKUP_PLACE to s3://BUCKET/PATH and fill in these lines.
+#AWS_ACCESS_KEY_ID=
+#AWS_SECRET_ACCESS_KEY=
+#AWS_REGION=us-east-1
+#AWS_ENDPOINT_URL=https://s3.example.com
+HUTCH_URL=${urls}
+HUTCH_TOKEN=${token}
+HUTCH_CA=/etc/hutch/ca.pem
+`;
+}

@@ -1,0 +1,145 @@
+/** The commands of docs/deploy.md, in their order, on four network namespaces or else on loopback addresses. */
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { attempt as orNothing } from "../../src/base/errors.ts";
+import { freePort } from "../e2e/node-process.ts";
+import { whyNoRoutedNamespaces } from "../nemesis/abilities.ts";
+import { attempt, type Ran } from "../nemesis/command.ts";
+import { addressOf, entering, hubOf, makeRoutedNamespaces, nodeOf } from "../nemesis/namespaces.ts";
+import { directoryOf, makeDirectory, removeRun, runNameOf } from "../nemesis/scratch.ts";
+import { blocksOf, pageText } from "../support/pages.ts";
+import { makeMachines } from "../support/stand-in-machines.ts";
+
+setDefaultTimeout(90_000);
+
+const WAIT_MS = 45_000;
+const blocks = blocksOf(pageText("docs/deploy.md")).map(({ lines }) => lines.join("\n"));
+const [install = "", check = "", backup = "", add = "", renew = "", token = ""] = blocks;
+const OPERATOR = ". deploy/operator/operator.env";
+const name = runNameOf(process.pid);
+const directory = directoryOf(name);
+let addresses: readonly string[] = [];
+let shell: readonly string[] = [];
+let [port, portOptions] = [7001, ""];
+
+const on = (index: number, path: string): string => join(directory, addresses[index]!, path);
+const read = (index: number, path: string): string => readFileSync(on(index, path), "utf8");
+
+function tryScript(script: string): Promise<Ran> {
+  const own = script
+    .replaceAll(/10\.0\.0\.(\d)/g, (_, number) => addresses[Number(number) - 1]!)
+    .replace(/--machines \S+/, `$&${portOptions}`);
+  return attempt([...shell, "sh", "-e", "-c", `cd "${directory}/work"\n${own}`]);
+}
+
+async function run(script: string): Promise<string> {
+  const { isOk, stdout, stderr } = await tryScript(script);
+  if (!isOk) throw new Error(`${script}\n${stdout}\n${stderr}`);
+  return stdout;
+}
+
+async function logged(index: number, words: string, times = 1): Promise<void> {
+  const deadlineMs = Date.now() + WAIT_MS;
+  while (read(index, "journal").split(words).length <= times) {
+    if (Date.now() > deadlineMs) throw new Error(`no "${words}" in:\n${read(index, "journal")}`);
+    await Bun.sleep(50);
+  }
+}
+
+beforeAll(async () => {
+  makeDirectory(name);
+  const whyNot = await whyNoRoutedNamespaces();
+  if (whyNot === undefined) await makeRoutedNamespaces(name, 4);
+  else {
+    console.log(`no namespaces here (${whyNot}): the machines are loopback addresses`);
+    port = freePort();
+    portOptions = ` --port ${port} --peer-port ${freePort()}`;
+  }
+  const enter = (namespace: string) => (whyNot === undefined ? entering(namespace, []) : []);
+  addresses = [0, 1, 2, 3].map((i) => (whyNot === undefined ? addressOf(i) : `127.0.0.${i + 2}`));
+  const machines = addresses.map((address, i) => ({ address, enter: enter(nodeOf(name, i)) }));
+  const variables = Object.entries(makeMachines(directory, machines));
+  shell = [...enter(hubOf(name)), "env", "-i", ...variables.map((pair) => pair.join("="))];
+});
+
+afterAll(async () => {
+  for (const index of addresses.keys())
+    if (existsSync(on(index, "pid")))
+      orNothing(Error, () => process.kill(Number(read(index, "pid")), "SIGKILL"));
+  await removeRun(name);
+});
+
+test("seven commands start three secured nodes, each at its first attempt", async () => {
+  expect([blocks.length, install.split("\n").length]).toEqual([6, 7]);
+  await run(install);
+  for (const index of [0, 1, 2]) await logged(index, " is ready on ");
+  const printed = await run(check);
+  expect(printed).toEndWith("world");
+  for (const index of [0, 1, 2]) {
+    expect(printed).toContain(`${addresses[index]}:${port}`);
+    expect(read(index, "calls").match(/^(re)?start hutch$/gm)).toEqual(["start hutch"]);
+    expect(read(index, "journal")).not.toMatch(/"level":"error"/);
+    expect(read(index, "calls").includes("--now hutch-backup.timer")).toBe(index === 0);
+    for (const file of readdirSync(on(index, "etc/hutch")))
+      expect([file, statSync(on(index, `etc/hutch/${file}`)).mode & 0o777]).toEqual([file, 0o600]);
+  }
+});
+
+test("the application's token reads keys, and a client without a token is refused", async () => {
+  const get =
+    ". deploy/operator/app.env; ./hutch get demo/hello; HUTCH_TOKEN= ./hutch get demo/hello";
+  expect(await tryScript(get)).toMatchObject({ isOk: false, stdout: "world" });
+});
+
+test("the backup service makes a backup that verifies", async () => {
+  const printed = await run(backup);
+  expect(printed).toMatch(/1 key/);
+  expect(readdirSync(on(0, "var/backups/hutch"))).toHaveLength(1);
+});
+
+test.skipIf(Bun.which("systemd-analyze") === null)(
+  "systemd accepts the installed units (needs systemd-analyze)",
+  async () => {
+    // systemd looks for the executable outside the machine's root.
+    const copy = `sed 's#/usr/local/bin/hutch#${on(0, "usr/local/bin/hutch")}#' "$unit" > "\${unit##*/}"`;
+    const script = `mkdir units; cd units; for unit in ${on(0, "etc/systemd/system")}/*; do ${copy}; done
+      ls | wc -l; systemd-analyze verify --man=no ./*`;
+    expect(await tryScript(script)).toEqual({ isOk: true, stdout: "3\n", stderr: "" });
+  },
+);
+
+test("an added machine joins", async () => {
+  await run(add);
+  await logged(3, " is ready on ");
+  expect(await run(`${OPERATOR}; ./hutch status`)).toContain(`${addresses[3]}:${port}`);
+});
+
+test("a renewed certificate and a new token are loaded without a restart", async () => {
+  const before = ["pid", "etc/hutch/key.pem", "etc/hutch/cert.pem"].map((path) => read(0, path));
+  await run(renew);
+  await logged(0, "peer_certificate_loaded");
+  await run(token);
+  await logged(0, "tokens_reloaded", 2);
+  const get = `./hutch get demo/hello --url https://10.0.0.1:${port} --token-file reports.token`;
+  expect(await run(`${OPERATOR}; ${get}`)).toBe("world");
+  expect([read(0, "pid"), read(0, "etc/hutch/key.pem")]).toEqual([before[0]!, before[1]!]);
+  expect(read(0, "etc/hutch/cert.pem")).not.toBe(before[2]!);
+});
+
+test("a changed setting restarts the node", async () => {
+  const edit = `echo 'slow-request = "2s"' >> deploy/c/hutch.toml`;
+  const again = "scp -r deploy/c root@10.0.0.3:; ssh root@10.0.0.3 sh c/install.sh";
+  expect(await run(`${edit}; ${again}`)).toContain("restarted");
+  await logged(2, " is ready on ", 2);
+});
+
+test("the install script refuses another node's folder, and keeps an edited file", async () => {
+  const other = await tryScript(
+    "scp -r deploy/a root@10.0.0.2:; ssh root@10.0.0.2 sh a/install.sh",
+  );
+  expect(other).toMatchObject({ isOk: false, stderr: expect.stringContaining("another node") });
+  appendFileSync(on(1, "etc/hutch/cluster.keys"), "\n");
+  const edited = await tryScript("ssh root@10.0.0.2 sh b/install.sh");
+  expect(edited).toMatchObject({ isOk: false, stderr: expect.stringContaining("was edited") });
+});
