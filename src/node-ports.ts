@@ -31,6 +31,8 @@ export interface NodePorts extends StorePorts {
   readonly outbound?: Outbound;
   /** Authentication and authorisation for the REST API. If omitted, every caller may do everything. */
   readonly access?: Access;
+  /** When the current certificate of the client port expires, in Unix ms. */
+  readonly certificateExpiresAtMs?: () => number | undefined;
   /** Records administrative actions and refused requests, in addition to the log. */
   readonly auditSink?: AuditSink;
   /** Defines the metrics that are measured outside the node. */

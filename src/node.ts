@@ -32,6 +32,7 @@ import type { Config } from "./config.ts";
 import { observationOf } from "./node-metrics.ts";
 import type { NodePorts } from "./node-ports.ts";
 import { respNodeOf, sharedAlone } from "./node-redis.ts";
+import { selfOf } from "./node-self.ts";
 import { type AppOptions, httpServices } from "./http/exchange/services.ts";
 import { type App, appOn } from "./http/app.ts";
 import { DiskError, type DiskErrorKind } from "./ports/disk.ts";
@@ -318,8 +319,9 @@ function appOptionsOf(
   { config, ports, directory }: NodeParts,
   node: Pick<
     AppOptions,
-    "kv" | "links" | "admin" | "others" | "neighbours" | "scripts" | "channels" | "refusals"
+    "kv" | "links" | "others" | "neighbours" | "scripts" | "channels" | "refusals"
   > & {
+    readonly admin: Admin;
     readonly metrics: Metrics;
   },
 ): AppOptions {
@@ -329,6 +331,7 @@ function appOptionsOf(
     ...ports,
     ...observationOf(config, ports, directory.identity, metrics),
     ...node,
+    self: selfOf(config, ports, node.admin),
     hosts: hostsOf(config),
     origins: config.allowedOrigins.split(",").filter((origin) => origin !== ""),
     limits: {

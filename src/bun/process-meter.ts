@@ -28,6 +28,7 @@ export class BunProcessMeter implements ProcessMeter {
   readonly runtime = `bun ${Bun.version}`;
   readonly startSeconds = (Date.now() - performance.now()) / 1000;
   readonly #server: ServerLoad | undefined;
+  #openFilesLimit = openFilesLimit();
   #dueMs = performance.now() + TICK_MS;
 
   constructor(version: string, server?: ServerLoad) {
@@ -56,6 +57,12 @@ export class BunProcessMeter implements ProcessMeter {
     return entriesOf("/proc/self/fd").length;
   }
 
+  openFileUsage(): { readonly count: number; readonly limit: number } | undefined {
+    const limit = (this.#openFilesLimit = openFilesLimit() ?? this.#openFilesLimit);
+    // Counting needs a descriptor itself, and yields 0 if none is left.
+    return limit === undefined ? undefined : { count: this.openFiles() || limit, limit };
+  }
+
   openConnections(): number {
     const { port, sharedPort } = this.#server ?? {};
     return [port, sharedPort].reduce<number>(
@@ -67,6 +74,12 @@ export class BunProcessMeter implements ProcessMeter {
   openRequests(): number {
     return this.#server?.pendingRequests() ?? 0;
   }
+}
+
+/** The soft limit, which can change while the process runs. */
+function openFilesLimit(): number | undefined {
+  const limit = /^Max open files +(\d+)/m.exec(textOf("/proc/self/limits"))?.[1];
+  return limit === undefined ? undefined : Number(limit);
 }
 
 const ESTABLISHED = "01";

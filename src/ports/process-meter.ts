@@ -13,6 +13,8 @@ export interface ProcessMeter {
   cpuSeconds(): number;
   memory(): ProcessMemory;
   openFiles(): number;
+  /** The open file descriptors and their limit; undefined where the system does not tell. */
+  openFileUsage?(): { readonly count: number; readonly limit: number } | undefined;
   /** Connections to the client port. */
   openConnections(): number;
   /** Client requests that have no response yet. */

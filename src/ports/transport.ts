@@ -103,6 +103,10 @@ export interface Transport {
 export interface PeerPorts {
   readonly transport: Transport;
   readonly datagrams: Datagrams;
+  /** The names of the current cluster keys, of which the first encrypts. */
+  readonly keyNames?: () => readonly string[];
+  /** When the current peer certificate expires, in Unix ms. */
+  readonly certificateExpiresAtMs?: () => number | undefined;
   /** Defines their additional metrics for `/metrics`. */
   readonly defineMetrics?: (metrics: import("../base/metrics.ts").Metrics) => void;
 }

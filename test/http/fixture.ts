@@ -18,12 +18,27 @@ export interface Fixture {
   ): Promise<Response>;
 }
 
+const SELF: NonNullable<AppOptions["self"]> = {
+  facts: () => ({
+    version: "1.0.0",
+    uptimeMs: 0,
+    preset: "local",
+    isLoopbackOnly: true,
+    clusterKeys: [],
+    certificates: [],
+    openFiles: null,
+    lastBackupMs: 0,
+    writeRefusal: "",
+  }),
+  settings: () => ({ preset: "local" }),
+};
+
 export function fixture(options: Partial<AppOptions> = {}): Fixture {
   const clock = new ManualClock();
   const kv = new FakeKv(clock);
   const admin = new FakeAdmin();
   const random = new CountingRandom();
-  const app = createApp({ kv, admin, random, clock, logger: silentLogger, ...options });
+  const app = createApp({ kv, admin, random, clock, logger: silentLogger, self: SELF, ...options });
   const send: Fixture["send"] = async (line, body, headers) => {
     const [method = "", path = ""] = line.split(" ");
     const url = path.startsWith("http") ? path : `http://localhost:7001${path}`;

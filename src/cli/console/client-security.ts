@@ -61,11 +61,15 @@ export class ClientSecurity {
   }
 
   /** The ports that the node needs from this object. */
-  get ports(): Pick<NodePorts, "access" | "auditSink" | "defineMetrics" | "outbound"> {
+  get ports(): Pick<
+    NodePorts,
+    "access" | "auditSink" | "certificateExpiresAtMs" | "defineMetrics" | "outbound"
+  > {
     const access = this.#access;
     const auditFile = this.#auditFile;
     return {
       ...(access && { access }),
+      certificateExpiresAtMs: () => this.#certificate?.expiresAtMs,
       ...(this.#outbound && { outbound: this.#outbound }),
       ...(auditFile && { auditSink: (event, fields) => auditFile.write(event, fields) }),
       ...(this.#certificate && { defineMetrics: (metrics) => this.#defineMetrics(metrics) }),

@@ -103,6 +103,11 @@ export class Admin {
     return { isReady, checks };
   }
 
+  /** The reason why the store refuses writes; "" if it accepts them. */
+  get writeRefusal(): string {
+    return this.#node.store.refusal;
+  }
+
   storage(): StoreStats {
     return this.#node.store.stats();
   }

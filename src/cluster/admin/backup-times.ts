@@ -42,6 +42,11 @@ export class BackupTimes {
     this.#lastSuccessMs.set(kind, nowMs);
   }
 
+  /** Unix ms of the last good backup of any kind, or 0. */
+  get latestMs(): number {
+    return Math.max(0, ...this.#lastSuccessMs.values());
+  }
+
   defineMetrics(metrics: Metrics): void {
     metrics.gauges(
       "hutch_backup_last_success_timestamp_seconds",

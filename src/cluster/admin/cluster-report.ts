@@ -22,6 +22,7 @@ import type { GossipService } from "../membership/gossip-service.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { CopyBytes } from "./layout-plan.ts";
+import type { SurveyTarget } from "./node-survey.ts";
 import type { Strain } from "./strain.ts";
 import type { StatusReply } from "../peers/peer-messages.ts";
 import { survey } from "../peers/topics.ts";
@@ -193,6 +194,17 @@ function nodesOf(view: ClusterView): KnownNode[] {
   return [...ids]
     .map((id) => ({ id, member: view.members.get(id), planned: planned.get(id) }))
     .sort((a, b) => byName(view.nameOf(a.id), view.nameOf(b.id)) || (a.id < b.id ? -1 : 1));
+}
+
+/** All nodes but this one and those that have left. */
+export function otherNodesOf(view: ClusterView): SurveyTarget[] {
+  return nodesOf(view)
+    .filter(({ id }) => id !== view.self && !isGone(id, view))
+    .map((node) => ({
+      id: node.id,
+      name: view.nameOf(node.id),
+      isDown: stateOf(node, view) === "down",
+    }));
 }
 
 /** Natural order, n2 before n10: by the text before the last number, then by that number. */

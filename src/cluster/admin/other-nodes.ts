@@ -10,10 +10,14 @@
 import { HutchError } from "../../base/errors.ts";
 import { TEXT_BYTES_MAX } from "../../base/message-fields.ts";
 import { between, bytes, list, message, struct, text, u16 } from "../../base/message-table.ts";
+import type { NodeId } from "../../gossip/member.ts";
 import type { PassedAnswer, PassedHeader, PassedRequest } from "../../quorum/administration.ts";
+import type { SurveyedNode } from "../../quorum/findings.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { PeerError } from "../peers/peer-messages.ts";
 import { type Topics, ask } from "../peers/topics.ts";
+import { otherNodesOf } from "./cluster-report.ts";
+import { surveyNodes } from "./node-survey.ts";
 
 /** Some requests survey all other nodes, or measure for a second. */
 const ANSWER_TIMEOUT_MS = 10_000;
@@ -38,6 +42,8 @@ export class OtherNodes {
     pass: async (body) => PASSED_ANSWER.encode(await this.#answer(PASSED_REQUEST.decode(body))),
   };
   readonly #node: LocalNode;
+  /** The running surveys by target, which concurrent callers share. */
+  readonly #surveys = new Map<string, Promise<readonly SurveyedNode[]>>();
   #answer: Answerer = async () => {
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   };
@@ -53,12 +59,11 @@ export class OtherNodes {
 
   /** Returns `undefined` if no node has that name. Rejects with `unavailable` if the node does not respond. */
   async pass(name: string, request: PassedRequest): Promise<PassedAnswer | undefined> {
-    const { view, peers } = this.#node;
+    const { view } = this.#node;
     const other = view.others.find((each) => view.nameOf(each) === name);
     if (other === undefined) return undefined;
-    const question = { topic: "pass", body: PASSED_REQUEST.encode(request) } as const;
     try {
-      return PASSED_ANSWER.decode(await ask(peers, other, question, ANSWER_TIMEOUT_MS, "client"));
+      return await this.#send(other, request, ANSWER_TIMEOUT_MS);
     } catch (cause) {
       if (!(cause instanceof PeerError)) throw cause;
       const isSafe = request.method === "GET" || cause.outcome === "not-sent";
@@ -67,6 +72,23 @@ export class OtherNodes {
         cause,
       });
     }
+  }
+
+  /** Sends `GET target` to all other nodes. */
+  survey(target: string): Promise<readonly SurveyedNode[]> {
+    const { view, clock } = this.#node;
+    const running =
+      this.#surveys.get(target) ??
+      surveyNodes(otherNodesOf(view), target, this.#send.bind(this), clock).finally(() =>
+        this.#surveys.delete(target),
+      );
+    this.#surveys.set(target, running);
+    return running;
+  }
+
+  async #send(node: NodeId, request: PassedRequest, timeoutMs: number): Promise<PassedAnswer> {
+    const question = { topic: "pass", body: PASSED_REQUEST.encode(request) } as const;
+    return PASSED_ANSWER.decode(await ask(this.#node.peers, node, question, timeoutMs, "client"));
   }
 
   /** The other nodes in this node's data centre, rack and host. */

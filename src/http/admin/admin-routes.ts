@@ -16,6 +16,8 @@ import { passOn } from "../exchange/named-node.ts";
 import { streamedAnswer } from "../exchange/streams.ts";
 import { readJson } from "../exchange/json-body.ts";
 import type { Route } from "../exchange/route.ts";
+import { FACTS_PATH } from "../findings/cluster-findings.ts";
+import { ownFacts, selfOf } from "../findings/node-facts.ts";
 import { NODE_HEADERS } from "../request/header-schema.ts";
 import { JSON_PROBLEMS, get, jsonBody, view } from "../exchange/route-rows.ts";
 import { preferredType, requireType } from "../text/accept.ts";
@@ -51,6 +53,18 @@ const OF_A_NODE: readonly Route[] = [
       targets: held.map(({ oldestMs, ...sums }) => ({ ...sums, oldest: rfc3339(oldestMs) })),
     };
   }),
+  adminView(
+    FACTS_PATH,
+    "Show the facts about this node that findings are based on",
+    ({ services }) => ownFacts(services),
+  ),
+  adminView(
+    "/v1/admin/settings",
+    "Show the settings of this node, without secrets",
+    ({ services }) => ({
+      settings: selfOf(services).settings(),
+    }),
+  ),
   upkeepView("repair", "Show the progress of anti-entropy"),
   upkeepView("scrub", "Show the progress of the scrub"),
   adminView(

@@ -13,6 +13,7 @@ import { readJson } from "../exchange/json-body.ts";
 import { checkBucket, checkKey } from "../exchange/key-path.ts";
 import type { Route } from "../exchange/route.ts";
 import { JSON_PROBLEMS, jsonBody, view } from "../exchange/route-rows.ts";
+import { clusterFindings } from "../findings/cluster-findings.ts";
 import { NODE_HEADERS } from "../request/header-schema.ts";
 import { requireType } from "../text/accept.ts";
 import { keyMember } from "../text/problem.ts";
@@ -115,6 +116,11 @@ export const clusterRoutes: readonly Route[] = [
   openView("/v1/cluster/nodes", NODES_SUMMARY, async ({ services }) => ({
     nodes: await services.admin.report.nodes(),
   })),
+  openView(
+    "/v1/cluster/findings",
+    "Check all nodes, and list what is wrong with a remedy for each finding",
+    clusterFindings,
+  ),
   {
     ...openView("/v1/cluster/ring", "Show the replicas of the partitions, or of one key", ringOf),
     query: RING_QUERY,

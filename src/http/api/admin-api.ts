@@ -23,6 +23,7 @@ import type {
   SnapshotSummary,
   UpkeepKind,
 } from "../../quorum/administration.ts";
+import type { SelfFacts, SurveyedNode } from "../../quorum/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../quorum/scaling.ts";
 
 export interface AdminApi {
@@ -54,10 +55,19 @@ export interface AdminApi {
   metrics(form: MetricsForm): string;
 }
 
+/** The process and the configuration of this node. */
+export interface SelfApi {
+  facts(): SelfFacts;
+  /** The effective settings by name, without secrets. */
+  settings(): Readonly<Record<string, string>>;
+}
+
 /** Forwards requests that concern another node of the cluster. */
 export interface OtherNodesApi {
   /** `undefined` where no node has that name. Rejects with `unavailable` where it does not respond. */
   pass(name: string, request: PassedRequest): Promise<PassedAnswer | undefined>;
+  /** Sends `GET target` to all other nodes, within a bounded time. Every node has an entry in the result. */
+  survey(target: string): Promise<readonly SurveyedNode[]>;
   /** Registers the handler for requests that other nodes forward to this one. */
   onPassed(answer: (request: PassedRequest) => Promise<PassedAnswer>): void;
 }

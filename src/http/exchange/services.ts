@@ -12,7 +12,7 @@ import type { Random } from "../../ports/random.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { ReadGuard } from "../../redis/paced-reads.ts";
 import { Scripts } from "../../redis/scripts.ts";
-import type { AdminApi, LinkApi, OtherNodesApi } from "../api/admin-api.ts";
+import type { AdminApi, LinkApi, OtherNodesApi, SelfApi } from "../api/admin-api.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { Access } from "../gate/access.ts";
 import { Audit, type AuditSink } from "../gate/audit.ts";
@@ -35,6 +35,8 @@ import { Admission } from "../gate/admission.ts";
 export interface AppOptions {
   readonly kv: KvApi;
   readonly admin: AdminApi;
+  /** Without it, there are no findings. */
+  readonly self?: SelfApi;
   /** Without it, no bucket can be linked. */
   readonly links?: LinkApi;
   /** Without it, there are no other nodes. */
@@ -102,6 +104,7 @@ export function httpServices(options: AppOptions) {
   );
   return {
     ...options,
+    keyHash,
     limits,
     bodies: new BodyReader(clock, limits, counters),
     room,

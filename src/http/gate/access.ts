@@ -27,6 +27,7 @@ export class Access {
   readonly #clock: Clock;
   readonly #known = new Map<string, Grant>();
   #table: TokenTable;
+  #tableDigest: Uint8Array | undefined;
 
   /** @param digest SHA-256 of a text */
   constructor(table: TokenTable, digest: (text: string) => Uint8Array, clock: Clock) {
@@ -38,7 +39,13 @@ export class Access {
   /** Takes effect with the next request. */
   replace(table: TokenTable): void {
     this.#table = table;
+    this.#tableDigest = undefined;
     this.#known.clear();
+  }
+
+  /** Identifies the current tokens and their permissions. It could confirm a guess, so it never leaves the node. */
+  get tableDigest(): Uint8Array {
+    return (this.#tableDigest ??= this.digest(this.#table.canonicalText()));
   }
 
   /**

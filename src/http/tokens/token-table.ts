@@ -4,6 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { joinBytes } from "../../base/bytes.ts";
+import { parseInstant } from "../../base/dates.ts";
 import { Grant } from "./grant.ts";
 import type { TokenEntry } from "./token-file.ts";
 
@@ -14,11 +15,28 @@ export class TokenTable {
   /** The digests of all tokens, concatenated. */
   readonly #digests: Uint32Array;
   readonly #grants: readonly Grant[];
+  readonly #entries: readonly TokenEntry[];
 
   constructor(entries: readonly TokenEntry[]) {
     const digests = entries.map(({ sha256 }) => Uint8Array.fromHex(sha256));
     this.#digests = new Uint32Array(joinBytes(digests).buffer);
     this.#grants = entries.map((entry) => new Grant(entry));
+    this.#entries = entries;
+  }
+
+  /** Two tables have the same text if they grant the same, in whatever order. It contains the tokens' digests. */
+  canonicalText(): string {
+    const lines = this.#entries.map(({ id, sha256, roles, scopes, expiresAt, requestsPerSecond }) =>
+      JSON.stringify([
+        id,
+        sha256,
+        [...new Set(roles)].sort(),
+        scopes?.map(({ bucket, prefix = "" }) => `${bucket}/${prefix}`).sort(),
+        expiresAt && parseInstant(expiresAt),
+        requestsPerSecond,
+      ]),
+    );
+    return lines.sort().join("\n");
   }
 
   get size(): number {

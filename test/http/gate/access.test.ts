@@ -259,6 +259,7 @@ describe("places", () => {
       "/v1/caches",
       "/v1/cluster",
       "/v1/cluster/nodes",
+      "/v1/cluster/findings",
       "/v1/cluster/ring",
       "/v1/cluster/layout",
       "/v1/cluster/scale",

@@ -1,0 +1,305 @@
+/**
+ * The rules that turn the facts of all nodes into findings. `hutch doctor`, `hutch status` and the dashboard only show
+ * the result.
+ *
+ * Invariant: a node without facts is named in a finding, so an empty list means that every node was checked. Each rule
+ * yields a fixed number of findings and each message names a few nodes, whatever the size of the cluster.
+ */
+import type { Finding, FindingsReport } from "../../quorum/findings.ts";
+import type { NodeFacts } from "./node-facts.ts";
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+/** These two agree with the alerts in `ops/prometheus/rules.yml`. */
+const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
+const BACKUP_STALE_MS = 30 * HOUR_MS;
+/** Each connection, SSTable and blob takes a file descriptor. */
+const OPEN_FILES_LIMIT_MIN = 16_384;
+const OPEN_FILES_EXHAUSTED_SHARE = 0.8;
+/** A message lists this many names or groups, and counts the rest. */
+const NAMES_SHOWN = 4;
+
+export type CheckedNode = NodeFacts & { readonly name: string };
+
+export interface UncheckedNode {
+  readonly name: string;
+  readonly outcome: "down" | "silent" | "too-old";
+}
+
+export function findingsOf(
+  checked: readonly CheckedNode[],
+  unchecked: readonly UncheckedNode[],
+  nowMs: number,
+): FindingsReport {
+  const findings = [
+    ...uncheckedFindings(unchecked),
+    ...differenceFindings(checked),
+    ...certificateFindings(checked, nowMs),
+    ...linkFindings(checked),
+    ...openFileFindings(checked),
+    ...refusalFindings(checked),
+    ...backupFindings(checked, unchecked.length === 0, nowMs),
+  ].sort((a, b) => Number(b.severity === "problem") - Number(a.severity === "problem"));
+  const versions = groupsOf(checked, ({ version }) => version).map(([version, nodes]) => ({
+    version,
+    nodes: namesOf(nodes),
+  }));
+  return { findings, versions };
+}
+
+type Named = { readonly name: string };
+
+/** One finding about these nodes, or none if there are none. */
+function about<Node extends Named>(
+  nodes: readonly Node[],
+  { code, severity, remedy }: Pick<Finding, "code" | "severity" | "remedy">,
+  message: (names: string, first: Node) => string,
+): Finding[] {
+  const [first] = nodes;
+  if (first === undefined) return [];
+  const names = namesOf(nodes);
+  return [{ code, severity, nodes: names, message: message(listed(names), first), remedy }];
+}
+
+function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
+  const having = (wanted: UncheckedNode["outcome"]): UncheckedNode[] =>
+    nodes.filter(({ outcome }) => outcome === wanted);
+  const down = having("down");
+  return [
+    ...about(
+      down,
+      {
+        code: "node-down",
+        severity: "problem",
+        remedy:
+          "Start each such node, or read in its log why it cannot connect. " +
+          "Replace or remove a node that is lost for good (`hutch layout --help`).",
+      },
+      (names) => `${names} ${down.length === 1 ? "is" : "are"} down, and could not be checked.`,
+    ),
+    ...about(
+      having("silent"),
+      {
+        code: "node-not-checked",
+        severity: "warning",
+        remedy: "Try again. If this persists, check the load, the log and the network there.",
+      },
+      (names) => `${names} could not be checked: no valid report arrived in time.`,
+    ),
+    ...about(
+      having("too-old"),
+      {
+        code: "node-too-old",
+        severity: "warning",
+        remedy: "Finish the rolling upgrade.",
+      },
+      (names) =>
+        `${names} could not be checked: an earlier release without this report runs there.`,
+    ),
+  ];
+}
+
+function differenceFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const versions = groupsOf(nodes, ({ version }) => version);
+  const tokens = groupsOf(nodes, (node) => node.tokens ?? "");
+  // The order of the keys that only decrypt has no effect.
+  const keys = groupsOf(nodes, ({ clusterKeys: [first = "", ...rest] }) =>
+    [first, ...rest.sort()].join(),
+  );
+  const open = (value: string): string => (value === "" ? "no authentication" : "");
+  return [
+    ...about(
+      outliersOf(versions),
+      {
+        code: "versions-differ",
+        severity: "warning",
+        remedy: "Finish the rolling upgrade, so that all nodes run one version.",
+      },
+      () => `The nodes run different versions: ${groupsText(versions, (version) => version)}.`,
+    ),
+    ...about(
+      outliersOf(tokens),
+      {
+        code: "tokens-differ",
+        severity: "problem",
+        remedy: "Copy the current `auth-tokens` file to every node, and send SIGHUP to each.",
+      },
+      () =>
+        "The nodes accept different tokens, so a revoked token may still work: " +
+        `${groupsText(tokens, open)}.`,
+    ),
+    ...about(
+      outliersOf(keys),
+      {
+        code: "cluster-keys-differ",
+        severity: "warning",
+        remedy:
+          "Finish the current step of the key rotation on every node, and send SIGHUP to each. " +
+          "`hutch keys list` shows the keys in a file.",
+      },
+      () => `The nodes have different cluster keys: ${groupsText(keys, () => "")}.`,
+    ),
+  ];
+}
+
+function certificateFindings(nodes: readonly CheckedNode[], nowMs: number): Finding[] {
+  const all = nodes
+    .flatMap(({ name, certificates }) => certificates.map((each) => ({ name, ...each })))
+    .sort((a, b) => a.expiresAtMs - b.expiresAtMs);
+  const expired = all.filter(({ expiresAtMs }) => expiresAtMs <= nowMs);
+  const expiring = all.filter(
+    ({ expiresAtMs }) => expiresAtMs > nowMs && expiresAtMs < nowMs + CERTIFICATE_WARNING_MS,
+  );
+  const settings = (some: typeof all): string => listed(some.map(({ setting }) => setting));
+  const remedy = "Renew each certificate, replace its file and its key, and send SIGHUP.";
+  return [
+    ...about(
+      expired,
+      { code: "certificate-expired", severity: "problem", remedy },
+      (names) => `A certificate has expired on ${names} (${settings(expired)}).`,
+    ),
+    ...about(
+      expiring,
+      { code: "certificate-expires", severity: "warning", remedy },
+      (names, first) =>
+        `A certificate expires soon on ${names} (${settings(expiring)}), ` +
+        `the first in ${spanText(first.expiresAtMs - nowMs)}.`,
+    ),
+  ];
+}
+
+function linkFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const all = nodes.flatMap(({ name, failingLinks }) =>
+    failingLinks.map((link) => ({ name, ...link })),
+  );
+  const incomplete = all.filter(({ state }) => state === "incomplete");
+  const down = all.filter(({ state }) => state !== "incomplete");
+  const links = (some: typeof all): string =>
+    listed(some.map(({ bucket, cluster }) => `bucket ${bucket} to ${cluster}`));
+  return [
+    ...about(
+      down,
+      {
+        code: "link-down",
+        severity: "problem",
+        remedy:
+          "`hutch links` shows the reason for each link. " +
+          "If the other cluster is gone for good, run `hutch unlink`.",
+      },
+      (names, { state, why }) =>
+        `Replication of ${links(down)} has stopped on ${names} (${why || state}).`,
+    ),
+    ...about(
+      incomplete,
+      {
+        code: "link-incomplete",
+        severity: "warning",
+        remedy: "`hutch links` on that node names a refused key. Write it again, or delete it.",
+      },
+      (names) => `Replication of ${links(incomplete)} omits keys of ${names} that are refused.`,
+    ),
+  ];
+}
+
+function openFileFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const all = nodes.flatMap(({ name, openFiles }) => (openFiles ? [{ name, ...openFiles }] : []));
+  const isExhausted = ({ count, limit }: (typeof all)[number]): boolean =>
+    count >= limit * OPEN_FILES_EXHAUSTED_SHARE;
+  const remedy =
+    "Raise the limit and restart the node: `LimitNOFILE=524288` under systemd, " +
+    "`--ulimit nofile=524288` under Docker, or `ulimit -n 524288` in a shell.";
+  return [
+    ...about(
+      all.filter(isExhausted),
+      { code: "open-files-exhausted", severity: "problem", remedy },
+      (names, { name, count, limit }) =>
+        `File descriptors are running out on ${names} (${name} uses ${count} of ${limit}).`,
+    ),
+    ...about(
+      all.filter((node) => !isExhausted(node) && node.limit < OPEN_FILES_LIMIT_MIN),
+      { code: "open-files-limit-low", severity: "warning", remedy },
+      (names, { name, limit }) =>
+        `The limit of file descriptors is below ${OPEN_FILES_LIMIT_MIN} on ${names} ` +
+        `(${name} has ${limit}).`,
+    ),
+  ];
+}
+
+function refusalFindings(nodes: readonly CheckedNode[]): Finding[] {
+  return about(
+    nodes.filter(({ writeRefusal }) => writeRefusal !== ""),
+    {
+      code: "writes-refused",
+      severity: "problem",
+      remedy: "Free disk space, for example by removing old snapshots, or add a node.",
+    },
+    (names, { name, writeRefusal }) => `Writes are refused on ${names} (${name}: ${writeRefusal}).`,
+  );
+}
+
+/** A backup is recorded on only some nodes, so the latest time of any node counts. */
+function backupFindings(
+  nodes: readonly CheckedNode[],
+  areAllChecked: boolean,
+  nowMs: number,
+): Finding[] {
+  const lastMs = nodes.reduce((latest, node) => Math.max(latest, node.lastBackupMs), 0);
+  if (lastMs === 0 ? nodes.every(isThrowAway) : nowMs - lastMs <= BACKUP_STALE_MS) return [];
+  const where = areAllChecked ? "" : " on the nodes that were checked";
+  const remedy =
+    "Run `hutch snapshot save DESTINATION` with an admin token, and schedule it daily. " +
+    "If it is scheduled, read the log of that job.";
+  const [code, message] =
+    lastMs === 0
+      ? (["backup-missing", `No backup is recorded${where}.`] as const)
+      : ([
+          "backup-stale",
+          `The last backup recorded${where} is ${spanText(nowMs - lastMs)} old.`,
+        ] as const);
+  return [{ code, severity: "warning", nodes: [], message, remedy }];
+}
+
+/** A node on loopback may be in real use too, which shows when it keeps running. */
+function isThrowAway({ isLoopbackOnly, preset, uptimeMs }: CheckedNode): boolean {
+  return isLoopbackOnly && (preset === "local" || uptimeMs < BACKUP_STALE_MS);
+}
+
+type Groups = readonly (readonly [value: string, nodes: readonly CheckedNode[]])[];
+
+/** The largest group is first. */
+function groupsOf(nodes: readonly CheckedNode[], valueOf: (node: CheckedNode) => string): Groups {
+  return [...Map.groupBy(nodes, valueOf)].sort(([, a], [, b]) => b.length - a.length);
+}
+
+/** The nodes outside of the largest group, or all nodes if no group is the largest. */
+function outliersOf(groups: Groups): CheckedNode[] {
+  const isTie = groups[0]?.[1].length === groups[1]?.[1].length;
+  return groups.slice(isTie ? 0 : 1).flatMap(([, nodes]) => nodes);
+}
+
+function groupsText(groups: Groups, labelOf: (value: string) => string): string {
+  const shown = groups.slice(0, NAMES_SHOWN).map(([value, nodes]) => {
+    const label = labelOf(value);
+    return listed(namesOf(nodes)) + (label === "" ? "" : ` (${label})`);
+  });
+  const rest = groups.length - shown.length;
+  return [...shown, ...(rest > 0 ? [`${rest} more`] : [])].join(" versus ");
+}
+
+function namesOf(nodes: readonly Named[]): string[] {
+  return [...new Set(nodes.map(({ name }) => name))];
+}
+
+/** `a, b and c`, or `a, b, c, d and 996 more`, without repetitions. */
+function listed(items: readonly string[]): string {
+  const all = [...new Set(items)];
+  const rest = all.length - NAMES_SHOWN;
+  const shown = rest > 0 ? [...all.slice(0, NAMES_SHOWN), `${rest} more`] : all;
+  const last = shown.pop() ?? "";
+  return shown.length === 0 ? last : `${shown.join(", ")} and ${last}`;
+}
+
+function spanText(ms: number): string {
+  if (ms >= 2 * DAY_MS) return `${Math.floor(ms / DAY_MS)} days`;
+  return ms >= 2 * HOUR_MS ? `${Math.floor(ms / HOUR_MS)} hours` : "less than 2 hours";
+}

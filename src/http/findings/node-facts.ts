@@ -1,0 +1,58 @@
+/**
+ * What one node reports about itself for the findings (`GET /v1/admin/facts`). Nodes of different versions exchange
+ * this JSON, so a later version may only add members, and must accept their absence.
+ *
+ * The facts hold no secret, key or value. Tokens appear as one hash of the whole table that is keyed with the cluster
+ * secret, so it cannot confirm a guessed token. Cluster keys appear by the names that are sent in the clear anyway.
+ */
+import { z } from "zod";
+import { HutchError } from "../../base/errors.ts";
+import type { SelfApi } from "../api/admin-api.ts";
+import type { HttpServices } from "../exchange/services.ts";
+
+/** A node reports this many of its failing links. The others show once these are fixed. */
+export const FAILING_LINKS_MAX = 256;
+const WORKING_LINK_STATES: readonly string[] = ["up", "copying"];
+/** No bucket has this name, so no logged hash of a key equals a fingerprint. */
+const TOKENS_DOMAIN = "#tokens";
+
+export const NODE_FACTS = z.object({
+  version: z.string(),
+  uptimeMs: z.number(),
+  preset: z.string(),
+  isLoopbackOnly: z.boolean().describe("only clients on the same machine can connect"),
+  tokens: z.string().nullable().describe("a keyed hash of all tokens; null without authentication"),
+  clusterKeys: z.array(z.string()).describe("names of the keys; the first one encrypts"),
+  certificates: z.array(z.object({ setting: z.string(), expiresAtMs: z.number() })),
+  openFiles: z.object({ count: z.number(), limit: z.number() }).nullable(),
+  lastBackupMs: z.number().describe("Unix time of the last recorded backup, or 0"),
+  writeRefusal: z.string().describe("empty while the node accepts writes"),
+  failingLinks: z.array(
+    z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
+  ),
+});
+
+export type NodeFacts = z.output<typeof NODE_FACTS>;
+
+export function selfOf({ self }: HttpServices): SelfApi {
+  if (self !== undefined) return self;
+  throw new HutchError("not-implemented", "Cannot report on the node: this server runs none");
+}
+
+export function ownFacts(services: HttpServices): NodeFacts {
+  const { access, keyHash, links } = services;
+  const failing = (links?.summaries() ?? []).filter(
+    ({ state }) => !WORKING_LINK_STATES.includes(state),
+  );
+  return {
+    ...selfOf(services).facts(),
+    tokens: access === undefined ? null : keyHash(TOKENS_DOMAIN, access.tableDigest),
+    failingLinks: failing.slice(0, FAILING_LINKS_MAX).map(({ bucket, cluster, state, why }) => ({
+      bucket,
+      cluster,
+      state,
+      // The reason of an incomplete link quotes a key.
+      why: state === "incomplete" ? "" : why,
+    })),
+  };
+}

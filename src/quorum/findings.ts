@@ -1,0 +1,59 @@
+/** The types of `GET /v1/cluster/findings`: what is wrong with a cluster, and what to do about it. */
+
+/** Scripts match on these codes, so they never change. docs/operations.md describes each. */
+export const FINDING_CODES = [
+  "node-down",
+  "node-not-checked",
+  "node-too-old",
+  "versions-differ",
+  "tokens-differ",
+  "cluster-keys-differ",
+  "certificate-expired",
+  "certificate-expires",
+  "link-down",
+  "link-incomplete",
+  "backup-missing",
+  "backup-stale",
+  "open-files-exhausted",
+  "open-files-limit-low",
+  "writes-refused",
+] as const;
+
+export interface Finding {
+  readonly code: (typeof FINDING_CODES)[number];
+  /** A `problem` does harm now. A `warning` may do harm later, or marks a gap in the check. */
+  readonly severity: "warning" | "problem";
+  /** All nodes concerned; empty if the finding is about the cluster as a whole. */
+  readonly nodes: readonly string[];
+  /** It names only the first few nodes. */
+  readonly message: string;
+  readonly remedy: string;
+}
+
+export interface FindingsReport {
+  /** Problems come first. The list is empty only if every node was checked. */
+  readonly findings: readonly Finding[];
+  /** The nodes that were checked, by version; the most common version is first. */
+  readonly versions: readonly { readonly version: string; readonly nodes: readonly string[] }[];
+}
+
+/**
+ * The outcome of a survey for one other node. A `silent` node is not known to be down, but its response did not arrive
+ * in time. A `too-old` node does not know the request.
+ */
+export type SurveyedNode =
+  | { readonly name: string; readonly outcome: "responded"; readonly body: Uint8Array }
+  | { readonly name: string; readonly outcome: "down" | "silent" | "too-old" };
+
+/** The facts that a node knows apart from its tokens and links. `http/findings/node-facts.ts` describes them. */
+export interface SelfFacts {
+  readonly version: string;
+  readonly uptimeMs: number;
+  readonly preset: string;
+  readonly isLoopbackOnly: boolean;
+  readonly clusterKeys: string[];
+  readonly certificates: { readonly setting: string; readonly expiresAtMs: number }[];
+  readonly openFiles: { readonly count: number; readonly limit: number } | null;
+  readonly lastBackupMs: number;
+  readonly writeRefusal: string;
+}
