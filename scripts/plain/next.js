@@ -91,7 +91,8 @@ var PROBLEM_KINDS = {
   },
   "read-timeout": { status: 504, title: "Read timed out", retry: "safe" },
   "disk-full": { status: 507, title: "Disk full", retry: "safe" },
-  "cache-full": { status: 507, title: "Cache full", retry: "safe" }
+  "cache-full": { status: 507, title: "Cache full", retry: "safe" },
+  "quota-exceeded": { status: 507, title: "Bucket quota exceeded" }
 };
 var REST_CODES = Object.keys(PROBLEM_KINDS);
 function messageOf(thrown) {

@@ -76,6 +76,11 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
     `up to ${LINKS_MAX} clusters`,
     "The clusters that [replicate this bucket](two-data-centres.md). Each is a string of one or more URLs with commas.",
   ],
+  quotaBytes: [
+    "--quota-bytes",
+    "a size, or 0 for none",
+    `A [soft quota](bucket-sizes.md). While the estimated size is above it, a write is ${problem("quota-exceeded")}. Responses leave it out until it is set.`,
+  ],
   readOnly: [
     "--read-only",
     SWITCH,
@@ -104,7 +109,9 @@ A request may also carry \`"merge": true\`, which is not stored. It allows a new
 
 export function bucketPropertiesPage(): string {
   const rows = Object.entries(PROPERTIES).map(([name, [command, values, meaning]]) => {
-    const value = DEFAULT_BUCKET_PROPERTIES[name as keyof BucketProperties];
+    const value =
+      DEFAULT_BUCKET_PROPERTIES[name as keyof BucketProperties] ??
+      (name === "quotaBytes" ? 0 : null);
     return [code(name), code(command), code(JSON.stringify(value)), values, meaning];
   });
   return page(

@@ -17,6 +17,7 @@ import * as lease from "../../src/client/lease.ts";
 import { JOBS_MAX } from "../../src/cluster/admin/admin-jobs.ts";
 import * as buckets from "../../src/cluster/buckets/bucket-limits.ts";
 import * as properties from "../../src/cluster/buckets/property-rules.ts";
+import { METERED_BUCKETS_MAX } from "../../src/cluster/sizes/local-sizes.ts";
 import { CACHES_MAX } from "../../src/cluster/cache/cache-counts.ts";
 import { QUEUE_BYTES_MAX } from "../../src/cluster/coordinator/shared-channels.ts";
 import { HINTS_BYTES_MAX } from "../../src/cluster/hints/hint-store.ts";
@@ -86,6 +87,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["replication factor", String(N_MAX), problem("bad-property")],
     ["buckets with properties other than the defaults", count(buckets.CONFIGURED_BUCKETS_MAX), problem("too-many-buckets")],
     ["buckets in `GET /v1/buckets`", count(buckets.LISTED_BUCKETS_MAX), "a further bucket works, but only `?complete=1` and backups list it"],
+    ["buckets in `hutch_bucket_keys` and `hutch_bucket_bytes`", count(METERED_BUCKETS_MAX), "the smaller buckets are left out"],
     ["bucket deletions within `gc-delay`", count(buckets.DELETED_BUCKETS_MAX), problem("too-many-buckets")],
     ["clusters linked to one bucket", String(properties.LINKS_MAX), problem("bad-property")],
     ["memory of one cache on a node", `${size(properties.CACHE_BYTES_MIN)} to ${size(properties.CACHE_BYTES_MAX)}`, problem("bad-property")],

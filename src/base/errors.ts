@@ -83,6 +83,7 @@ export const PROBLEM_KINDS = {
   "read-timeout": { status: 504, title: "Read timed out", retry: "safe" },
   "disk-full": { status: 507, title: "Disk full", retry: "safe" },
   "cache-full": { status: 507, title: "Cache full", retry: "safe" },
+  "quota-exceeded": { status: 507, title: "Bucket quota exceeded" },
 } as const;
 
 export const REST_CODES = Object.keys(PROBLEM_KINDS) as readonly RestCode[];

@@ -355,3 +355,11 @@ export interface SnapshotFiles {
   /** Returns 4 MiB from `offset` on, or less at the end of the file. */
   read(snapshot: string, name: string, offset: number): Promise<Uint8Array>;
 }
+
+/** The estimated live keys of a bucket in the whole cluster, each counted once, and their bytes with their values. */
+export interface BucketSize {
+  readonly keys: number;
+  readonly bytes: number;
+  /** The nodes that have not been counted; absent if there are none. */
+  readonly uncounted?: readonly string[];
+}

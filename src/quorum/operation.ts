@@ -153,6 +153,8 @@ export interface WriteRequest extends ReadRequest {
   readonly isFirstAttempt?: boolean;
   /** The caller ignores `WriteResult.context`, which may then be "". It is not sent with a forwarded write. */
   readonly isContextUnused?: boolean;
+  /** The write puts back what a failed command has removed, so the quota does not apply. */
+  readonly isUndo?: boolean;
 }
 
 /** A write whose value or options are still to come. */
@@ -315,6 +317,8 @@ export interface BucketProperties {
   readonly links: readonly string[];
   /** Only linked clusters may write to the bucket, and clients may not. */
   readonly readOnly: boolean;
+  /** Writes are refused while the estimated size of the bucket is above this. Absent or 0 for no quota. */
+  readonly quotaBytes?: number;
 }
 
 export const DEFAULT_BUCKET_PROPERTIES: BucketProperties = {

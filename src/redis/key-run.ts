@@ -23,7 +23,11 @@ const STEPS_MAX = 1024;
 /** The total size of all words. A longer command runs alone. */
 const WORDS_BYTES_MAX = 256 * 1024;
 /** Errors that a single command may have caused. Nothing has been written then. */
-const FAULTS_OF_ONE: ReadonlySet<string> = new Set(["value-too-large", "wrong-type"]);
+const FAULTS_OF_ONE: ReadonlySet<string> = new Set([
+  "value-too-large",
+  "wrong-type",
+  "quota-exceeded",
+]);
 
 interface Step {
   /** The key's bucket, with its client's permissions. */

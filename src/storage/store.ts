@@ -36,6 +36,7 @@ import { type Damage, Quarantine } from "./quarantine.ts";
 import { ReadPath, type StoreRead } from "./read-path.ts";
 import { recover, removeOrphans } from "./recovery.ts";
 import { type ScrubProgress, type ScrubResult, Scrubber } from "./scrubber.ts";
+import { type Segment, sampleRange } from "./range-sample.ts";
 import { Snapshot } from "./snapshot.ts";
 import { SpaceGuard } from "./space-guard.ts";
 import type { StorePorts } from "./store-ports.ts";
@@ -58,6 +59,7 @@ export type { WritePurpose } from "./admission.ts";
 export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
 export type { Selection } from "./table/block-summary.ts";
+export type { Segment } from "./range-sample.ts";
 export type { StorePorts } from "./store-ports.ts";
 export type { StoreRead } from "./read-path.ts";
 
@@ -281,6 +283,11 @@ export class Store {
   snapshot(): Snapshot {
     const { log, lastSequence } = this.writePath;
     return new Snapshot(this.views, this.cold, log, lastSequence);
+  }
+
+  /** At most `count` + 1 short segments that stand for the keys in `[lower, upper)`. It reads nothing from disk. */
+  sample(lower: Uint8Array, upper: Uint8Array, count: number): readonly Segment[] {
+    return sampleRange(this.views.current.levels, lower, upper, count);
   }
 
   /** Reports corruption that a scan has hit, which takes the SSTable out of service. Other errors are ignored. */

@@ -161,7 +161,9 @@ export class Store {
   }
 
   async properties(bucket: string): Promise<Record<string, unknown>> {
-    return (await this.ask(`GET /v1/buckets/${bucket}`)).json() as never;
+    const answer = await this.ask(`GET /v1/buckets/${bucket}`);
+    const { size: _, ...properties } = (await answer.json()) as Record<string, unknown>;
+    return properties;
   }
 
   async bucketNames(): Promise<string[]> {

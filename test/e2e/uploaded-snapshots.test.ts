@@ -277,7 +277,7 @@ test("the worst day: upload under load, lose all disks, fetch, start at other ad
   const contents = await contentsOf(async (path) => (await ask(`GET ${path}`)).text());
   const reads = await readsOf(send, keysIn(contents));
   expect(reads.length).toBeGreaterThan(130);
-  const properties = await (await ask("GET /v1/buckets")).text();
+  const properties = await (await ask("GET /v1/buckets?complete=1")).text();
   let written = 0;
   let isLoading = true;
   const load = (async (): Promise<void> => {
@@ -316,7 +316,7 @@ test("the worst day: upload under load, lose all disks, fetch, start at other ad
     60_000,
   );
   expect(await readsOf(again, reads)).toEqual(reads);
-  expect(await (await again("/v1/buckets")).text()).toBe(properties);
+  expect(await (await again("/v1/buckets?complete=1")).text()).toBe(properties);
   expect(writtenBefore).toBeGreaterThan(10);
   for (let index = 0; index < writtenBefore; index++)
     expect(await (await again(`/v1/kv/plain/load${index}`)).text()).toBe(`value ${index}`);

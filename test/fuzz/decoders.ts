@@ -15,6 +15,7 @@ import { SEALED_DECODERS } from "./sealed-decoders.ts";
 import { LINK_DECODERS } from "./link-decoders.ts";
 import { CACHE_DECODERS } from "./cache-decoders.ts";
 import { INVENTORY_DECODERS } from "./inventory-decoders.ts";
+import { SIZE_DECODERS } from "./size-decoders.ts";
 import { LARGE_DECODERS } from "./large-decoders.ts";
 import { SNAPSHOT_DECODERS } from "./snapshot-decoders.ts";
 import { STRONG_DECODERS } from "./strong-decoders.ts";
@@ -34,6 +35,7 @@ export const DECODERS: readonly Decoder[] = [
   ...WATCHING_DECODERS,
   ...CACHE_DECODERS,
   ...INVENTORY_DECODERS,
+  ...SIZE_DECODERS,
   ...STRONG_DECODERS,
   ...SCALE_DECODERS,
   ...LINK_DECODERS,

@@ -104,7 +104,7 @@ describe("problem kinds", () => {
     expect(of(431)).toEqual(["metadata-too-large"]);
     expect(of(503)).toHaveLength(6);
     expect(of(504)).toEqual(["write-indeterminate", "read-timeout"]);
-    expect(of(507)).toEqual(["disk-full", "cache-full"]);
+    expect(of(507)).toEqual(["disk-full", "cache-full", "quota-exceeded"]);
   });
 });
 

@@ -34,6 +34,16 @@ export const BUCKETS: readonly PlantedBug[] = [
     find: "if (fence.vote === undefined) return fences.lift(fence);",
     replace: "if (fence.vote === undefined) return void fences;",
   }),
+  bug("quota-refuses-deletions", "quotas", "A bucket above its quota cannot be emptied.", {
+    file: "cluster/sizes/quota.ts",
+    find: 'if (request.kind === "delete" && request.condition.kind !== "command") return request;',
+    replace: "",
+  }),
+  bug("size-counts-tombstones", "quotas", "A deleted key still counts for its bucket.", {
+    file: "cluster/sizes/size-sample.ts",
+    find: "if (live.length === 0) return;",
+    replace: "",
+  }),
   bug("refused-key-forgotten", "large link", "The cursor of a link passes a refused key.", {
     file: "cluster/links/link-check.ts",
     find: 'if (kind === "all" && this.#refused.size > 0) return true;',

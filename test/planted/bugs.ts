@@ -58,6 +58,7 @@ export type OwnRun =
   | "large"
   | "linked"
   | "many buckets"
+  | "quotas"
   | "kind changes"
   | "large link"
   | "cold disk"

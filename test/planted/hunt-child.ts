@@ -29,6 +29,7 @@ import { runManyBuckets } from "../support/many-buckets-run.ts";
 import { MergingRun } from "../support/merging-run.ts";
 import { MerkleCrashRun } from "../support/merkle-crash-run.ts";
 import { MirrorRun } from "../support/mirror-run.ts";
+import { runQuotas } from "../support/quota-run.ts";
 import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
 import { runStrong, runStrongCommands } from "../support/strong-run.ts";
@@ -120,6 +121,7 @@ const OWN_RUNS = {
   large: runLarge,
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   "many buckets": runManyBuckets,
+  quotas: runQuotas,
   "kind changes": (seed) => runKindChanges(seed),
   "large link": runLargeLink,
   "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),

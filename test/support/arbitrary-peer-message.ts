@@ -156,6 +156,7 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ kind: fc.constant("ship" as const), body: bytes }),
   fc.record({ kind: fc.constant("table" as const), body: bytes }),
   fc.record({ kind: fc.constant("fence" as const), body: bytes }),
+  fc.record({ kind: fc.constant("sizes" as const), body: bytes }),
 );
 
 const isServing = fc.boolean();
@@ -229,6 +230,7 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
   fc.record({ kind: fc.constant("ship" as const), body: bytes }),
   fc.record({ kind: fc.constant("table" as const), body: bytes }),
   fc.record({ kind: fc.constant("fence" as const), body: bytes }),
+  fc.record({ kind: fc.constant("sizes" as const), body: bytes }),
   fc.record({
     kind: fc.constant("failed" as const),
     code: fc.constantFrom(...REST_CODES, ...PROCESS_CODES, ...PEER_CODES),

@@ -20,7 +20,13 @@ import { isOfCluster, olderNode } from "./bucket-saver.ts";
 import type { SavedKey } from "./saved-keys.ts";
 
 /** These errors would meet every further key too, so they end the restore. */
-const FATAL: readonly string[] = ["disk-full", "not-implemented", "read-only", "forbidden"];
+const FATAL: readonly string[] = [
+  "disk-full",
+  "quota-exceeded",
+  "not-implemented",
+  "read-only",
+  "forbidden",
+];
 
 export interface Sent {
   readonly counts: RestoreCounts;

@@ -30,7 +30,8 @@ export async function unionOfNodeLists(options: Options): Promise<readonly Liste
   const silent = members.filter((_, index) => lists[index] === undefined);
   if (silent.length > 0) await expectQuorums(client, silent);
   const byName = new Map<string, ListedBucket>();
-  for (const bucket of lists.flatMap((list) => list ?? []))
+  // The size is no property, and a backup does not save it.
+  for (const { size: _, ...bucket } of lists.flatMap((list) => list ?? []))
     if (isServed(bucket) || !byName.has(bucket.name)) byName.set(bucket.name, bucket);
   return [...byName.values()];
 }

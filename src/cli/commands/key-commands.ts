@@ -186,7 +186,7 @@ export const KEY_COMMANDS: Commands = {
 };
 
 function addSet(buckets: HutchCommand): void {
-  const brief = { without: `${USUALLY.without} cache-policy siblings-max` };
+  const brief = { without: `${USUALLY.without} cache-policy siblings-max quota-bytes` };
   clientCommand(buckets, "set <BUCKET>", "set properties of a bucket", { brief })
     .description("Sets the named properties of a bucket on all nodes, and keeps the others.")
     .option("--n <NUMBER>", "replication factor, 1 to 15")
@@ -201,6 +201,7 @@ function addSet(buckets: HutchCommand): void {
     .option("--read-only <true|false>", "only linked clusters write to it")
     .option("--siblings-max <NUMBER>", "most siblings of a key, 1 to 1000")
     .option("--value-bytes-max <SIZE>", "the largest value: 64KiB, 1MiB")
+    .option("--quota-bytes <SIZE>", "refuse writes above this size; 0 for none")
     .addOption(jsonOption())
     .examples(
       "hutch buckets set carts --conflicts siblings",

@@ -4,6 +4,7 @@
  */
 import type { Client } from "../../client/client.ts";
 import type {
+  BucketSize,
   CacheReport,
   ClusterSummary,
   HeldForNode,
@@ -18,7 +19,12 @@ import type { BucketProperties } from "../../quorum/operation.ts";
 import type { ScaleSummary } from "../../quorum/scaling.ts";
 
 /** `problem` stands for the properties where the node cannot serve the bucket. */
-export type ListedBucket = BucketProperties & { readonly name: string; readonly problem?: string };
+export type ListedBucket = BucketProperties & {
+  readonly name: string;
+  readonly problem?: string;
+  /** An older node and the complete list leave it out. */
+  readonly size?: BucketSize;
+};
 
 /** Times are RFC 3339 strings. */
 export type HeldForNodeJson = Omit<HeldForNode, "oldestMs"> & { readonly oldest: string };

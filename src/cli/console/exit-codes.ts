@@ -63,6 +63,7 @@ const EXIT_BY_CODE: Readonly<
   "data-corrupt": EXIT.io,
   "disk-full": EXIT.io,
   "cache-full": EXIT.temporary,
+  "quota-exceeded": EXIT.io,
 };
 
 /** The exit code for anything that was thrown. A defect of the program itself counts as an I/O error: it stopped. */

@@ -139,6 +139,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   "bucket-not-empty": "`hutch list BUCKET` shows its keys; `hutch buckets delete` empties a cache",
   "disk-full": "free disk space on the node; reads and deletes still work",
   "cache-full": "`hutch buckets` shows how full it is; delete keys, or set a larger --cache",
+  "quota-exceeded": "`hutch buckets` shows its size; delete keys, or set a larger --quota-bytes",
 };
 
 function adviceFor(thrown: unknown): string {

@@ -32,6 +32,8 @@ export async function listBuckets(options: Options): Promise<void> {
 /** A cache has one replica, so it has no conflicts. */
 const COLUMNS: readonly Column<ListedBucket>[] = [
   { title: "bucket", widthMin: 12, cell: ({ name }) => name },
+  { title: "keys", align: "right", cell: ({ size }) => size?.keys ?? "-" },
+  { title: "size", align: "right", cell: usageText },
   { title: "copies", align: "right", cell: ({ n }) => String(n) },
   { title: "conflicts", cell: ({ cache, conflicts }) => (cache ? "-" : conflicts) },
   { title: "blind put", dropRank: 3, cell: ({ cache, blindPut }) => (cache ? "-" : blindPut) },
@@ -53,7 +55,15 @@ export function bucketsLines(
 ): readonly string[] {
   if (buckets.length === 0) return ["no bucket holds a key or has properties of its own"];
   const problems = buckets.flatMap(({ problem = [] }) => problem).map(visible);
+  const uncounted = [...new Set(buckets.flatMap(({ size }) => size?.uncounted ?? []))];
+  if (uncounted.length > 0)
+    problems.push(`sizes are estimated without ${visible(uncounted.join(", "))}: no count yet`);
   return [...tableLines(COLUMNS, buckets.filter(isServed), width), ...problems];
+}
+
+function usageText({ size, quotaBytes }: ListedBucket): string {
+  const used = size === undefined ? "-" : sizeText(size.bytes);
+  return quotaBytes ? `${used} of ${sizeText(quotaBytes)}` : used;
 }
 
 function largestText({ valueBytesMax }: BucketProperties): string {
@@ -151,6 +161,7 @@ export function propertyLines(answer: Partial<BucketProperties>, width: number):
     ["--ttl", shape.ttl === 0 ? "0" : ttlText(shape.ttl)],
     ["--siblings-max", String(shape.siblingsMax)],
     ["--value-bytes-max", sizeText(shape.valueBytesMax).replace(".0 ", "").replace(" ", "")],
+    ["--quota-bytes", shape.quotaBytes ? formatSizeBytes(shape.quotaBytes) : "0"],
   ];
   return tableLines(PROPERTY_COLUMNS, rows, width);
 }
@@ -185,13 +196,9 @@ export function changeFrom(options: Options): Record<string, unknown> {
       change[name] = optionValue(options, name, parseSwitch, "true or false");
   if (options["ttl"] !== undefined)
     change["ttl"] = optionValue(options, "ttl", secondsOf, "a time such as 7d, or 0 for none");
-  if (options["valueBytesMax"] !== undefined)
-    change["valueBytesMax"] = optionValue(
-      options,
-      "valueBytesMax",
-      parseSizeBytes,
-      "a size such as 64KiB",
-    );
+  for (const name of ["valueBytesMax", "quotaBytes"])
+    if (options[name] !== undefined)
+      change[name] = optionValue(options, name, parseSizeBytes, "a size such as 64KiB");
   const cache = cacheFrom(options);
   if (cache !== undefined) change["cache"] = cache;
   return change;

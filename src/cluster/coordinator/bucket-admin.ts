@@ -40,6 +40,7 @@ import {
   CACHE_VERSION,
   LARGE_VERSION,
   LINK_VERSION,
+  QUOTA_VERSION,
   STRONG_VERSION,
 } from "../peers/peer-protocol.ts";
 import type { Listing } from "../listing/listing.ts";
@@ -187,6 +188,8 @@ export class BucketAdmin {
     await this.expectLinkable(name, before, wanted, mode === "put" ? properties : wanted);
     if (wholeBytesMax(wanted) < wanted.valueBytesMax)
       await expectMembers(this.node, LARGE_VERSION, "let the bucket take larger values");
+    if (wanted.quotaBytes && !before.quotaBytes)
+      await expectMembers(this.node, QUOTA_VERSION, "give the bucket a quota");
     if (namesClusters(wanted.consistency) && wanted.consistency !== before.consistency)
       await expectMembers(this.node, LINK_VERSION, `make ${wanted.consistency} the default`);
     await this.exchange.expectRoomEverywhere(name);

@@ -43,7 +43,7 @@ import { CacheKeys } from "../cache/cache-keys.ts";
 import { StrongKeys } from "../strong/strong-keys.ts";
 import { ChangeFeed } from "../watching/change-feed.ts";
 import { Watching } from "../watching/watching.ts";
-import type { CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
+import type { BucketSize, CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
 import { ChunkSweep } from "../large/chunk-sweep.ts";
 import { ChunkWrites } from "../large/chunk-writes.ts";
 import { gatherState } from "../replicated/coordinate-get.ts";
@@ -54,12 +54,14 @@ import { KeyImport } from "./key-import.ts";
 import { KindVoter } from "./kind-voter.ts";
 import { KeyRestore } from "./key-restore.ts";
 import { CHUNK_BYTES, LargeUpload } from "../large/large-values.ts";
-import type { CoordinatedWrite } from "../request/pending-write.ts";
+import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import type { ReadRepair } from "../replicated/read-repair.ts";
 import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import { ReplicatedKeys } from "../replicated/replicated-keys.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import { RequestGate } from "../request/request-gate.ts";
+import { BucketSizes } from "../sizes/bucket-sizes.ts";
+import { Quota } from "../sizes/quota.ts";
 import { STEP_VERSION } from "../peers/peer-protocol.ts";
 
 export class Coordinator implements Mechanism {
@@ -86,6 +88,8 @@ export class Coordinator implements Mechanism {
   private readonly watching: Watching;
   private readonly bucketAdmin: BucketAdmin;
   private readonly voter: KindVoter;
+  private readonly sizes: BucketSizes;
+  private readonly quota: Quota;
 
   /**
    * @param guard checked before each request, because a node that was just paused may have missed writes
@@ -115,7 +119,10 @@ export class Coordinator implements Mechanism {
     this.sweep = new ChunkSweep(this.shared, this.chunkWrites);
     this.chunks = new ChunkReads(node);
     this.voter = new KindVoter(node, this.caches.caches);
+    this.sizes = new BucketSizes(node, this.caches.caches);
+    this.quota = new Quota(this.sizes);
     this.topics = {
+      ...this.sizes.topics,
       ...this.kinds.topics,
       fence: (body) => this.voter.answer(body),
       inventory: (body) => this.inventory.answer(body),
@@ -130,8 +137,8 @@ export class Coordinator implements Mechanism {
       exchange,
       layouts,
     );
-    const { shared, protocols, gate, chunkWrites, bucketAdmin } = this;
-    const parts = { shared, protocols, gate, chunkWrites, bucketAdmin };
+    const { shared, protocols, gate, chunkWrites, bucketAdmin, quota } = this;
+    const parts = { shared, protocols, gate, chunkWrites, bucketAdmin, quota };
     this.backups = new KeyRestore(parts);
     this.imports = new KeyImport(parts, this.backups, this);
   }
@@ -144,6 +151,7 @@ export class Coordinator implements Mechanism {
 
   defineMetrics(metrics: Metrics): void {
     this.kinds.defineMetrics(metrics);
+    this.sizes.defineMetrics(metrics);
     defineCounters(metrics, "chunks", "Chunks of large values", () => this.sweep.counters);
   }
 
@@ -182,9 +190,11 @@ export class Coordinator implements Mechanism {
   }
 
   async write(bucketName: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult> {
+    const estimate = this.whenQuotaKnown(bucketName);
+    if (estimate !== undefined) await estimate;
     const epoch = this.gate.enter();
     try {
-      const write = this.gate.pending(bucketName, key, request, request.timeoutMs);
+      const write = this.pending(bucketName, key, request);
       const { bucket } = write.place;
       if (request.session !== "") {
         expectSessions(bucket);
@@ -209,6 +219,7 @@ export class Coordinator implements Mechanism {
   ): Promise<WriteResult> {
     this.gate.admit();
     const { name } = this.node.bucket(bucketName);
+    await this.quota.expectRoom(this.node.bucket(name));
     const large = await new LargeUpload(this.chunkWrites, name, key, chunkBytes).store(body);
     // If this fails, a replica may still have stored the manifest. The chunk sweep finds out.
     return this.write(bucketName, key, { ...request, ...manifestOf(large, request.meta) });
@@ -241,6 +252,19 @@ export class Coordinator implements Mechanism {
     } finally {
       this.gate.leave(epoch);
     }
+  }
+
+  /** An unlisted bucket has no quota. `pending` reports a bucket that cannot be served. */
+  private whenQuotaKnown(bucketName: string): Promise<void> | undefined {
+    const { buckets } = this.node;
+    if (!buckets.entryOf(bucketName)?.explicit.quotaBytes) return undefined;
+    return this.quota.whenKnown(buckets.get(bucketName));
+  }
+
+  private pending(bucketName: string, key: Uint8Array, request: WriteRequest): PendingWrite {
+    const write = this.gate.pending(bucketName, key, request, request.timeoutMs);
+    const admitted = this.quota.admitted(write.place.bucket, request);
+    return admitted === request ? write : { ...write, request: admitted };
   }
 
   /** Another node reads a key of a cache. */
@@ -346,6 +370,10 @@ export class Coordinator implements Mechanism {
     return this.inventory.all();
   }
 
+  bucketSizes(bucketNames: readonly string[]): Promise<readonly (BucketSize | undefined)[]> {
+    return this.sizes.of(bucketNames);
+  }
+
   bucketNames(): readonly string[] {
     return this.node.buckets.names();
   }
@@ -382,7 +410,7 @@ export class Coordinator implements Mechanism {
     this.chunkWrites.stop();
     this.sweep.rounds.stop();
     this.watching.stop();
-    await Promise.all([stopping, this.node.writes.olderEnded()]);
+    await Promise.all([stopping, this.sizes.stop(), this.node.writes.olderEnded()]);
     this.node.deadlines.close();
   }
 

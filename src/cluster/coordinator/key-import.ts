@@ -46,6 +46,7 @@ export class KeyImport {
   /** Idempotent. A cache takes the newest value as a write, and so does a strong bucket that has no newer one. */
   async merge(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
+    await this.#restore.expectQuota(bucket, exported);
     const { kind, properties } = this.#node.bucket(bucket);
     if (properties.readOnly) throw isReadOnly();
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
@@ -64,6 +65,7 @@ export class KeyImport {
   async write(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
     if (this.#node.bucket(bucket).properties.readOnly) throw isReadOnly();
+    await this.#restore.expectQuota(bucket, exported);
     return this.#write(bucket, key, exported, "overwrite");
   }
 

@@ -32,6 +32,7 @@ import type {
 import { mayHaveDeleted } from "../buckets/bucket-floors.ts";
 import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import { CHUNK_FORMAT } from "../buckets/chunk-bucket.ts";
+import type { Quota } from "../sizes/quota.ts";
 import type { BucketAdmin } from "./bucket-admin.ts";
 import { FloorExchange } from "../node/floor-exchange.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -57,6 +58,7 @@ export interface RestoreParts {
   readonly gate: RequestGate;
   readonly chunkWrites: ChunkWrites;
   readonly bucketAdmin: BucketAdmin;
+  readonly quota: Quota;
 }
 
 export class KeyRestore {
@@ -107,12 +109,19 @@ export class KeyRestore {
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
     if (request.isDryRun) return plan.outcome;
+    await this.expectQuota(bucket, plan.state);
     await saved.upload(plan.state, source, (body) => this.#upload(bucket, key, body));
     const actor = plan.write === "rewrite" ? this.#actors.newRewriter() : this.#actors.newCopier();
     const state = withReplacedPayloads(plan.state, saved.uploadedAs, actor, () =>
       this.#node.tick(),
     );
     return (await this.#write(bucket, key, state, kind.name)) ? plan.outcome : "newer";
+  }
+
+  /** Throws `quota-exceeded`, unless the state holds only deletions. */
+  async expectQuota(bucket: string, state: Record): Promise<void> {
+    if (isLive(state, this.#node.nowMs()))
+      await this.#parts.quota.expectRoom(this.#node.bucket(bucket));
   }
 
   async #upload(

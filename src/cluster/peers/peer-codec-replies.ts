@@ -63,6 +63,7 @@ export const REPLY_CODES = {
   aside: 151,
   strain: 152,
   ship: 153,
+  sizes: 154,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -63,6 +63,7 @@ export const REQUEST_CODES = {
   insist: 25,
   ship: 26,
   first: 27,
+  sizes: 28,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

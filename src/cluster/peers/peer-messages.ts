@@ -148,6 +148,8 @@ export const TOPIC_KINDS = {
   table: BODY,
   /** A step in the change of a bucket's kind (`coordinator/kind-change.ts`). */
   fence: BODY,
+  /** How large are the receiver's replicas of some buckets (`sizes/bucket-sizes.ts`)? */
+  sizes: BODY,
 };
 
 /** Infrequent requests, each defined by its table. */

@@ -62,6 +62,8 @@ export const LINK_VERSION = 5;
 export const STEP_VERSION = 6;
 /** The first protocol version that forwards a first attempt as such. The batch format is unchanged. */
 export const FIRST_ATTEMPT_VERSION = 6;
+/** The first protocol version that enforces quotas. The batch format is unchanged. */
+export const QUOTA_VERSION = 6;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -3,6 +3,7 @@ import { readSent } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
+import { OVER_QUOTA_TYPE, quotaExceeded } from "../../quorum/quota-exceeded.ts";
 import { versionOf } from "../../redis/atomic-step.ts";
 import { decodeCall } from "../../redis/call-message.ts";
 import { runCall } from "../../redis/minted-call.ts";
@@ -52,6 +53,8 @@ export function runCommand(
     );
   const { bytes: value, contentType, expiresAtMs, traits } = entry;
   expectRoomFor(value.length, { valueBytesMax }, ", and a list, hash or set is one value");
+  if (request.contentType === OVER_QUOTA_TYPE && value.length > (before?.bytes.length ?? -1))
+    throw quotaExceeded(properties);
   const expiry: Expiry = { kind: "at", wallMs: expiresAtMs };
   const { contentEncoding, meta } = traits ?? request;
   return { change: { ...request, value, contentType, contentEncoding, meta, expiry }, result };

@@ -73,6 +73,10 @@ export const BUCKET_BODY = z.strictObject({
     .optional()
     .describe("clusters that replicate the bucket, each as https://HOST:PORT"),
   readOnly: spelledSwitch().optional().describe("only linked clusters write to it"),
+  quotaBytes: spelledSize(z.number().int().min(0))
+    .optional()
+    .describe("writes are refused while the estimated size is above it; 0 for none"),
+  size: z.object({}).optional().describe("ignored, so that the response to a GET can be sent back"),
   merge: spelledSwitch().optional().describe("link although both clusters hold keys; not stored"),
 });
 
@@ -121,9 +125,7 @@ export const bucketRoutes: readonly Route[] = [
     problems: ["not-acceptable", "unavailable"],
   },
   {
-    ...view(BUCKET, "Get the properties of a bucket", (exchange) =>
-      exchange.services.kv.bucket(bucketOf(exchange, PREFIX)),
-    ),
+    ...view(BUCKET, "Get the properties of a bucket", showBucket),
     answers: SET.answers,
     problems: ["bad-bucket", "not-acceptable", "unavailable"],
   },
@@ -167,7 +169,7 @@ export const bucketRoutes: readonly Route[] = [
   },
 ];
 
-function listBuckets(exchange: Exchange): object | Promise<object> {
+function listBuckets(exchange: Exchange): Promise<object> {
   return exchange.query.flag("complete") ? listAllBuckets(exchange) : listOwnBuckets(exchange);
 }
 
@@ -178,9 +180,18 @@ async function listAllBuckets({ grant, services: { kv } }: Exchange): Promise<ob
   return { buckets, complete: buckets.length === all.length };
 }
 
-function listOwnBuckets({ grant, services: { kv } }: Exchange): object {
+async function listOwnBuckets({ grant, services: { kv } }: Exchange): Promise<object> {
   const names = kv.bucketNames().filter((name) => grant?.allowsBucket(name) !== false);
-  return { buckets: names.map((name) => ({ name, ...shownOf(kv, name) })) };
+  const sizes = await kv.bucketSizes?.(names);
+  return { buckets: names.map((name, at) => ({ name, ...shownOf(kv, name), size: sizes?.[at] })) };
+}
+
+async function showBucket(exchange: Exchange): Promise<object> {
+  const { kv } = exchange.services;
+  const name = bucketOf(exchange, PREFIX);
+  const properties = kv.bucket(name);
+  const sizes = await kv.bucketSizes?.([name]);
+  return { ...properties, size: sizes?.[0] };
 }
 
 async function listCaches({ grant, services: { kv } }: Exchange): Promise<object> {
@@ -239,7 +250,7 @@ function propertiesOf(
   valueBytesMax: number,
   cacheBefore: BucketProperties["cache"],
 ): Partial<BucketProperties> {
-  const { conflicts, cache, links, merge: _, ...rest } = body;
+  const { conflicts, cache, links, merge: _, size: _size, ...rest } = body;
   if ((rest.valueBytesMax ?? 0) > valueBytesMax) {
     throw badProperty(`"valueBytesMax" is ${rest.valueBytesMax}, want at most ${valueBytesMax}`);
   }

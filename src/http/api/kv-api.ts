@@ -5,7 +5,7 @@
  * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
  * the data is at hand (no promise on the hot path).
  */
-import type { CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
+import type { BucketSize, CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
 import type {
   BucketProperties,
@@ -73,6 +73,8 @@ export interface KvApi extends CommandStore {
   /** The usage and hit rates of the caches of all nodes. */
   cacheReport(): Promise<CacheReport>;
 
+  /** The estimated sizes of buckets in the whole cluster, in the order of their names. */
+  bucketSizes?(buckets: readonly string[]): Promise<readonly (BucketSize | undefined)[]>;
   bucketNames(): readonly string[];
   /** Every bucket of the cluster that holds a key or has properties; throws if the list may be incomplete. */
   allBuckets(): Promise<readonly InventoryBucket[]>;

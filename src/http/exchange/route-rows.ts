@@ -61,6 +61,7 @@ export const WRITE_PROBLEMS = [
   "write-indeterminate",
   "disk-full",
   "cache-full",
+  "quota-exceeded",
   "read-only",
 ] as const;
 export const VALUE_BODY: BodyKind = {

@@ -29,6 +29,12 @@ function listAt(cluster: SimCluster, index: number): readonly Listed[] {
   return answer.buckets;
 }
 
+/** The node's own list, without the sizes, which the complete list does not have. */
+function ownListAt(cluster: SimCluster, index: number): Listed[] {
+  const { buckets } = cluster.json<{ buckets: (Listed & { size: object })[] }>(index, "/v1/buckets");
+  return buckets.map(({ size: _, ...bucket }) => bucket);
+}
+
 const namesAt = (cluster: SimCluster, index: number): string[] =>
   listAt(cluster, index).map(({ name }) => name);
 
@@ -89,9 +95,7 @@ test("inventory: an empty cluster has a complete list, and a deleted bucket is n
   put(cluster, "buckets/cached", '{"cache":{"bytesMax":"1MiB"}}');
   for (const path of ["/v1/kv/gone/k", "/v1/buckets/gone"])
     expect(cluster.request(0, path, { method: "DELETE" }).status).toBe(204);
-  expect<unknown>(listAt(cluster, 1)).toEqual(
-    cluster.json<{ buckets: unknown }>(0, "/v1/buckets").buckets,
-  );
+  expect(listAt(cluster, 1)).toEqual(ownListAt(cluster, 0));
   expect(namesAt(cluster, 1)).toEqual(["cached"]);
 });
 
@@ -185,7 +189,7 @@ test.each([
   cluster.quiesce();
   cluster.world.runUntil(cluster.sleep(5000));
   expect(listAt(cluster, 0)).toEqual(before);
-  expect(cluster.json<{ buckets: unknown }>(0, "/v1/buckets").buckets).toEqual(before);
+  expect(ownListAt(cluster, 0)).toEqual([...before]);
   expect(warningsOf(cluster)).toEqual([]);
 });
 

@@ -255,6 +255,10 @@ export declare const PROBLEM_KINDS: {
 		readonly title: "Cache full";
 		readonly retry: "safe";
 	};
+	readonly "quota-exceeded": {
+		readonly status: 507;
+		readonly title: "Bucket quota exceeded";
+	};
 };
 export declare const REST_CODES: readonly RestCode[];
 /** Codes that end a start or stop a running process; each has an exit code. */

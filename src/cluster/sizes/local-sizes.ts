@@ -1,0 +1,159 @@
+/**
+ * The sizes of this node's replicas, by bucket. A bucket is counted only when its size is requested, one bucket at a
+ * time. The result is reused for `SIZE_AGE_MS`, or for longer if counting is slow.
+ */
+import { DecodeError } from "../../base/byte-reader.ts";
+import { HutchError, messageOf } from "../../base/errors.ts";
+import type { Metrics } from "../../base/metrics.ts";
+import type { Bucket } from "../buckets/bucket-properties.ts";
+import type { Caches } from "../cache/caches.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { SIZED_BUCKETS_MAX, type Share } from "./size-messages.ts";
+import { SizeSample } from "./size-sample.ts";
+
+/** A node reuses its own count for this long, and the sum of all nodes for as long again. */
+export const SIZE_AGE_MS = 2000;
+/** A request waits this long for counts, and then takes the previous ones. */
+export const COUNT_WAIT_MS = 500;
+/** The metrics show this many buckets, the largest first. */
+export const METERED_BUCKETS_MAX = 200;
+/** Repeating one request keeps the node counting for at most 1/`REST` of the time. */
+const REST = 20;
+
+interface Count {
+  /** `undefined` if the count has failed. */
+  readonly share: Share | undefined;
+  readonly atMs: number;
+  readonly tookMs: number;
+}
+
+export class LocalSizes {
+  readonly #node: LocalNode;
+  readonly #caches: Caches;
+  readonly #counts = new Map<string, Count>();
+  /** Requests for one bucket, such as those of a quota, go ahead of lists. */
+  readonly #urgent = new Map<string, PromiseWithResolvers<void>>();
+  readonly #queued = new Map<string, PromiseWithResolvers<void>>();
+  #working: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(node: LocalNode, caches: Caches) {
+    this.#node = node;
+    this.#caches = caches;
+  }
+
+  /** A node that does not serve may lack keys, so it reports nothing. */
+  async sharesOf(names: readonly string[]): Promise<readonly Share[]> {
+    const { clock, view, id } = this.#node;
+    if (!view.isServing(id)) return [];
+    const late = Promise.withResolvers<void>();
+    const timer = clock.after(COUNT_WAIT_MS, late.resolve);
+    await Promise.race([Promise.all(this.#request(names)), late.promise]);
+    timer.cancel();
+    return this.#known(names);
+  }
+
+  /** A scrape shows the previous counts, and requests new ones. */
+  defineMetrics(metrics: Metrics): void {
+    const samples = (of: "keys" | "bytes") => () => {
+      const names = this.#node.buckets.names();
+      if (of === "bytes") void Promise.all(this.#request(names));
+      return this.#known(names)
+        .sort((a, b) => b.bytes - a.bytes)
+        .slice(0, METERED_BUCKETS_MAX)
+        .map((share): [string[], number] => [[share.bucket], share[of]]);
+    };
+    const where = `on this node, estimated, for the ${METERED_BUCKETS_MAX} largest buckets`;
+    metrics.gauges("hutch_bucket_keys", `Live keys ${where}`, ["bucket"], samples("keys"));
+    metrics.gauges(
+      "hutch_bucket_bytes",
+      `Bytes of live keys and values ${where}`,
+      ["bucket"],
+      samples("bytes"),
+    );
+  }
+
+  /** Settles when no count reads the store any more. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#working;
+  }
+
+  #known(names: readonly string[]): Share[] {
+    return names.flatMap((name) => this.#counts.get(name)?.share ?? []);
+  }
+
+  /** Queues the buckets whose counts are too old. A full queue takes no more, and these keep their old counts. */
+  #request(names: readonly string[]): readonly Promise<void>[] {
+    const nowMs = this.#node.clock.monoMs();
+    const queue = names.length === 1 ? this.#urgent : this.#queued;
+    const waits: Promise<void>[] = [];
+    for (const name of this.#isStopped ? [] : names) {
+      const { atMs = -Infinity, tookMs = 0 } = this.#counts.get(name) ?? {};
+      if (nowMs - atMs < Math.max(SIZE_AGE_MS, tookMs * REST * names.length)) continue;
+      if (queue.size < SIZED_BUCKETS_MAX)
+        waits.push(queue.getOrInsertComputed(name, () => Promise.withResolvers()).promise);
+    }
+    if (waits.length > 0) this.#working ??= this.#work();
+    return waits;
+  }
+
+  async #work(): Promise<void> {
+    // A list gets every other turn, so that quotas cannot starve it.
+    while (this.#urgent.size + this.#queued.size > 0)
+      for (const queue of [this.#urgent, this.#queued]) {
+        const name = queue.keys().next().value;
+        if (name === undefined) continue;
+        await this.#count(name);
+        queue.get(name)?.resolve();
+        queue.delete(name);
+      }
+    this.#working = undefined;
+  }
+
+  async #count(name: string): Promise<void> {
+    const { clock, store, logger, buckets } = this.#node;
+    const startMs = clock.monoMs();
+    let share: Share | undefined;
+    try {
+      await this.#pause();
+      share = await this.#measure(buckets.get(name));
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError || thrown instanceof DecodeError)) throw thrown;
+      if (this.#isStopped) return;
+      store.reportDamage(thrown);
+      logger.debug("bucket_not_counted", { bucket: name, reason: messageOf(thrown) });
+    }
+    const atMs = clock.monoMs();
+    if (this.#counts.size >= SIZED_BUCKETS_MAX) this.#counts.clear();
+    this.#counts.set(name, { share, atMs, tookMs: atMs - startMs });
+  }
+
+  async #measure(bucket: Bucket): Promise<Share> {
+    const node = this.#node;
+    const { name, prefix, kind } = bucket;
+    if (!kind.isDurable) {
+      const { keys = 0, bytes = 0 } = this.#caches.counts().find((of) => of.bucket === name) ?? {};
+      return { bucket: name, keys, bytes, partitions: 0 };
+    }
+    const partitions = this.#partitionsOf(bucket);
+    const sample = new SizeSample(node.store, prefix, node.nowMs(), () => this.#pause());
+    return { bucket: name, ...(await sample.of(partitions)), partitions: partitions.length };
+  }
+
+  /** Each node begins at another partition, so that the replicas take different samples. */
+  #partitionsOf(bucket: Bucket): readonly number[] {
+    const { view, id, identity } = this.#node;
+    const copies = view.copiesOf(bucket);
+    const first = Number.parseInt(id.slice(0, 4), 16);
+    return Array.from({ length: identity.q }, (_, index) => (first + index) % identity.q).filter(
+      (partition) => view.owners(partition, copies).includes(id),
+    );
+  }
+
+  async #pause(): Promise<void> {
+    if (!this.#isStopped) await this.#node.clock.sleep(0);
+    if (this.#isStopped)
+      throw new HutchError("shutting-down", "Cannot count the keys: the node is shutting down");
+  }
+}

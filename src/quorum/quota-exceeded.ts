@@ -1,0 +1,19 @@
+/** The error for a write to a bucket above its quota. */
+import { HutchError } from "../base/errors.ts";
+import { formatSizeBytes } from "../base/spellings.ts";
+import type { BucketProperties } from "./operation.ts";
+
+/**
+ * Marks a Redis command that may not enlarge its value. A command has no content type of its own, and that field
+ * reaches the node that runs it on every path.
+ */
+export const OVER_QUOTA_TYPE = "application/x.hutch-over-quota";
+
+export function quotaExceeded({ quotaBytes = 0 }: BucketProperties): HutchError {
+  return new HutchError(
+    "quota-exceeded",
+    `Cannot write: the bucket holds more than its quota of ${formatSizeBytes(quotaBytes)}; ` +
+      'delete keys, or raise "quotaBytes"',
+    { data: { quotaBytes } },
+  );
+}

@@ -1,0 +1,26 @@
+/** The messages about the sizes of buckets. */
+import fc from "fast-check";
+import { SIZES_ANSWER, SIZES_QUESTION } from "../../src/cluster/sizes/size-messages.ts";
+import { type Decoder, decoder } from "./decoder.ts";
+
+const bucket = fc.constantFrom("a", "orders");
+const share = fc.record({ bucket, keys: fc.nat(), bytes: fc.nat(), partitions: fc.nat(65_536) });
+
+export const SIZE_DECODERS: readonly Decoder[] = [
+  decoder({
+    name: "question for the sizes of buckets",
+    covers: ["cluster/sizes/size-messages.ts"],
+    valid: fc.array(bucket, { maxLength: 3 }).map(SIZES_QUESTION.encode),
+    decode: SIZES_QUESTION.decode,
+    encode: SIZES_QUESTION.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "sizes of buckets",
+    covers: ["cluster/sizes/size-messages.ts"],
+    valid: fc.array(share, { maxLength: 3 }).map(SIZES_ANSWER.encode),
+    decode: SIZES_ANSWER.decode,
+    encode: SIZES_ANSWER.encode,
+    refusals: ["decode"],
+  }),
+];
