@@ -153,8 +153,8 @@ export interface WriteRequest extends ReadRequest {
   readonly isFirstAttempt?: boolean;
   /** The caller ignores `WriteResult.context`, which may then be "". It is not sent with a forwarded write. */
   readonly isContextUnused?: boolean;
-  /** The write puts back what a failed command has removed, so the quota does not apply. */
-  readonly isUndo?: boolean;
+  /** The write completes or undoes a move between Redis keys, so the quota does not apply. */
+  readonly isQuotaWaived?: boolean;
 }
 
 /** A write whose value or options are still to come. */

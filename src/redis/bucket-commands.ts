@@ -116,7 +116,8 @@ export class BucketCommands {
   readonly world: CommandWorld;
   readonly caller: CommandCaller;
   readonly channels: ChannelScope;
-  readonly #reads: PacedReads;
+  #reads: PacedReads;
+  #isQuotaWaived = false;
   #made: ReadRequest | undefined;
 
   /** @param channels where they are not those of the bucket itself */
@@ -132,6 +133,14 @@ export class BucketCommands {
   async run(given: readonly string[]): Promise<Reply> {
     const parsed = knownCommand(given);
     return parsed.command.isWrite ? this.write(parsed, given) : this.read(parsed);
+  }
+
+  /** For the steps that complete or undo a move between keys, whose refusal would lose data. */
+  withoutQuota(): BucketCommands {
+    const waived = new BucketCommands(this.world, this.bucket, this.caller, this.channels);
+    waived.#reads = this.#reads;
+    waived.#isQuotaWaived = true;
+    return waived;
   }
 
   /** Returns synchronously if this node has the result. */
@@ -426,6 +435,7 @@ export class BucketCommands {
     request.expiry = expiry;
     request.condition = condition;
     request.isContextUnused = condition === NO_CONDITION;
+    if (this.#isQuotaWaived) request.isQuotaWaived = true;
     return this.#reads.write(() => this.world.store.write(this.bucket, key, request));
   }
 

@@ -81,7 +81,7 @@ async function moveItem(
   try {
     await bucket.run([to === "LEFT" ? "LPUSH" : "RPUSH", target, item]);
   } catch (thrown) {
-    await bucket.undo(source, [from === "LEFT" ? "LPUSH" : "RPUSH", source, item]);
+    await bucket.withoutQuota().run([from === "LEFT" ? "LPUSH" : "RPUSH", source, item]);
     throw thrown;
   }
   return item;

@@ -19,7 +19,7 @@ const ATTEMPTS_MAX = 4;
 const NO_SUCH_KEY = "ERR no such key";
 
 export class Rename {
-  readonly #bucket: BucketCommands;
+  #bucket: BucketCommands;
   readonly #source: string;
   readonly #target: string;
   readonly #mayReplace: boolean;
@@ -43,6 +43,7 @@ export class Rename {
       const copy = await this.#copy(source.entry, version, this.#mayReplace);
       if (copy === "exists") return 0;
       if (copy === "changed") continue;
+      this.#bucket = bucket.withoutQuota();
       const taken = await this.#take(source.version);
       // A copy that was written regardless may have replaced more than what was read.
       if (taken === null) throw await this.#undo(target.entry, version && copy.version);

@@ -30,7 +30,7 @@ export class Quota {
   /** Returns the write to carry out, or throws `quota-exceeded`. */
   admitted(bucket: Bucket, request: WriteRequest): WriteRequest {
     if (request.kind === "delete" && request.condition.kind !== "command") return request;
-    if (!this.#isExceeded(bucket) || request.isUndo === true) return request;
+    if (!this.#isExceeded(bucket) || request.isQuotaWaived === true) return request;
     if (request.condition.kind === "command") return { ...request, contentType: OVER_QUOTA_TYPE };
     throw quotaExceeded(bucket.properties);
   }

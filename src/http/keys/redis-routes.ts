@@ -53,6 +53,7 @@ const COMMAND = {
     ...KEY_PROBLEMS,
     ...JSON_PROBLEMS,
     "wrong-type",
+    "quota-exceeded",
     "write-indeterminate",
     "read-timeout",
   ],

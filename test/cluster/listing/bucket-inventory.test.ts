@@ -31,7 +31,10 @@ function listAt(cluster: SimCluster, index: number): readonly Listed[] {
 
 /** The node's own list, without the sizes, which the complete list does not have. */
 function ownListAt(cluster: SimCluster, index: number): Listed[] {
-  const { buckets } = cluster.json<{ buckets: (Listed & { size: object })[] }>(index, "/v1/buckets");
+  const { buckets } = cluster.json<{ buckets: (Listed & { size: object })[] }>(
+    index,
+    "/v1/buckets",
+  );
   return buckets.map(({ size: _, ...bucket }) => bucket);
 }
 
