@@ -11,7 +11,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import { isExecutable } from "../../bun/own-files.ts";
 import { readTextFile, writeSecretFile } from "../console/key-file.ts";
@@ -135,17 +135,28 @@ function printSteps(
 ): void {
   print();
   if (machines.length === 0) return print("This run has changed no file of a machine.");
-  const executable = isExecutable ? shellWord(process.execPath) : "dist/hutch";
+  const executable = isExecutable ? ownPath() : "dist/hutch";
+  const copied = shellWord(`./${basename(executable)}`);
   const build = " (`bun run build:executable` builds dist/hutch)";
   print(`Install on each machine${!isExecutable && machines.some(isNew) ? build : ""}:`);
   for (const machine of machines) {
     const { name, host } = machine;
-    const [source, argument] = isNew(machine) ? [` ${executable}`, " ./hutch"] : ["", ""];
+    const [source, argument] = isNew(machine)
+      ? [` ${shellWord(executable)}`, ` ${copied}`]
+      : ["", ""];
     const target = shellWord(`root@${isIPv6(host) ? `[${host}]` : host}:`);
     print(`  scp -r ${shellWord(join(directory, name))}${source} ${target}`);
     print(`  ssh root@${host} sh ${name}/install.sh${argument}`);
   }
-  print("Then check the cluster:");
+  print("A few seconds later, check the cluster:");
   print(`  . ${shellWord(join(directory, OPERATOR, "operator.env"))}`);
-  print(`  ${asCalled("hutch status")}`);
+  print(`  ${isExecutable ? shellWord(executable) : asCalled("hutch")} status`);
+}
+
+/** The path of this executable, which need not be on `PATH` yet. */
+function ownPath(): string {
+  const here = `${process.cwd()}/`;
+  return process.execPath.startsWith(here)
+    ? `./${process.execPath.slice(here.length)}`
+    : process.execPath;
 }
