@@ -34,10 +34,10 @@ export async function contentsOf(
   isWanted: (bucket: string) => boolean = () => true,
 ): Promise<BucketContents[]> {
   const { buckets } = JSON.parse(await get("/v1/buckets")) as {
-    buckets: { name: string; cache?: object | null }[];
+    buckets: { name: string; cache?: object | null; size?: object }[];
   };
   const contents: BucketContents[] = [];
-  for (const { name: bucket, ...properties } of buckets) {
+  for (const { name: bucket, size: _, ...properties } of buckets) {
     if (!isWanted(bucket)) continue;
     if (properties.cache) {
       contents.push({ bucket, properties, keys: [] });
