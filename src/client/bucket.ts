@@ -35,6 +35,7 @@ import {
   readWritten,
   unreadable,
 } from "./readings.ts";
+import type { PatchOf } from "./patch-types.ts";
 import { sleep } from "./platform.ts";
 import type {
   AbsentEntry,
@@ -191,12 +192,17 @@ export class Bucket<Value, Input = Value> {
 
   /**
    * Updates a CRDT (a counter, set or map), which many clients can change concurrently without
-   * siblings. Returns the new value, or `undefined` if nothing is left.
+   * siblings. Returns the new value, or `undefined` if nothing is left. The compiler checks the
+   * fields against the bucket's type.
    *
    *   await hits.patch("home", { increment: 1 });
    *   await carts.patch("7", { increment: { tea: 2 }, delete: ["milk"] });
    */
-  async patch(key: string, change: Patch, options: PatchOptions = {}): Promise<Value | undefined> {
+  async patch<const Given extends Patch>(
+    key: string,
+    change: Given & NoInfer<PatchOf<Value | Input, Given>>,
+    options: PatchOptions = {},
+  ): Promise<Value | undefined> {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);

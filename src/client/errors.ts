@@ -65,7 +65,7 @@ export class SiblingsError<Value = unknown> extends HutchError {
     super(
       "siblings",
       `Cannot read "${key}" as one value: it has ${siblings.length} concurrent values; pass ` +
-        `"resolve", or write one with their context`,
+        `"resolve", write one with their context, or give the bucket conflicts: "lww"`,
     );
     this.key = key;
     this.siblings = siblings;

@@ -13,6 +13,7 @@
 import { Bucket, type BucketOptions } from "./bucket.ts";
 import { Calls } from "./calls.ts";
 import { json } from "./codecs.ts";
+import { ensureBuckets } from "./ensure.ts";
 import { RequestError } from "./errors.ts";
 import { nodeUrl } from "./node-url.ts";
 import { NodePool } from "./node-pool.ts";
@@ -21,7 +22,7 @@ import { readJson } from "./readings.ts";
 import { RingView } from "./ring-view.ts";
 import { SESSION_LANES, Session } from "./session.ts";
 import { Transport } from "./transport.ts";
-import type { CallOptions, ConsistencyLevel } from "./types.ts";
+import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./types.ts";
 import { webPlatform } from "./web-platform.ts";
 import type { Send } from "./wire.ts";
 
@@ -80,6 +81,19 @@ export class HutchClient {
   }
 
   /**
+   * Sets the declared properties of buckets where they differ, and returns the names of those
+   * buckets. Any number of processes may call it at once.
+   *
+   *   await client.ensure({ sessions: { conflicts: "lww", ttl: "2h" }, names: { strong: true } });
+   *
+   * @throws RequestError with the `hutch buckets set` command if the token may not set them, if a
+   * bucket is not empty, or if a cache would be emptied
+   */
+  ensure(buckets: BucketDeclarations, options: EnsureOptions = {}): Promise<string[]> {
+    return ensureBuckets(this.#calls, buckets, options);
+  }
+
+  /**
    * The same client in a session of its own, whose token can be handed on. `token` resumes an
    * earlier session; "" or none starts a new one.
    */
@@ -102,8 +116,9 @@ export class HutchClient {
 }
 
 function callsOf(options: HutchClientOptions): Calls {
+  // JavaScript callers may pass anything.
+  const urls = checkedUrls(options?.urls);
   const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token } = options;
-  const urls = checkedUrls(options.urls);
   checkNumbers(timeoutMs, retries);
   const platform: Platform = {
     ...webPlatform,
@@ -141,7 +156,12 @@ function sessionOf(session: boolean | string | undefined): Session | undefined {
   return session === true ? new Session("", SESSION_LANES) : undefined;
 }
 
-function checkedUrls(given: readonly string[]): string[] {
+function checkedUrls(given: unknown): string[] {
+  if (!Array.isArray(given) || given.some((url) => typeof url !== "string"))
+    throw new RequestError(
+      "bad-config",
+      `Cannot make a client: urls ${JSON.stringify(given)}: want an array of strings, as in { urls: ["http://127.0.0.1:7001"] }`,
+    );
   const urls = given.map(nodeUrl).filter((url) => url !== undefined);
   if (urls.length > 0 && urls.length === given.length) return urls;
   throw new RequestError(

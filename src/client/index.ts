@@ -13,6 +13,7 @@ export { Lease } from "./lease.ts";
 export type { LeaseOptions } from "./lease.ts";
 export { HutchClient } from "./hutch-client.ts";
 export type { HutchClientOptions } from "./hutch-client.ts";
+export type { PatchOf } from "./patch-types.ts";
 export type { Platform } from "./platform.ts";
 export type { StandardSchema } from "./standard-schema.ts";
 export type * from "./types.ts";

@@ -20,6 +20,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/large-values.md": ["docs/large-values.test.ts"],
   "docs/merging.md": ["e2e/merging-examples.test.ts"],
   "docs/operations.md": ["docs/operations.test.ts"],
+  "docs/recipes.md": ["docs/recipes.test.ts"],
   "docs/rest.md": ["docs/rest.test.ts"],
   "docs/scaling.md": ["docs/scaling.test.ts"],
   "docs/security.md": ["e2e/security-page.test.ts", "e2e/secure-cluster.test.ts"],

@@ -73,3 +73,37 @@ test("the type check rejects a program that misuses an export", async () => {
   const program = 'import { silentLogger } from "hutch";\nsilentLogger.info(1);\n';
   expect(await typeErrorsOf(program, { lib: ["ESNext"] })).toContain("TS2345");
 });
+
+test("a patch follows the bucket's type, and patches that name no field still compile", async () => {
+  const program = `
+    import { type Bucket, HutchClient, type Patch, text } from "hutch/client";
+    const client = new HutchClient({ urls: [] });
+    interface User { name?: string; theme: "dark" | "light"; visits: number; tags: string[] }
+    const users = client.bucket<User>("users");
+    declare const untyped: Patch;
+    declare const field: string;
+    users.patch("k", { set: { theme: "dark", tags: ["a"] }, increment: { visits: 1 } });
+    users.patch("k", { add: { tags: ["a"] }, remove: { tags: [field] }, delete: ["name"] });
+    users.patch("k", untyped);
+    users.patch("k", { set: { [field]: 1 }, delete: [field] });
+    client.bucket<Record<string, number>>("b").patch("k", { increment: { tea: 1, 7: 1 }, delete: ["milk"] });
+    client.bucket("b").patch("k", { set: { any: 1 }, delete: ["other"] });
+    client.bucket<any>("b").patch("k", { set: { any: 1 }, delete: ["other"] });
+    client.bucket("b", { codec: text() }).patch("k", { increment: { any: 1 } });
+    export const count = <T>(bucket: Bucket<T>) => bucket.patch("k", { increment: 1 });
+    export const pass = <T>(bucket: Bucket<T>) => bucket.patch("k", untyped);
+    const buckets = { a: { conflicts: "lww", ttl: "2h" }, b: { cache: { bytesMax: "1MiB" } } };
+    client.ensure(buckets);
+    ${[
+      '{ set: { nmae: "Ann" } }',
+      '{ set: { name: "Ann", vists: 1 } }',
+      '{ set: { theme: "blue" } }',
+      "{ increment: { name: 1 } }",
+      "{ add: { tags: [1] } }",
+      '{ delete: ["nmae"] }',
+      '{ set: { name: "Ann" }, incremnt: 1 }',
+    ]
+      .map((wrong) => `// @ts-expect-error\nusers.patch("k", ${wrong});`)
+      .join("\n")}`;
+  expect(await typeErrorsOf(program, { lib: ["ESNext"], customConditions: ["bun"] })).toBe("");
+});

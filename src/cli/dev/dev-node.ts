@@ -4,10 +4,14 @@
  */
 
 import { resolve } from "node:path";
+import { HutchClient } from "../../client/hutch-client.ts";
+import type { BucketDeclarations } from "../../client/types.ts";
 
 export interface DevOptions {
   /** Where your data is kept. Without it they go away with the node. */
   readonly dataDir?: string;
+  /** The properties that buckets have when the start returns, as for `client.ensure`. */
+  readonly buckets?: BucketDeclarations;
 }
 
 export interface DevNode {
@@ -39,7 +43,7 @@ let starts = 0;
  * nodes, so that parallel tests are isolated.
  */
 export function runningOr(
-  { dataDir }: DevOptions,
+  { dataDir, buckets = {} }: DevOptions,
   begin: (dataDir: string | undefined) => Promise<Started>,
 ): Promise<DevNode> {
   const folder = dataDir === undefined ? undefined : resolve(dataDir);
@@ -47,12 +51,28 @@ export function runningOr(
   const name = folder ?? (isHot ? `start ${starts++}` : undefined);
   const nodes = (shared.hutchDevNodes ??= new Map());
   const known = name === undefined ? undefined : nodes.get(name);
-  if (known !== undefined) return known;
+  if (known !== undefined) 
+    return known.then(async (node) => {
+      await new HutchClient({ urls: [node.url] }).ensure(buckets);
+      return node;
+    });
   const forget = (): unknown => name !== undefined && nodes.delete(name);
-  const node = begin(folder).then((started) => devNode(started, forget));
+  const node = begin(folder).then(async (started) => devNode(await withBuckets(started, buckets), forget));
   if (name !== undefined) nodes.set(name, node);
   node.catch(forget);
   return node;
+}
+
+/** Stops the new node if its buckets are refused, because the caller gets nothing to stop it with. */
+async function withBuckets(started: Started, buckets: BucketDeclarations): Promise<Started> {
+  try {
+    // The caches of a node that has just started are empty, so a new size loses nothing.
+    await new HutchClient({ urls: [started.url] }).ensure(buckets, { resizeCaches: true });
+    return started;
+  } catch (error) {
+    await started.stop();
+    throw error;
+  }
 }
 
 function devNode({ url, stop }: Started, forget: () => unknown): DevNode {

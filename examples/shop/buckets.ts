@@ -1,0 +1,9 @@
+import type { BucketDeclarations } from "hutch/client";
+
+export const buckets = {
+  sessions: { conflicts: "lww", ttl: "2h" },
+  carts: { ttl: "7d" },
+  limits: { cache: { bytesMax: "16MiB" }, ttl: 60 },
+  names: { strong: true },
+  avatars: { conflicts: "lww", valueBytesMax: "20MiB" },
+} satisfies BucketDeclarations;

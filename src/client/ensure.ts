@@ -1,0 +1,151 @@
+/**
+ * Gives buckets the properties that an application declares.
+ *
+ *   read every bucket -> refuse unknown properties and resized caches -> PATCH each bucket that differs
+ *                                                                        failure: read again, and retry if it still differs
+ *
+ * - A bucket that already has its properties is only read, so the role `read` is enough then.
+ * - A property that is not declared keeps its value.
+ * - Concurrent calls with the same declaration send the same idempotent request, and a call that loses the race
+ *   succeeds when it reads the winner's result.
+ * - The node's response defines which properties exist, so this file has no list of them.
+ */
+
+import type { ErrorCode } from "../base/errors.ts";
+import { parseDurationMs, parseSizeBytes } from "../base/spellings.ts";
+import type { Calls } from "./calls.ts";
+import { RequestError } from "./errors.ts";
+import { sleep } from "./platform.ts";
+import { readJson } from "./readings.ts";
+import type { BucketDeclarations, EnsureOptions } from "./types.ts";
+import { bucketPath } from "./wire.ts";
+
+const ENSURE_ATTEMPTS_MAX = 6;
+const PAUSE_MS_MIN = 100;
+
+type Properties = Readonly<Record<string, unknown>>;
+
+/** Returns the names of the buckets that differed. */
+export async function ensureBuckets(
+  calls: Calls,
+  buckets: BucketDeclarations,
+  options: EnsureOptions,
+): Promise<string[]> {
+  const differing: DeclaredBucket[] = [];
+  for (const [name, declared] of Object.entries(buckets)) {
+    const bucket = new DeclaredBucket(name, declared, calls, options);
+    if (await bucket.settle(false)) differing.push(bucket);
+  }
+  for (const bucket of differing) await bucket.settle(true);
+  return differing.map(({ name }) => name);
+}
+
+class DeclaredBucket {
+  readonly name: string;
+  readonly #declared: Properties;
+  readonly #calls: Calls;
+  readonly #options: EnsureOptions;
+
+  constructor(name: string, declared: unknown, calls: Calls, options: EnsureOptions) {
+    this.name = name;
+    this.#calls = calls;
+    this.#options = options;
+    if (!isObject(declared)) throw this.#refusal("want an object of properties");
+    this.#declared = declared;
+  }
+
+  /** Returns whether the bucket differs from its declaration, and sets the properties if `isSetting`. */
+  async settle(isSetting: boolean): Promise<boolean> {
+    const { platform } = this.#calls;
+    let refusal: RequestError | undefined;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const differs = this.#differsFrom(await this.#send("GET"));
+        if (!differs || !isSetting) return differs;
+        if (refusal !== undefined) throw refusal;
+        await this.#send("PATCH", JSON.stringify(this.#declared));
+        return true;
+      } catch (thrown) {
+        if (!(thrown instanceof RequestError) || thrown.status === 0) throw thrown;
+        const isFinal = thrown.retry === "no";
+        if (attempt >= ENSURE_ATTEMPTS_MAX || (isFinal && (!isSetting || refusal !== undefined)))
+          throw this.#withCommand(thrown);
+        // Another process may have set the properties and written a key since the read.
+        if (isFinal) refusal = thrown;
+      }
+      await sleep(platform, platform.random() * PAUSE_MS_MIN * 2 ** attempt, this.#options.signal);
+    }
+  }
+
+  async #send(method: "GET" | "PATCH", body?: string): Promise<Properties> {
+    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
+    const request = { method, path: bucketPath("buckets", this.name), ...json };
+    // The OpenAPI document defines the response.
+    return (await this.#calls.any(request, false, this.#options, readJson)) as Properties;
+  }
+
+  #differsFrom(actual: Properties): boolean {
+    const names = this.#differences(this.#declared, actual);
+    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    if (isResized && this.#options.resizeCaches !== true)
+      throw this.#refusal(
+        `another size or policy empties the cache; pass "resizeCaches", or run: ${this.#command()}`,
+      );
+    return names.length > 0;
+  }
+
+  #differences(declared: Properties, actual: Properties): string[] {
+    return Object.keys(declared).filter((name) => {
+      if (!Object.hasOwn(actual, name))
+        throw this.#refusal(`"${name}" is no property, want ${Object.keys(actual).join(", ")}`, "unknown-field");
+      const [wanted, found] = [declared[name], actual[name]];
+      if (isObject(wanted) && isObject(found)) return this.#differences(wanted, found).length > 0;
+      return wanted !== undefined && !isSame(name, wanted, found);
+    });
+  }
+
+  #refusal(why: string, code: ErrorCode = "bad-property"): RequestError {
+    return new RequestError(code, `Cannot ensure bucket "${this.name}": ${why}`);
+  }
+
+  #withCommand(cause: RequestError): RequestError {
+    const { code, status, retry, requestId, message } = cause;
+    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
+    const hasRemedy = code === "bucket-not-empty" || status === 403;
+    const remedy = hasRemedy ? `. ${who}, run: ${this.#command()}` : "";
+    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
+    return new RequestError(code, detail, { status, retry, requestId, cause });
+  }
+
+  #command(): string {
+    const { cache, links, ...rest } = this.#declared;
+    // A cache without a size or a policy still needs one flag.
+    const cacheFlags = isObject(cache)
+      ? {
+          cache: cache["bytesMax"],
+          cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru"),
+        }
+      : { cache: cache === null ? "none" : cache };
+    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
+    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
+  }
+}
+
+function isObject(value: unknown): value is Properties {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** A node shows `"2h"` as 7200 and `"1KiB"` as 1024, and accepts words in any letter case. */
+function isSame(name: string, wanted: unknown, found: unknown): boolean {
+  if (typeof wanted === "string" && typeof found === "number")
+    return name === "ttl"
+      ? parseDurationMs(wanted, 1000) === found * 1000
+      : parseSizeBytes(wanted) === found;
+  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found).toLowerCase();
+}
+
+function flagOf([name, value]: readonly [string, unknown]): string {
+  if (value === undefined) return "";
+  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
+  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
+}

@@ -1,0 +1,169 @@
+/** docs/recipes.md as its reader follows it: its files in an empty folder, and the shop in a real browser. */
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Browser, Page } from "playwright-core";
+import { buckets } from "../../examples/shop/buckets.ts";
+import { type DevNode, start } from "../../src/cli/dev/start.ts";
+import { HutchClient, SiblingsError } from "../../src/client/index.ts";
+import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
+import { blocksOf, pageText, ROOT } from "../support/pages.ts";
+import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
+
+setDefaultTimeout(60_000);
+
+const text = pageText("docs/recipes.md");
+/** The paragraph above a block begins with the name of its file. */
+const files = blocksOf(text)
+  .filter(({ language }) => language !== "sh")
+  .map(({ line, lines }) => [text.split("\n")[line - 3]!.split("`")[1]!, `${lines.join("\n")}\n`] as const);
+const PIXEL = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg==";
+const IMAGE = Buffer.concat([Buffer.from(PIXEL, "base64"), Buffer.alloc(3_000_000)]);
+
+const directory = mkdtempSync(join(tmpdir(), "hutch-recipes-"));
+let node: DevNode;
+let client: HutchClient;
+
+beforeAll(async () => {
+  node = await start();
+  client = new HutchClient({ urls: [node.url] });
+  mkdirSync(join(directory, "node_modules"));
+  symlinkSync(ROOT, join(directory, "node_modules", "hutch"));
+  symlinkSync(join(ROOT, "node_modules", "hono"), join(directory, "node_modules", "hono"));
+  for (const [name, content] of files) writeFileSync(join(directory, name), content);
+});
+afterAll(async () => {
+  await node.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+async function startShop(more: object) {
+  const env = { ...process.env, HUTCH_URL: undefined, BUN_BE_BUN: "1", PORT: "0", ...more };
+  const child = Bun.spawn([process.execPath, "main.ts"], { cwd: directory, env, stderr: "inherit" });
+  const { value } = await child.stdout.getReader().read();
+  const url = new URL(/http\S+/.exec(new TextDecoder().decode(value))![0]).origin;
+  const stop = async () => {
+    child.kill();
+    await child.exited;
+  };
+  return { url, [Symbol.asyncDispose]: stop };
+}
+
+test("the page shows exactly the files of the example, and the real limit of watches", () => {
+  const names = readdirSync(join(ROOT, "examples/shop"));
+  const sources = names.map((name) => [name, pageText(`examples/shop/${name}`)]);
+  expect(Object.fromEntries(files)).toEqual(Object.fromEntries(sources));
+  expect(text).toContain(`${WATCHERS_MAX} watches at once and ${WATCHERS_MAX / 2} from one token`);
+});
+
+test("the shop starts its own node, and refuses request 301 of a minute", async () => {
+  await using shop = await startShop({});
+  const cookie = (await fetch(shop.url)).headers.get("Set-Cookie")!.split(";")[0]!;
+  const statuses: number[] = [];
+  for (let count = 2; count <= 301; count++)
+    statuses.push((await fetch(`${shop.url}/name`, { headers: { cookie } })).status);
+  expect(statuses).toEqual([...Array(299).fill(200), 429]);
+});
+
+describe("the four mistakes happen, and their remedies work", () => {
+  beforeAll(() => client.ensure(buckets));
+
+  test("overlapping writes of a session", async () => {
+    const overlap = async (bucket: string) => {
+      await client.bucket(bucket).put("s", "first");
+      const requests = [client.bucket(bucket), client.bucket(bucket)];
+      for (const request of requests) await request.get("s");
+      for (const [index, request] of requests.entries()) await request.put("s", index);
+      return client.bucket(bucket).get("s");
+    };
+    expect(await overlap("plain").catch((error) => error)).toBeInstanceOf(SiblingsError);
+    expect(await overlap("sessions")).toBe(1);
+  });
+
+  test("a TTL on each increment", async () => {
+    const extensionMs = async (key: string, options: object) => {
+      const limits = client.bucket("limits");
+      const hit = async () => {
+        await limits.patch(key, { increment: 1 }, options);
+        return Date.parse(((await limits.getEntry(key)) as any).expiresAt);
+      };
+      const firstMs = await hit();
+      await Bun.sleep(1100);
+      return (await hit()) - firstMs;
+    };
+    const [wrong, right] = await Promise.all([extensionMs("a", { ttl: 60 }), extensionMs("b", {})]);
+    expect(wrong).toBeGreaterThan(0);
+    expect(right).toBe(0);
+  });
+
+  test("an upload of 3 MB", async () => {
+    const refusal = await client.bucket("plain").upload("a", IMAGE).catch((error) => error);
+    expect(refusal.status).toBe(413);
+    await client.bucket("avatars").upload("a", IMAGE);
+  });
+
+  test("a cart that is emptied with put", async () => {
+    const carts = client.bucket("carts");
+    const add = () => carts.patch("c", { increment: { tea: 1 } });
+    await add();
+    await carts.put("c", {});
+    expect((await add().catch((error) => error)).status).toBe(409);
+    await carts.delete("c");
+    expect(await add()).toEqual({ tea: 1 });
+  });
+});
+
+describe.skipIf(browserPath === undefined)("in a browser", () => {
+  let browser: Browser;
+  beforeAll(async () => void (browser = await startBrowser()));
+  afterAll(() => browser?.close());
+
+  const shows = (page: Page, words: string) => page.getByText(words, { exact: true }).waitFor();
+  const press = (page: Page, name: string) => page.getByRole("button", { name }).click();
+  async function claim(page: Page, name: string): Promise<void> {
+    await page.getByLabel("Name").fill(name);
+    await press(page, "Claim");
+  }
+
+  test("two visitors use two processes of the shop", async () => {
+    await using one = await startShop({ HUTCH_URL: node.url });
+    await using two = await startShop({ HUTCH_URL: node.url });
+    const ann = await watchedPage(browser, [one.url, two.url]);
+    const { page: bob } = await watchedPage(browser, [two.url]);
+    await ann.page.goto(one.url);
+    const tab = await ann.page.context().newPage();
+    await Promise.all([tab.goto(two.url), bob.goto(two.url)]);
+
+    await Promise.all([press(ann.page, "Add tea"), press(tab, "Add tea")]);
+    await Promise.all([shows(ann.page, "2 tea"), shows(tab, "2 tea"), shows(bob, "Nothing yet")]);
+    await press(ann.page, "Empty");
+    await shows(tab, "Nothing yet");
+    await press(tab, "Add honey");
+    await shows(ann.page, "1 honey");
+
+    // Overlapping requests change the session, and it stays readable.
+    const rename = (page: Page, name: string) =>
+      page.evaluate(`fetch("/name", { method: "PUT", body: "${name}" }).then((r) => r.status)`);
+    expect(await Promise.all([rename(ann.page, "one"), rename(tab, "two")])).toEqual([204, 204]);
+    await claim(ann.page, "Ann");
+    await shows(ann.page, "Hello, ann");
+    await claim(bob, "ann");
+    await shows(bob, "ann is taken.");
+
+    const upload = (page: Page, mimeType: string) =>
+      page.locator("#file").setInputFiles({ name: "me", mimeType, buffer: IMAGE });
+    await upload(ann.page, "image/png");
+    await ann.page.getByRole("img").waitFor();
+    await upload(bob, "text/html");
+    await shows(bob, "Choose a PNG, JPEG or WebP image.");
+
+    await tab.reload();
+    await Promise.all([shows(tab, "Hello, ann"), tab.getByRole("img").waitFor()]);
+    expect(ann.troubles).toEqual([]);
+
+    await client.bucket("limits").patch("127.0.0.1", { increment: 300 });
+    await press(bob, "Add tea");
+    await shows(bob, "Too many requests. Try again in a minute.");
+  });
+});
