@@ -13,7 +13,7 @@ export function live(hutch: HutchClient) {
         const watch = hutch.bucket("carts").watch({ onReady: () => announce("all") });
         for await (const { key } of watch) announce(`cart ${key}`);
       } catch (error) {
-        console.error("The watch restarts in a second:", error);
+        console.log("The watch restarts in a second:", error);
       }
       await Bun.sleep(1000);
     }

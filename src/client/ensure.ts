@@ -2,7 +2,7 @@
  * Gives buckets the properties that an application declares.
  *
  *   read every bucket -> refuse unknown properties and resized caches -> PATCH each bucket that differs
- *                                                                        failure: read again, and retry if it still differs
+ *   a failed PATCH -> read again -> done if the bucket matches now, else retry or throw
  *
  * - A bucket that already has its properties is only read, so the role `read` is enough then.
  * - A property that is not declared keeps its value.
@@ -97,7 +97,10 @@ class DeclaredBucket {
   #differences(declared: Properties, actual: Properties): string[] {
     return Object.keys(declared).filter((name) => {
       if (!Object.hasOwn(actual, name))
-        throw this.#refusal(`"${name}" is no property, want ${Object.keys(actual).join(", ")}`, "unknown-field");
+        throw this.#refusal(
+          `"${name}" is no property, want ${Object.keys(actual).join(", ")}`,
+          "unknown-field",
+        );
       const [wanted, found] = [declared[name], actual[name]];
       if (isObject(wanted) && isObject(found)) return this.#differences(wanted, found).length > 0;
       return wanted !== undefined && !isSame(name, wanted, found);

@@ -160,7 +160,7 @@ function checkedUrls(given: unknown): string[] {
   if (!Array.isArray(given) || given.some((url) => typeof url !== "string"))
     throw new RequestError(
       "bad-config",
-      `Cannot make a client: urls ${JSON.stringify(given)}: want an array of strings, as in { urls: ["http://127.0.0.1:7001"] }`,
+      `Cannot make a client: urls ${JSON.stringify(given)}: want strings, as in { urls: ["http://127.0.0.1:7001"] }`,
     );
   const urls = given.map(nodeUrl).filter((url) => url !== undefined);
   if (urls.length > 0 && urls.length === given.length) return urls;

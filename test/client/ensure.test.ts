@@ -13,7 +13,11 @@ setDefaultTimeout(60_000);
 const directory = mkdtempSync(join(tmpdir(), "hutch-ensure-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-const errorOf = (call: Promise<unknown>): Promise<any> => call.then(() => undefined, (error) => error);
+const errorOf = (call: Promise<unknown>): Promise<any> =>
+  call.then(
+    () => undefined,
+    (error) => error,
+  );
 
 describe("on three nodes", () => {
   let cluster: ClusterProcess;
@@ -24,7 +28,10 @@ describe("on three nodes", () => {
 
   beforeAll(async () => {
     const file = join(directory, "tokens.json");
-    for (const [id, role] of [["ops", "admin"], ["app", "read,write"]] as const) {
+    for (const [id, role] of [
+      ["ops", "admin"],
+      ["app", "read,write"],
+    ] as const) {
       const args = ["--id", id, "--role", role, "--file", file, "--out", join(directory, id)];
       expect((await hutch(["token", "create", ...args])).exitCode).toBe(0);
     }
@@ -53,18 +60,27 @@ describe("on three nodes", () => {
       await client.bucket("names").patch("all", { increment: 1 });`;
     const env = { ...process.env, BUN_BE_BUN: "1", TOKEN: tokenOf("ops") };
     const children = Array.from({ length: 10 }, (_, index) =>
-      Bun.spawn([process.execPath, "-e", program(index)], { cwd: ROOT, env, stdio: ["pipe", "pipe", "pipe"] }),
+      Bun.spawn([process.execPath, "-e", program(index)], {
+        cwd: ROOT,
+        env,
+        stdio: ["pipe", "pipe", "pipe"],
+      }),
     );
     await Promise.all(children.map(({ stdout }) => stdout.getReader().read()));
     await Promise.all(children.map(({ stdin }) => stdin.end()));
     const ends = children.map(async (child) => [await child.stderr.text(), await child.exited]);
     expect(await Promise.all(ends)).toEqual(children.map(() => ["", 0]));
-    expect([await app.bucket("limits").get("all"), await app.bucket("names").get("all")]).toEqual([10, 10]);
+    expect([await app.bucket("limits").get("all"), await app.bucket("names").get("all")]).toEqual([
+      10, 10,
+    ]);
     for (const url of urls) {
       const reader = new HutchClient({ urls: [url], token: tokenOf("app") });
       expect(await reader.ensure(buckets)).toEqual([]);
       expect(await reader.json("/v1/buckets/names")).toMatchObject({ strong: true });
-      expect(await reader.json("/v1/buckets/sessions")).toMatchObject({ conflicts: "lww", ttl: 7200 });
+      expect(await reader.json("/v1/buckets/sessions")).toMatchObject({
+        conflicts: "lww",
+        ttl: 7200,
+      });
     }
   });
 
@@ -80,11 +96,16 @@ describe("on three nodes", () => {
     expect((await errorOf(admin.ensure({ pages: { cache: null } }))).code).toBe("bucket-not-empty");
     expect(await app.bucket("pages").get("home")).toBe(1);
     await admin.ensure({ pages: { cache: { bytesMax: "2MiB" } } }, { resizeCaches: true });
-    expect(await admin.json("/v1/buckets/pages")).toMatchObject({ cache: { bytesMax: 2 ** 21 }, ttl: 3600 });
+    expect(await admin.json("/v1/buckets/pages")).toMatchObject({
+      cache: { bytesMax: 2 ** 21 },
+      ttl: 3600,
+    });
   });
 
   test("a token that may not set properties gets a command that does", async () => {
-    const buckets = { hits: { cache: { bytesMax: 65_536, policy: "fifo" }, ttl: "1h", siblingsMax: 7 } };
+    const buckets = {
+      hits: { cache: { bytesMax: 65_536, policy: "fifo" }, ttl: "1h", siblingsMax: 7 },
+    };
     const { status, message } = await errorOf(app.ensure(buckets));
     expect(status).toBe(403);
     const words = message.split("run: hutch ")[1].split(" ");
@@ -120,13 +141,17 @@ test("a property of a later version is compared and sent like any other", async 
     return Response.json({ laterBytes: 1024 }, { headers: { "X-Node": "n1" } });
   };
   const client = new HutchClient({ urls: ["http://n1"], fetch });
-  expect(await client.ensure({ a: { laterBytes: "1KiB" }, b: { laterBytes: "2KiB" } })).toEqual(["b"]);
+  expect(await client.ensure({ a: { laterBytes: "1KiB" }, b: { laterBytes: "2KiB" } })).toEqual([
+    "b",
+  ]);
   expect(sent).toEqual([{ laterBytes: "2KiB" }]);
 });
 
 test("start declares buckets on a new node and on a running one, and frees its directory after a refusal", async () => {
   const dataDir = join(directory, "dev");
-  expect((await errorOf(start({ dataDir, buckets: { a: { tll: 1 } } }))).code).toBe("unknown-field");
+  expect((await errorOf(start({ dataDir, buckets: { a: { tll: 1 } } }))).code).toBe(
+    "unknown-field",
+  );
   await using node = await start({ dataDir, buckets: { names: { strong: true } } });
   expect(await start({ dataDir, buckets: { later: { ttl: "1m" } } })).toBe(node);
   const client = new HutchClient({ urls: [node.url] });

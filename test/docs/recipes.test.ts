@@ -17,8 +17,12 @@ const text = pageText("docs/recipes.md");
 /** The paragraph above a block begins with the name of its file. */
 const files = blocksOf(text)
   .filter(({ language }) => language !== "sh")
-  .map(({ line, lines }) => [text.split("\n")[line - 3]!.split("`")[1]!, `${lines.join("\n")}\n`] as const);
-const PIXEL = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg==";
+  .map(
+    ({ line, lines }) =>
+      [text.split("\n")[line - 3]!.split("`")[1]!, `${lines.join("\n")}\n`] as const,
+  );
+const PIXEL =
+  "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg==";
 const IMAGE = Buffer.concat([Buffer.from(PIXEL, "base64"), Buffer.alloc(3_000_000)]);
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-recipes-"));
@@ -40,7 +44,11 @@ afterAll(async () => {
 
 async function startShop(more: object) {
   const env = { ...process.env, HUTCH_URL: undefined, BUN_BE_BUN: "1", PORT: "0", ...more };
-  const child = Bun.spawn([process.execPath, "main.ts"], { cwd: directory, env, stderr: "inherit" });
+  const child = Bun.spawn([process.execPath, "main.ts"], {
+    cwd: directory,
+    env,
+    stderr: "inherit",
+  });
   const { value } = await child.stdout.getReader().read();
   const url = new URL(/http\S+/.exec(new TextDecoder().decode(value))![0]).origin;
   const stop = async () => {
@@ -98,7 +106,10 @@ describe("the four mistakes happen, and their remedies work", () => {
   });
 
   test("an upload of 3 MB", async () => {
-    const refusal = await client.bucket("plain").upload("a", IMAGE).catch((error) => error);
+    const refusal = await client
+      .bucket("plain")
+      .upload("a", IMAGE)
+      .catch((error) => error);
     expect(refusal.status).toBe(413);
     await client.bucket("avatars").upload("a", IMAGE);
   });

@@ -51,13 +51,15 @@ export function runningOr(
   const name = folder ?? (isHot ? `start ${starts++}` : undefined);
   const nodes = (shared.hutchDevNodes ??= new Map());
   const known = name === undefined ? undefined : nodes.get(name);
-  if (known !== undefined) 
+  if (known !== undefined)
     return known.then(async (node) => {
       await new HutchClient({ urls: [node.url] }).ensure(buckets);
       return node;
     });
   const forget = (): unknown => name !== undefined && nodes.delete(name);
-  const node = begin(folder).then(async (started) => devNode(await withBuckets(started, buckets), forget));
+  const node = begin(folder).then(async (started) =>
+    devNode(await withBuckets(started, buckets), forget),
+  );
   if (name !== undefined) nodes.set(name, node);
   node.catch(forget);
   return node;
