@@ -1,70 +1,79 @@
 // src/base/errors.ts
-var PROBLEM_KINDS = {
-  "bad-key": { status: 400, title: "Key not allowed" },
-  "bad-key-encoding": { status: 400, title: "Key not decodable" },
-  "bad-bucket": { status: 400, title: "Bucket name not allowed" },
-  "bad-consistency": { status: 400, title: "Consistency not possible" },
-  "bad-ttl": { status: 400, title: "Time to live not possible" },
-  "bad-timeout": { status: 400, title: "Timeout not possible" },
-  "bad-context": { status: 400, title: "Causal context not readable" },
-  "context-mismatch": { status: 400, title: "Causal context of another key or cluster" },
-  "bad-json": { status: 400, title: "JSON not acceptable" },
-  "unknown-field": { status: 400, title: "Unknown field" },
-  "bad-cursor": { status: 400, title: "Cursor not readable" },
-  "bad-session": { status: 400, title: "Session not readable" },
-  "bad-property": { status: 400, title: "Bucket property not possible" },
-  "bad-request": { status: 400, title: "Request not possible" },
-  unauthenticated: { status: 401, title: "Not authenticated" },
-  forbidden: { status: 403, title: "Not allowed" },
-  "key-not-found": { status: 404, title: "Key not found" },
-  "no-such-route": { status: 404, title: "No such route" },
-  "no-such-job": { status: 404, title: "No such job" },
-  "no-such-snapshot": { status: 404, title: "No such snapshot" },
-  "method-not-allowed": { status: 405, title: "Method not allowed" },
-  "not-acceptable": { status: 406, title: "Not available in an acceptable form" },
-  "body-timeout": { status: 408, title: "Request body too slow", retry: "safe" },
-  "too-many-siblings": { status: 409, title: "Too many siblings" },
-  "wrong-type": { status: 409, title: "Value of another type" },
-  "too-old": { status: 410, title: "Too long ago" },
-  "layout-conflict": { status: 409, title: "Layout changed meanwhile" },
-  "would-underreplicate": { status: 409, title: "Too few replicas would remain" },
-  "duplicate-node-id": { status: 409, title: "Node id in use" },
-  "node-alive": { status: 409, title: "Node is alive" },
-  "bucket-not-empty": { status: 409, title: "Bucket not empty" },
-  "too-many-buckets": { status: 409, title: "Too many buckets" },
-  "link-conflict": { status: 409, title: "Link not possible" },
-  "read-only": { status: 409, title: "Bucket is read-only here" },
-  "snapshot-conflict": { status: 409, title: "Snapshot not possible now" },
-  "precondition-failed": { status: 412, title: "Precondition failed" },
-  "value-too-large": { status: 413, title: "Body too large" },
-  "key-too-long": { status: 414, title: "Key too long" },
-  "unsupported-encoding": { status: 415, title: "Content encoding not supported" },
-  "unsupported-media-type": { status: 415, title: "Content type not supported" },
-  "range-not-satisfiable": { status: 416, title: "Range outside of the value" },
-  "wrong-cluster": { status: 421, title: "Request misdirected" },
-  "idempotency-mismatch": { status: 422, title: "Idempotency key used for another request" },
-  "rate-limited": { status: 429, title: "Too many requests", retry: "safe" },
-  "metadata-too-large": { status: 431, title: "Metadata too large" },
-  internal: { status: 500, title: "Internal error" },
-  "data-corrupt": { status: 500, title: "Stored data damaged" },
-  "not-implemented": { status: 501, title: "Not implemented" },
-  unavailable: { status: 503, title: "Not available", retry: "safe" },
-  "absence-unproven": { status: 503, title: "Absence not proven", retry: "safe" },
-  "session-unsatisfied": { status: 503, title: "Session not satisfied", retry: "safe" },
-  overloaded: { status: 503, title: "Overloaded", retry: "safe" },
-  "shutting-down": { status: 503, title: "Shutting down", retry: "safe" },
-  "clock-skew": { status: 503, title: "Clock skew", retry: "safe" },
-  "write-indeterminate": {
-    status: 504,
-    title: "Write outcome unknown",
-    retry: "safe-with-idempotency-key"
-  },
-  "read-timeout": { status: 504, title: "Read timed out", retry: "safe" },
-  "disk-full": { status: 507, title: "Disk full", retry: "safe" },
-  "cache-full": { status: 507, title: "Cache full", retry: "safe" },
-  "quota-exceeded": { status: 507, title: "Bucket quota exceeded" }
+var REST_CODES = [
+  "bad-key",
+  "bad-key-encoding",
+  "bad-bucket",
+  "bad-consistency",
+  "bad-ttl",
+  "bad-timeout",
+  "bad-context",
+  "context-mismatch",
+  "bad-json",
+  "unknown-field",
+  "bad-cursor",
+  "bad-session",
+  "bad-property",
+  "bad-request",
+  "unauthenticated",
+  "forbidden",
+  "key-not-found",
+  "no-such-route",
+  "no-such-job",
+  "no-such-snapshot",
+  "method-not-allowed",
+  "not-acceptable",
+  "body-timeout",
+  "too-many-siblings",
+  "wrong-type",
+  "too-old",
+  "layout-conflict",
+  "would-underreplicate",
+  "duplicate-node-id",
+  "node-alive",
+  "bucket-not-empty",
+  "too-many-buckets",
+  "link-conflict",
+  "read-only",
+  "snapshot-conflict",
+  "precondition-failed",
+  "value-too-large",
+  "key-too-long",
+  "unsupported-encoding",
+  "unsupported-media-type",
+  "range-not-satisfiable",
+  "wrong-cluster",
+  "idempotency-mismatch",
+  "rate-limited",
+  "metadata-too-large",
+  "internal",
+  "data-corrupt",
+  "not-implemented",
+  "unavailable",
+  "absence-unproven",
+  "session-unsatisfied",
+  "overloaded",
+  "shutting-down",
+  "clock-skew",
+  "write-indeterminate",
+  "read-timeout",
+  "disk-full",
+  "cache-full",
+  "quota-exceeded"
+];
+var RETRIES = {
+  "body-timeout": "safe",
+  "rate-limited": "safe",
+  unavailable: "safe",
+  "absence-unproven": "safe",
+  "session-unsatisfied": "safe",
+  overloaded: "safe",
+  "shutting-down": "safe",
+  "clock-skew": "safe",
+  "write-indeterminate": "safe-with-idempotency-key",
+  "read-timeout": "safe",
+  "disk-full": "safe",
+  "cache-full": "safe"
 };
-var REST_CODES = Object.keys(PROBLEM_KINDS);
 var PROCESS_CODES = [
   "usage",
   "bad-config",
@@ -78,8 +87,7 @@ var PROCESS_CODES = [
   "disk-stuck"
 ];
 function retryOf(code) {
-  const kinds = PROBLEM_KINDS;
-  return kinds[code]?.retry ?? "no";
+  return RETRIES[code] ?? "no";
 }
 
 class HutchError extends Error {
@@ -152,7 +160,7 @@ class SiblingsError extends HutchError {
   siblings;
   context;
   constructor(key, siblings, context) {
-    super("siblings", `Cannot read "${key}" as one value: it has ${siblings.length} concurrent values; pass ` + `"resolve", or write one with their context`);
+    super("siblings", `Cannot read "${key}" as one value: it has ${siblings.length} concurrent values; pass ` + `"resolve", write one with their context, or give the bucket conflicts: "lww"`);
     this.key = key;
     this.siblings = siblings;
     this.context = context;
@@ -188,7 +196,7 @@ function fromBase64url(text) {
 
 // src/client/wire.ts
 var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
-var RETRIES = new Set(["safe", "safe-with-idempotency-key", "no"]);
+var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
 var PLAIN_KEY = /^[\w-]+$/;
 var CODE_OF_STATUS = {
   401: ["unauthenticated", "no"],
@@ -285,7 +293,7 @@ async function problemOf(response) {
   const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
   const isNode = headers.get("X-Node") !== null;
   const code = isKnown ? problem["code"] : isBodiless(text, isNode, status) ? assumed : "internal";
-  const retry = RETRIES.has(problem["retry"]) ? problem["retry"] : assumedRetry;
+  const retry = RETRIES2.has(problem["retry"]) ? problem["retry"] : assumedRetry;
   const isOfProxy = !isNode && status >= 502;
   const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
   const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
@@ -773,6 +781,14 @@ function parseDurationMs(text, bareMs) {
     unitBefore = unit;
   }
   return unitBefore < 0 ? undefined : Math.round(totalMs);
+}
+var SIZE_UNITS = ["", "K", "M", "G", "T"];
+function parseSizeBytes(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,9})?)\s*(?:([KMGT])I?B?|B|BYTES?)?$/i.exec(text.trim());
+  if (match === null)
+    return;
+  const unit = (match[2] ?? "").toUpperCase();
+  return Math.round(Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(unit));
 }
 
 // src/client/lease.ts
@@ -1694,6 +1710,114 @@ class Calls {
   }
 }
 
+// src/client/ensure.ts
+var ENSURE_ATTEMPTS_MAX = 6;
+var PAUSE_MS_MIN3 = 100;
+async function ensureBuckets(calls, buckets, options) {
+  const differing = [];
+  for (const [name, declared] of Object.entries(buckets)) {
+    const bucket = new DeclaredBucket(name, declared, calls, options);
+    if (await bucket.settle(false))
+      differing.push(bucket);
+  }
+  for (const bucket of differing)
+    await bucket.settle(true);
+  return differing.map(({ name }) => name);
+}
+
+class DeclaredBucket {
+  name;
+  #declared;
+  #calls;
+  #options;
+  constructor(name, declared, calls, options) {
+    this.name = name;
+    this.#calls = calls;
+    this.#options = options;
+    if (!isObject(declared))
+      throw this.#refusal("want an object of properties");
+    this.#declared = declared;
+  }
+  async settle(isSetting) {
+    const { platform } = this.#calls;
+    let refusal;
+    for (let attempt = 1;; attempt++) {
+      try {
+        const differs = this.#differsFrom(await this.#send("GET"));
+        if (!differs || !isSetting)
+          return differs;
+        if (refusal !== undefined)
+          throw refusal;
+        await this.#send("PATCH", JSON.stringify(this.#declared));
+        return true;
+      } catch (thrown) {
+        if (!(thrown instanceof RequestError) || thrown.status === 0)
+          throw thrown;
+        const isFinal = thrown.retry === "no";
+        if (attempt >= ENSURE_ATTEMPTS_MAX || isFinal && (!isSetting || refusal !== undefined))
+          throw this.#withCommand(thrown);
+        if (isFinal)
+          refusal = thrown;
+      }
+      await sleep(platform, platform.random() * PAUSE_MS_MIN3 * 2 ** attempt, this.#options.signal);
+    }
+  }
+  async #send(method, body) {
+    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
+    const request = { method, path: bucketPath("buckets", this.name), ...json };
+    return await this.#calls.any(request, false, this.#options, readJson);
+  }
+  #differsFrom(actual) {
+    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
+    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    if (isResized && this.#options.resizeCaches !== true)
+      throw this.#refusal(`another size or policy empties the cache; pass "resizeCaches", or run: ${this.#command()}`);
+    return names.length > 0;
+  }
+  #differences(declared, actual) {
+    return Object.keys(declared).filter((name) => {
+      const [wanted, found] = [declared[name], actual[name]];
+      if (isObject(wanted) && isObject(found))
+        return this.#differences(wanted, found).length > 0;
+      return wanted !== undefined && !isSame(name, wanted, found);
+    });
+  }
+  #refusal(why) {
+    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
+  }
+  #withCommand(cause) {
+    const { code, status, retry, requestId, message } = cause;
+    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
+    const hasRemedy = code === "bucket-not-empty" || status === 403;
+    const remedy = hasRemedy ? `. ${who}, run: ${this.#command()}` : "";
+    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
+    return new RequestError(code, detail, { status, retry, requestId, cause });
+  }
+  #command() {
+    const { cache, links, ...rest } = this.#declared;
+    const cacheFlags = isObject(cache) ? {
+      cache: cache["bytesMax"],
+      cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru")
+    } : { cache: cache === null ? "none" : cache };
+    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
+    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
+  }
+}
+function isObject(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+function isSame(name, wanted, found) {
+  if (typeof wanted === "string" && typeof found === "number")
+    return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
+  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
+}
+function flagOf([name, value]) {
+  if (value === undefined)
+    return "";
+  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
+  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
+}
+
 // src/client/node-url.ts
 function nodeUrl(text) {
   const trimmed = text.trim();
@@ -2034,7 +2158,7 @@ class RetryBudget {
 }
 
 // src/client/transport.ts
-var PAUSE_MS_MIN3 = 50;
+var PAUSE_MS_MIN4 = 50;
 var PAUSE_MS_MAX3 = 2000;
 var ATTEMPT_MS_MIN = 50;
 var NODE_TIMEOUT_MS = 2000;
@@ -2109,7 +2233,7 @@ class Transport {
     const isElsewhere = pool.hasFresh(tried, platform.nowMs());
     if (isElsewhere && error.status === 0)
       return 0;
-    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN3 * 2 ** attempt, PAUSE_MS_MAX3);
+    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** attempt, PAUSE_MS_MAX3);
     return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
   }
   async #attempt(running, node, attempt, read) {
@@ -2285,6 +2409,9 @@ class HutchClient {
   bucket(name, options = {}) {
     return new Bucket(name, this.#calls, { codec: json(), ...options });
   }
+  ensure(buckets, options = {}) {
+    return ensureBuckets(this.#calls, buckets, options);
+  }
   withSession(token = "") {
     return new HutchClient({ urls: [] }, this.#calls.with({ session: new Session(token, 1) }));
   }
@@ -2296,8 +2423,8 @@ class HutchClient {
   }
 }
 function callsOf(options) {
+  const urls = checkedUrls(options?.urls);
   const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token } = options;
-  const urls = checkedUrls(options.urls);
   checkNumbers(timeoutMs, retries);
   const platform = {
     ...webPlatform,
@@ -2332,6 +2459,8 @@ function sessionOf(session) {
   return session === true ? new Session("", SESSION_LANES) : undefined;
 }
 function checkedUrls(given) {
+  if (!Array.isArray(given) || given.some((url) => typeof url !== "string"))
+    throw new RequestError("bad-config", `Cannot make a client: urls ${JSON.stringify(given)}: want strings, as in { urls: ["http://127.0.0.1:7001"] }`);
   const urls = given.map(nodeUrl).filter((url) => url !== undefined);
   if (urls.length > 0 && urls.length === given.length)
     return urls;

@@ -6,75 +6,95 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 
 // src/base/errors.ts
-var PROBLEM_KINDS = {
-  "bad-key": { status: 400, title: "Key not allowed" },
-  "bad-key-encoding": { status: 400, title: "Key not decodable" },
-  "bad-bucket": { status: 400, title: "Bucket name not allowed" },
-  "bad-consistency": { status: 400, title: "Consistency not possible" },
-  "bad-ttl": { status: 400, title: "Time to live not possible" },
-  "bad-timeout": { status: 400, title: "Timeout not possible" },
-  "bad-context": { status: 400, title: "Causal context not readable" },
-  "context-mismatch": { status: 400, title: "Causal context of another key or cluster" },
-  "bad-json": { status: 400, title: "JSON not acceptable" },
-  "unknown-field": { status: 400, title: "Unknown field" },
-  "bad-cursor": { status: 400, title: "Cursor not readable" },
-  "bad-session": { status: 400, title: "Session not readable" },
-  "bad-property": { status: 400, title: "Bucket property not possible" },
-  "bad-request": { status: 400, title: "Request not possible" },
-  unauthenticated: { status: 401, title: "Not authenticated" },
-  forbidden: { status: 403, title: "Not allowed" },
-  "key-not-found": { status: 404, title: "Key not found" },
-  "no-such-route": { status: 404, title: "No such route" },
-  "no-such-job": { status: 404, title: "No such job" },
-  "no-such-snapshot": { status: 404, title: "No such snapshot" },
-  "method-not-allowed": { status: 405, title: "Method not allowed" },
-  "not-acceptable": { status: 406, title: "Not available in an acceptable form" },
-  "body-timeout": { status: 408, title: "Request body too slow", retry: "safe" },
-  "too-many-siblings": { status: 409, title: "Too many siblings" },
-  "wrong-type": { status: 409, title: "Value of another type" },
-  "too-old": { status: 410, title: "Too long ago" },
-  "layout-conflict": { status: 409, title: "Layout changed meanwhile" },
-  "would-underreplicate": { status: 409, title: "Too few replicas would remain" },
-  "duplicate-node-id": { status: 409, title: "Node id in use" },
-  "node-alive": { status: 409, title: "Node is alive" },
-  "bucket-not-empty": { status: 409, title: "Bucket not empty" },
-  "too-many-buckets": { status: 409, title: "Too many buckets" },
-  "link-conflict": { status: 409, title: "Link not possible" },
-  "read-only": { status: 409, title: "Bucket is read-only here" },
-  "snapshot-conflict": { status: 409, title: "Snapshot not possible now" },
-  "precondition-failed": { status: 412, title: "Precondition failed" },
-  "value-too-large": { status: 413, title: "Body too large" },
-  "key-too-long": { status: 414, title: "Key too long" },
-  "unsupported-encoding": { status: 415, title: "Content encoding not supported" },
-  "unsupported-media-type": { status: 415, title: "Content type not supported" },
-  "range-not-satisfiable": { status: 416, title: "Range outside of the value" },
-  "wrong-cluster": { status: 421, title: "Request misdirected" },
-  "idempotency-mismatch": { status: 422, title: "Idempotency key used for another request" },
-  "rate-limited": { status: 429, title: "Too many requests", retry: "safe" },
-  "metadata-too-large": { status: 431, title: "Metadata too large" },
-  internal: { status: 500, title: "Internal error" },
-  "data-corrupt": { status: 500, title: "Stored data damaged" },
-  "not-implemented": { status: 501, title: "Not implemented" },
-  unavailable: { status: 503, title: "Not available", retry: "safe" },
-  "absence-unproven": { status: 503, title: "Absence not proven", retry: "safe" },
-  "session-unsatisfied": { status: 503, title: "Session not satisfied", retry: "safe" },
-  overloaded: { status: 503, title: "Overloaded", retry: "safe" },
-  "shutting-down": { status: 503, title: "Shutting down", retry: "safe" },
-  "clock-skew": { status: 503, title: "Clock skew", retry: "safe" },
-  "write-indeterminate": {
-    status: 504,
-    title: "Write outcome unknown",
-    retry: "safe-with-idempotency-key"
-  },
-  "read-timeout": { status: 504, title: "Read timed out", retry: "safe" },
-  "disk-full": { status: 507, title: "Disk full", retry: "safe" },
-  "cache-full": { status: 507, title: "Cache full", retry: "safe" },
-  "quota-exceeded": { status: 507, title: "Bucket quota exceeded" }
+var REST_CODES = [
+  "bad-key",
+  "bad-key-encoding",
+  "bad-bucket",
+  "bad-consistency",
+  "bad-ttl",
+  "bad-timeout",
+  "bad-context",
+  "context-mismatch",
+  "bad-json",
+  "unknown-field",
+  "bad-cursor",
+  "bad-session",
+  "bad-property",
+  "bad-request",
+  "unauthenticated",
+  "forbidden",
+  "key-not-found",
+  "no-such-route",
+  "no-such-job",
+  "no-such-snapshot",
+  "method-not-allowed",
+  "not-acceptable",
+  "body-timeout",
+  "too-many-siblings",
+  "wrong-type",
+  "too-old",
+  "layout-conflict",
+  "would-underreplicate",
+  "duplicate-node-id",
+  "node-alive",
+  "bucket-not-empty",
+  "too-many-buckets",
+  "link-conflict",
+  "read-only",
+  "snapshot-conflict",
+  "precondition-failed",
+  "value-too-large",
+  "key-too-long",
+  "unsupported-encoding",
+  "unsupported-media-type",
+  "range-not-satisfiable",
+  "wrong-cluster",
+  "idempotency-mismatch",
+  "rate-limited",
+  "metadata-too-large",
+  "internal",
+  "data-corrupt",
+  "not-implemented",
+  "unavailable",
+  "absence-unproven",
+  "session-unsatisfied",
+  "overloaded",
+  "shutting-down",
+  "clock-skew",
+  "write-indeterminate",
+  "read-timeout",
+  "disk-full",
+  "cache-full",
+  "quota-exceeded"
+];
+var RETRIES = {
+  "body-timeout": "safe",
+  "rate-limited": "safe",
+  unavailable: "safe",
+  "absence-unproven": "safe",
+  "session-unsatisfied": "safe",
+  overloaded: "safe",
+  "shutting-down": "safe",
+  "clock-skew": "safe",
+  "write-indeterminate": "safe-with-idempotency-key",
+  "read-timeout": "safe",
+  "disk-full": "safe",
+  "cache-full": "safe"
 };
-var REST_CODES = Object.keys(PROBLEM_KINDS);
+var PROCESS_CODES = [
+  "usage",
+  "bad-config",
+  "node-unreachable",
+  "port-in-use",
+  "data-dir-in-use",
+  "data-dir-unusable",
+  "permission-denied",
+  "data-refused",
+  "io-error",
+  "disk-stuck"
+];
 function retryOf(code) {
-  const kinds = PROBLEM_KINDS;
-  return kinds[code]?.retry ?? "no";
+  return RETRIES[code] ?? "no";
 }
 
 class HutchError extends Error {
@@ -89,25 +109,2409 @@ class HutchError extends Error {
     this.data = options.data ?? {};
   }
 }
+function attempt(kind, work) {
+  try {
+    return work();
+  } catch (thrown) {
+    if (thrown instanceof kind)
+      return;
+    throw thrown;
+  }
+}
+function messageOf(thrown) {
+  return thrown instanceof Error ? thrown.message : String(thrown);
+}
 
 // src/cli/dev/dev-node.ts
 import { resolve } from "node:path";
+
+// src/base/bytes.ts
+var utf8Encoder = new TextEncoder;
+var utf8DecoderStrict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+var EMPTY_BYTES = new Uint8Array(0);
+function utf8(text) {
+  return utf8Encoder.encode(text);
+}
+function utf8Text(bytes) {
+  try {
+    return utf8DecoderStrict.decode(bytes);
+  } catch {
+    return;
+  }
+}
+
+// src/client/errors.ts
+class RequestError extends HutchError {
+  name = "RequestError";
+  status;
+  requestId;
+  retryAfterMs;
+  context;
+  etag;
+  constructor(code, detail, options = {}) {
+    const { status = 0, retry = "no", data = {}, cause } = options;
+    super(code, detail, { retry, data: { status, ...data }, cause });
+    this.status = status;
+    this.requestId = options.requestId ?? "";
+    this.retryAfterMs = options.retryAfterMs ?? 0;
+    this.context = options.context ?? "";
+    this.etag = options.etag ?? "";
+  }
+  get detail() {
+    return this.message;
+  }
+}
+function isRefused(thrown) {
+  return thrown instanceof RequestError && thrown.code === "precondition-failed";
+}
+
+class SiblingsError extends HutchError {
+  name = "SiblingsError";
+  key;
+  siblings;
+  context;
+  constructor(key, siblings, context) {
+    super("siblings", `Cannot read "${key}" as one value: it has ${siblings.length} concurrent values; pass ` + `"resolve", write one with their context, or give the bucket conflicts: "lww"`);
+    this.key = key;
+    this.siblings = siblings;
+    this.context = context;
+  }
+}
+
+class ValueError extends HutchError {
+  name = "ValueError";
+  issues;
+  constructor(message, issues = [], cause) {
+    super("bad-value", message, { cause });
+    this.issues = issues;
+  }
+}
+
+// src/base/bucket-name.ts
+var BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+function bucketNameMistake(name) {
+  return BUCKET_NAME.test(name) ? "" : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` + "the first a letter or a digit";
+}
+
+// src/client/base64.ts
+function toBase64url(bytes) {
+  let text = "";
+  for (const byte of bytes)
+    text += String.fromCharCode(byte);
+  return btoa(text).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+function fromBase64url(text) {
+  const decoded = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
+  return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
+}
+
+// src/client/wire.ts
+var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
+var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
+var PLAIN_KEY = /^[\w-]+$/;
+var CODE_OF_STATUS = {
+  401: ["unauthenticated", "no"],
+  403: ["forbidden", "no"],
+  404: ["key-not-found", "no"],
+  412: ["precondition-failed", "no"],
+  413: ["value-too-large", "no"],
+  429: ["rate-limited", "safe"],
+  502: ["unavailable", "safe-with-idempotency-key"],
+  503: ["unavailable", "safe-with-idempotency-key"],
+  504: ["write-indeterminate", "safe-with-idempotency-key"]
+};
+function wellFormed(text) {
+  if (text.isWellFormed())
+    return text;
+  throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
+}
+function bucketPath(route, bucket) {
+  const mistake = bucketNameMistake(bucket);
+  if (mistake === "")
+    return `/v1/${route}/${bucket}`;
+  throw new RequestError("bad-bucket", mistake);
+}
+function keyPath(bucket, key) {
+  if (typeof key !== "string")
+    return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
+  if (PLAIN_KEY.test(key))
+    return `${bucketPath("kv", bucket)}/${key}`;
+  const segments = wellFormed(key).split("/");
+  if (segments.some((segment) => segment === "." || segment === ".."))
+    return keyPath(bucket, utf8(key));
+  return `${bucketPath("kv", bucket)}/${segments.map(encodeURIComponent).join("/")}`;
+}
+function writeHeaders(options) {
+  const { ttl, metadata } = options;
+  const headers = {
+    "X-Consistency": options.consistency,
+    "X-Causal-Context": options.context,
+    "If-Match": options.ifMatch,
+    "If-None-Match": options.ifNoneMatch,
+    "X-TTL": ttl === undefined ? undefined : String(ttl),
+    "X-Expires-At": options.expiresAt,
+    "Content-Type": options.contentType,
+    "Content-Encoding": options.contentEncoding,
+    "Idempotency-Key": options.idempotencyKey
+  };
+  for (const [name, value] of Object.entries(metadata ?? {}))
+    headers[`X-Meta-${name}`] = headerOfText(value);
+  return headers;
+}
+function addressOf(url, { path, query }) {
+  if (query === undefined)
+    return url + path;
+  const parameters = Object.entries(query).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => `${name}=${escaped(value)}`);
+  return parameters.length === 0 ? url + path : `${url}${path}?${parameters.join("&")}`;
+}
+function escaped(value) {
+  if (!(value instanceof Uint8Array))
+    return encodeURIComponent(wellFormed(String(value)));
+  return Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
+}
+function requestInit({ method, headers, body }, more, signal) {
+  const given = {};
+  addHeaders(given, headers);
+  addHeaders(given, more);
+  const request = { method, headers: given, redirect: "manual" };
+  if (body !== undefined && !isOutgoing(body))
+    request.body = body;
+  if (signal !== undefined)
+    request.signal = signal;
+  return request;
+}
+function isOutgoing(body) {
+  return typeof body === "object" && "send" in body;
+}
+function addHeaders(target, headers) {
+  for (const name in headers) {
+    const value = headers[name];
+    if (value !== undefined && value !== "")
+      target[name] = value;
+  }
+}
+var FOREIGN_STATUSES = [400, 413, 429, 431, 502, 503, 504];
+function checkedAnswer(response, url) {
+  if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
+    return response;
+  throw new RequestError("node-unreachable", `Cannot talk to ${url}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
+}
+async function problemOf(response) {
+  const text = await response.text();
+  const problem = attempt(Error, () => JSON.parse(text)) ?? {};
+  const { status, headers } = response;
+  const isKnown = typeof problem["code"] === "string" && KNOWN_CODES.has(problem["code"]);
+  const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
+  const isNode = headers.get("X-Node") !== null;
+  const code = isKnown ? problem["code"] : isBodiless(text, isNode, status) ? assumed : "internal";
+  const retry = RETRIES2.has(problem["retry"]) ? problem["retry"] : assumedRetry;
+  const isOfProxy = !isNode && status >= 502;
+  const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
+  const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
+  const detail = typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
+  return new RequestError(code, detail, {
+    status,
+    retry,
+    requestId: headers.get("X-Request-Id") ?? "",
+    retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
+    context: headers.get("X-Causal-Context") ?? "",
+    etag: headers.get("ETag") ?? "",
+    data: problem
+  });
+}
+function isBodiless(text, isNode, status) {
+  return isNode ? text === "" : status === 503 || status === 429;
+}
+function headerOfText(text) {
+  if (!/[^\x00-\x7f]/.test(wellFormed(text)) || hasTextHeaders())
+    return text;
+  return Array.from(utf8(text), (byte) => String.fromCharCode(byte)).join("");
+}
+function textOfHeader(value) {
+  if (!/[^\x00-\x7f]/.test(value))
+    return value;
+  const text = /[^\x00-\xff]/.test(value) ? undefined : utf8Text(Uint8Array.from(value, (character) => character.charCodeAt(0)));
+  if (text !== undefined)
+    return text;
+  if (hasTextHeaders())
+    return value;
+  throw new ValueError(`Cannot read the metadata "${value}": it is not UTF-8`);
+}
+function hasTextHeaders() {
+  try {
+    return new Headers({ "X-Meta": "Ā" }).has("X-Meta");
+  } catch {
+    return false;
+  }
+}
+
+// src/client/codecs.ts
+async function encodedBy(codec, value) {
+  const encoded = await codec.encode(value);
+  return typeof encoded === "string" ? wellFormed(encoded) : encoded;
+}
+function bytes(contentType = "application/octet-stream") {
+  return { contentType, encode: (value) => value, decode: (value) => value };
+}
+function text(contentType = "text/plain; charset=utf-8") {
+  return {
+    contentType,
+    encode: (value) => value,
+    decode: (value) => textIn(value, "text")
+  };
+}
+function textIn(value, what) {
+  const decoded = utf8Text(value);
+  if (decoded !== undefined)
+    return decoded;
+  throw new ValueError(`Cannot read the value as ${what}: it is not UTF-8`);
+}
+function json(schema) {
+  const contentType = "application/json";
+  if (schema === undefined)
+    return { contentType, encode: encodeJson, decode: decodeJson };
+  return {
+    contentType,
+    async encode(value) {
+      await checked(schema, value, "write");
+      return encodeJson(value);
+    },
+    decode: (value) => checked(schema, decodeJson(value), "read")
+  };
+}
+function encodeJson(value) {
+  let encoded;
+  try {
+    encoded = JSON.stringify(value);
+  } catch (cause) {
+    throw new ValueError("Cannot write the value as JSON", [], cause);
+  }
+  if (encoded !== undefined)
+    return encoded;
+  throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
+}
+function decodeJson(value) {
+  const encoded = textIn(value, "JSON").replace(/^\ufeff/, "");
+  try {
+    return JSON.parse(encoded);
+  } catch (cause) {
+    throw new ValueError(`Cannot read the value as JSON: it begins with "${encoded.slice(0, 32)}"; pass the codec it was written with`, [], cause);
+  }
+}
+async function checked(schema, value, what) {
+  const result = await schema["~standard"].validate(value);
+  if (result.issues === undefined)
+    return result.value;
+  const issues = result.issues.map(issueOf);
+  const first = issues[0];
+  const at = first === undefined || first.path === "" ? "" : `${first.path}: `;
+  throw new ValueError(`Cannot ${what} the value: it is not what the schema wants: ${at}${first?.message ?? "no reason given"}`, issues);
+}
+function issueOf({ message, path = [] }) {
+  const parts = path.map((part) => String(typeof part === "object" ? part.key : part));
+  return { message, path: parts.join(".") };
+}
+
+// src/client/content-encoding.ts
+var FORMATS = {
+  gzip: "gzip",
+  "x-gzip": "gzip",
+  deflate: "deflate",
+  br: "brotli",
+  zstd: "zstd"
+};
+var DECODED_BYTES_MAX = 256 * 1024 * 1024;
+function canEncode(contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  return format === undefined || streamOf(CompressionStream, format) !== undefined;
+}
+async function encodeContent(value, contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  if (format === undefined)
+    return value;
+  const stream = streamOf(CompressionStream, format);
+  if (stream !== undefined)
+    return collected(streamed(value).pipeThrough(stream));
+  throw new ValueError(`Cannot write the value as "${contentEncoding}": this runtime does not compress so; want gzip or deflate`);
+}
+async function decodeContent(value, contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  if (format === undefined)
+    return value;
+  const stream = streamOf(DecompressionStream, format);
+  if (stream === undefined)
+    throw new ValueError(`Cannot read the value among others: it is stored as "${contentEncoding}", which this ` + "runtime undoes only where the value comes alone");
+  try {
+    return await collected(streamed(value).pipeThrough(stream).pipeThrough(bounded()));
+  } catch (cause) {
+    if (cause instanceof ValueError)
+      throw cause;
+    throw new ValueError(`Cannot read the value: it is stored as "${contentEncoding}", and its bytes are not that`, [], cause);
+  }
+}
+function formatOf(contentEncoding) {
+  const name = contentEncoding.toLowerCase();
+  return Object.hasOwn(FORMATS, name) ? FORMATS[name] : undefined;
+}
+function streamOf(Stream, format) {
+  try {
+    return new Stream(format);
+  } catch {
+    return;
+  }
+}
+function bounded() {
+  let length = 0;
+  return new TransformStream({
+    transform(part, controller) {
+      length += part.length;
+      if (length > DECODED_BYTES_MAX)
+        throw new ValueError(`Cannot read the value: it has more than ${DECODED_BYTES_MAX} bytes without its content encoding`);
+      controller.enqueue(part);
+    }
+  });
+}
+function streamed(value) {
+  return new Blob([value]).stream();
+}
+async function collected(stream) {
+  return new Uint8Array(await new Response(stream).arrayBuffer());
+}
+
+// src/client/readings.ts
+var META_PREFIX = "x-meta-";
+var NO_METADATA = {};
+async function readRawEntry(response) {
+  const { headers } = response;
+  if (response.status === 200)
+    return { kind: "value", bytes: new Uint8Array(await response.arrayBuffer()), headers };
+  if (response.status === 300) {
+    const text = await response.text();
+    const json = attempt(SyntaxError, () => JSON.parse(text));
+    return { kind: "siblings", siblings: listIn(json, "siblings", 300), headers };
+  }
+  if (response.status === 204)
+    return { kind: "absent", context: headers.get("X-Causal-Context") ?? "" };
+  const problem = await problemOf(response);
+  if (problem.code !== "key-not-found")
+    throw problem;
+  return { kind: "absent", context: problem.context };
+}
+async function entryOf(raw, key, codec) {
+  if (raw.kind === "absent")
+    return absentEntry(key, raw.context);
+  const facts = factsOf(raw.headers);
+  if (raw.kind === "value")
+    return { kind: "value", key, value: await codec.decode(raw.bytes), ...facts };
+  const siblings = await siblingsOf(raw.siblings, codec);
+  return { kind: "siblings", key, siblings, context: facts.context, etag: facts.etag };
+}
+function factsOf(headers) {
+  return {
+    context: headers.get("X-Causal-Context") ?? "",
+    etag: headers.get("ETag") ?? "",
+    expiresAt: headers.get("X-Expires-At") ?? undefined,
+    metadata: metadataOf(headers),
+    contentType: headers.get("Content-Type") ?? "",
+    contentEncoding: headers.get("Content-Encoding") ?? undefined
+  };
+}
+function absentEntry(key, context) {
+  return { kind: "absent", key, value: undefined, context };
+}
+function metadataOf(headers) {
+  let metadata;
+  headers.forEach((value, name) => {
+    if (!name.startsWith(META_PREFIX))
+      return;
+    metadata ??= Object.create(null);
+    metadata[name.slice(META_PREFIX.length)] = textOfHeader(value);
+  });
+  return metadata ?? NO_METADATA;
+}
+async function siblingsOf(siblings, codec, status = 300) {
+  return Promise.all(siblings.map(async (sibling) => ({
+    value: sibling.deleted === true || sibling.large === true ? undefined : await valueIn(sibling, codec, status),
+    sizeBytes: sibling.large === true ? sibling.size : undefined,
+    isDeleted: sibling.deleted === true,
+    dot: sibling.dot ?? "",
+    hlc: sibling.hlc ?? "",
+    contentType: sibling.contentType ?? "",
+    metadata: sibling.meta ?? NO_METADATA,
+    expiresAt: sibling.expiresAt ?? undefined,
+    contentEncoding: sibling.contentEncoding
+  })));
+}
+async function entryIn(json, key, codec) {
+  const { context = "", etag = "", siblings = 1 } = json;
+  try {
+    if (typeof siblings !== "number") {
+      if (!isList(siblings))
+        throw unreadable("siblings are no list");
+      const all = await siblingsOf(siblings, codec, 200);
+      return { kind: "siblings", key, context, etag, siblings: all };
+    }
+    return {
+      kind: "value",
+      key,
+      value: await valueIn(json, codec, 200),
+      context,
+      etag,
+      expiresAt: json.expiresAt ?? undefined,
+      metadata: json.meta ?? NO_METADATA,
+      contentType: json.contentType ?? "",
+      contentEncoding: json.contentEncoding
+    };
+  } catch (thrown) {
+    if (thrown instanceof RequestError)
+      throw thrown;
+    return new UnreadableEntry(key, json, thrown);
+  }
+}
+
+class UnreadableEntry {
+  kind = "failed";
+  key;
+  context;
+  etag;
+  metadata;
+  expiresAt;
+  error;
+  constructor(key, json, thrown) {
+    this.key = key;
+    this.context = json.context ?? "";
+    this.etag = json.etag ?? "";
+    this.metadata = json.meta ?? NO_METADATA;
+    this.expiresAt = json.expiresAt ?? undefined;
+    this.error = thrown instanceof HutchError ? thrown : new ValueError(`Cannot read the value: ${messageOf(thrown)}`, [], thrown);
+  }
+  get value() {
+    throw this.error;
+  }
+  get siblings() {
+    throw this.error;
+  }
+}
+async function valueIn(json, codec, status) {
+  if (json.large === true)
+    throw new ValueError(`Cannot read the value among others: it has ${json.size} bytes; want download()`);
+  return codec.decode(await decodeContent(bytesOf(json, status), json.contentEncoding));
+}
+function bytesOf({ value = "", valueB64 }, status) {
+  if (valueB64 !== undefined)
+    return bytesOfBase64url(valueB64, status);
+  if (typeof value === "string")
+    return utf8(value);
+  throw unreadable("a value is no text", status);
+}
+function bytesOfBase64url(text, status = 200) {
+  try {
+    return fromBase64url(text);
+  } catch (cause) {
+    throw unreadable("something is not base64url", status, cause);
+  }
+}
+function listIn(json, name, status = 200) {
+  const list = json?.[name];
+  if (isList(list))
+    return list;
+  throw unreadable(`it has no list of ${name}`, status);
+}
+function isList(json) {
+  return Array.isArray(json) && json.every((item) => typeof item === "object" && item !== null);
+}
+function unreadable(why, status = 200, cause) {
+  return new RequestError("internal", `Cannot read the node's response: ${why}`, { status, cause });
+}
+async function readWritten(response, key) {
+  if (!response.ok)
+    throw await problemOf(response);
+  const { headers } = response;
+  return {
+    key,
+    context: headers.get("X-Causal-Context") ?? "",
+    etag: headers.get("ETag") ?? "",
+    acks: headers.get("X-Acks") ?? "",
+    siblingCount: Number(headers.get("X-Siblings") ?? 1),
+    fencingToken: Number(headers.get("X-Fencing-Token") ?? 0)
+  };
+}
+async function readJson(response) {
+  if (!response.ok)
+    throw await problemOf(response);
+  return response.json();
+}
+async function readStream(response) {
+  if (response.ok && response.body !== null)
+    return response.body;
+  throw await problemOf(response);
+}
+var KEY_STATUSES = [200, 206, 300, 404, 416];
+async function readBegun(response) {
+  if (KEY_STATUSES.includes(response.status))
+    return response;
+  throw await problemOf(response);
+}
+async function readHead(response) {
+  if (response.ok || response.status === 300)
+    return true;
+  const problem = await problemOf(response);
+  if (problem.code === "key-not-found")
+    return false;
+  throw problem;
+}
+function problemIn(problem, status) {
+  const { code, detail, retry, requestId } = problem;
+  const isText = typeof code === "string" && typeof detail === "string";
+  return new RequestError(isText ? code : "internal", String(detail), {
+    status,
+    retry: retry === "safe" || retry === "safe-with-idempotency-key" ? retry : "no",
+    requestId: String(requestId ?? ""),
+    context: String(problem["context"] ?? ""),
+    data: problem
+  });
+}
+
+// src/client/batch.ts
+async function batchBody(bucket, operations, codec) {
+  const ops = operations.map(async (operation) => {
+    wellFormed(operation.key);
+    if (operation.op !== "put")
+      return { bucket, ...operation };
+    const { value, ...others } = operation;
+    const encoded = await encodedBy(codec, value);
+    return typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) };
+  });
+  return JSON.stringify({ ops: await Promise.all(ops) });
+}
+function batchResults(answer, operations, codec) {
+  const results = listIn(answer, "results");
+  if (results.length !== operations.length)
+    throw unreadable(`${results.length} results of ${operations.length} operations`);
+  return Promise.all(results.map((result, index) => resultOf(result, operations[index], codec)));
+}
+async function resultOf(result, { op, key }, codec) {
+  const { problem, context = "", etag = "", status } = result;
+  if (problem !== undefined && problem !== null) {
+    const error = problemIn(problem, status);
+    return error.code === "key-not-found" ? absentEntry(key, error.context) : { kind: "failed", key, error };
+  }
+  const isShown = op === "get" || op === "patch" && status === 200;
+  if (!isShown)
+    return { kind: "written", key, context, etag };
+  if (typeof result.siblings === "number")
+    throw unreadable("siblings are no list");
+  return entryIn(result, key, codec);
+}
+
+// src/client/context-memory.ts
+var CONTEXTS_MAX = 1024;
+
+class ContextMemory {
+  #contexts = new Map;
+  get(key) {
+    return this.#contexts.get(key) ?? "";
+  }
+  set(key, context) {
+    this.#contexts.delete(key);
+    if (context === "")
+      return;
+    this.#contexts.set(key, context);
+    if (this.#contexts.size > CONTEXTS_MAX)
+      this.#contexts.delete(this.#contexts.keys().next().value);
+  }
+}
+
+// src/client/kept.ts
+var UNTYPED = "application/octet-stream";
+var METADATA_BYTES_MAX = 4096;
+function keeping(kept, options) {
+  const { contentType, contentEncoding, metadata } = kept;
+  const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
+  return {
+    ...options,
+    contentType: options.contentType ?? (contentType === UNTYPED ? undefined : contentType),
+    contentEncoding: options.contentEncoding ?? (canEncode(contentEncoding) ? contentEncoding : undefined),
+    metadata: options.metadata ?? metadata,
+    ttl: hasEnd ? options.ttl : "keep"
+  };
+}
+function keptOf(siblings) {
+  const values = siblings.filter(({ isDeleted }) => !isDeleted);
+  const [newest] = values;
+  const metadata = new Map;
+  let leftBytes = METADATA_BYTES_MAX;
+  for (const [name, text] of values.flatMap((value) => Object.entries(value.metadata))) {
+    leftBytes -= metadata.has(name) ? 0 : utf8(name + text).length;
+    if (leftBytes < 0)
+      break;
+    if (!metadata.has(name))
+      metadata.set(name, text);
+  }
+  return {
+    contentType: newest?.contentType ?? UNTYPED,
+    contentEncoding: newest?.contentEncoding,
+    metadata: Object.fromEntries(metadata)
+  };
+}
+
+// src/base/spellings.ts
+var SECOND_MS = 1000;
+var MINUTE_MS = 60 * SECOND_MS;
+var HOUR_MS = 60 * MINUTE_MS;
+var DAY_MS = 24 * HOUR_MS;
+var TIME_UNITS = [
+  { ms: 7 * DAY_MS, names: /^(?:w|weeks?)$/i },
+  { ms: DAY_MS, names: /^(?:d|days?)$/i },
+  { ms: HOUR_MS, names: /^(?:h|hrs?|hours?)$/i },
+  { ms: MINUTE_MS, names: /^(?:m|[Mm][Ii][Nn]s?|[Mm]inutes?|MINUTES?)$/ },
+  { ms: SECOND_MS, names: /^(?:s|secs?|seconds?)$/i },
+  { ms: 1, names: /^(?:ms|msecs?|milliseconds?)$/i }
+];
+var TEXT_LENGTH_MAX = 64;
+var TIME_PART = /\s*(\d{1,15}(?:\.\d{1,9})?)\s*([A-Za-z]+)\s*/y;
+function parseDurationMs(text, bareMs) {
+  const trimmed = text.trim();
+  if (trimmed === "0")
+    return 0;
+  if (trimmed.length > TEXT_LENGTH_MAX)
+    return;
+  if (bareMs !== undefined && /^\d{1,15}(?:\.0{1,9})?$/.test(trimmed))
+    return Number(trimmed) * bareMs;
+  let totalMs = 0;
+  let unitBefore = -1;
+  TIME_PART.lastIndex = 0;
+  while (TIME_PART.lastIndex < trimmed.length) {
+    const part = TIME_PART.exec(trimmed);
+    if (part === null)
+      return;
+    const unit = TIME_UNITS.findIndex(({ names }) => names.test(part[2]));
+    if (unit <= unitBefore)
+      return;
+    totalMs += Number(part[1]) * TIME_UNITS[unit].ms;
+    unitBefore = unit;
+  }
+  return unitBefore < 0 ? undefined : Math.round(totalMs);
+}
+var SIZE_UNITS = ["", "K", "M", "G", "T"];
+function parseSizeBytes(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,9})?)\s*(?:([KMGT])I?B?|B|BYTES?)?$/i.exec(text.trim());
+  if (match === null)
+    return;
+  const unit = (match[2] ?? "").toUpperCase();
+  return Math.round(Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(unit));
+}
+
+// src/client/lease.ts
+var STRONG = { consistency: "STRONG", context: "" };
+var TTL_DEFAULT = "30s";
+var TTL_MS_MIN = 5000;
+var RENEWALS = 3;
+var SAFE_SHARE = 0.9;
+var AGAIN_SHARE = 1 / 20;
+
+class Lease {
+  key;
+  fencingToken;
+  signal;
+  #target;
+  #platform;
+  #ttlMs;
+  #ending = new AbortController;
+  #etag;
+  #cancelRenewal = () => {
+    return;
+  };
+  #cancelEnd = () => {
+    return;
+  };
+  #renewal;
+  #renewing = Promise.resolve();
+  #isReleased = false;
+  constructor(target, platform, { key, etag, fencingToken }, ttlMs, startedMs) {
+    this.key = key;
+    this.fencingToken = fencingToken;
+    this.signal = this.#ending.signal;
+    this.#target = target;
+    this.#platform = platform;
+    this.#ttlMs = ttlMs;
+    this.#etag = etag;
+    this.#holdFrom(startedMs);
+  }
+  static async take(target, platform, key, { ttl = TTL_DEFAULT, ...options }) {
+    const ttlMs = msOf(ttl);
+    const startedMs = platform.nowMs();
+    const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
+    try {
+      const written = await target.put(key, platform.newIdempotencyKey(), write);
+      const lease = new Lease(target, platform, written, ttlMs, startedMs);
+      if (platform.nowMs() < startedMs + SAFE_SHARE * ttlMs)
+        return lease;
+      await lease.release();
+      return;
+    } catch (thrown) {
+      if (isRefused(thrown))
+        return;
+      throw thrown;
+    }
+  }
+  #holdFrom(startedMs) {
+    const safeUntilMs = startedMs + SAFE_SHARE * this.#ttlMs;
+    this.#cancelEnd();
+    const nowMs = this.#platform.nowMs();
+    const leftMs = Math.max(0, safeUntilMs - nowMs);
+    this.#cancelEnd = this.#platform.alarm(leftMs, () => this.#lose("it was not renewed in time"));
+    this.#renewIn(Math.max(0, startedMs + this.#ttlMs / RENEWALS - nowMs));
+  }
+  #renewIn(ms) {
+    this.#cancelRenewal = this.#platform.alarm(ms, () => void (this.#renewing = this.#renew()));
+  }
+  async #renew() {
+    const platform = this.#platform;
+    this.#renewal ??= {
+      idempotencyKey: platform.newIdempotencyKey(),
+      startedMs: platform.nowMs()
+    };
+    const { idempotencyKey, startedMs } = this.#renewal;
+    const write = { ...STRONG, ttl: this.#ttlMs / 1000, ifMatch: this.#etag, idempotencyKey };
+    try {
+      const { etag } = await this.#target.put(this.key, String(this.fencingToken), write);
+      this.#etag = etag;
+      this.#renewal = undefined;
+      if (!this.#isReleased && !this.signal.aborted)
+        this.#holdFrom(startedMs);
+    } catch (thrown) {
+      if (isRefused(thrown)) {
+        this.#renewal = undefined;
+        this.#lose("another client holds it");
+      } else if (!this.#isReleased && !this.signal.aborted)
+        this.#renewIn(this.#ttlMs * AGAIN_SHARE);
+    }
+  }
+  #lose(why) {
+    this.#cancelRenewal();
+    this.#cancelEnd();
+    if (!this.#isReleased)
+      this.#ending.abort(new RequestError("lease-lost", `The lease "${this.key}" is lost: ${why}`));
+  }
+  async release() {
+    this.#isReleased = true;
+    this.#cancelRenewal();
+    this.#cancelEnd();
+    const etag = this.#etag;
+    if (await this.#giveBack())
+      return;
+    await this.#renewing;
+    if (this.#renewal !== undefined)
+      await this.#renew();
+    if (this.#etag !== etag)
+      await this.#giveBack();
+  }
+  async #giveBack() {
+    try {
+      await this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });
+      return true;
+    } catch (thrown) {
+      if (isRefused(thrown))
+        return false;
+      throw thrown;
+    }
+  }
+}
+function msOf(ttl) {
+  const ms = parseDurationMs(String(ttl), 1000);
+  if (ms !== undefined && ms >= TTL_MS_MIN)
+    return ms;
+  throw new RequestError("bad-ttl", `Cannot take a lease for "${ttl}": want 5s or more, such as 30s or 5m`);
+}
+
+// src/client/listing.ts
+function listQuery(options, withValues) {
+  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  return {
+    prefix,
+    start,
+    end,
+    limit,
+    cursor,
+    delimiter,
+    reverse: isReverse ? 1 : undefined,
+    values: withValues ? 1 : undefined
+  };
+}
+function listedPage({ keys, prefixes = [], cursor = "", partial }) {
+  return {
+    keys: keys.map(listedKey),
+    prefixes: prefixes.map(groupOf),
+    cursor,
+    isPartial: partial
+  };
+}
+function groupOf(prefix) {
+  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
+  if (text !== undefined)
+    return text;
+  throw unreadable("it names a group that is none");
+}
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
+  return {
+    key: key ?? keyB64 ?? "",
+    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
+    etag,
+    sizeBytes: size,
+    expiresAt: expiresAt ?? undefined,
+    siblingCount: typeof siblings === "number" ? siblings : siblings.length
+  };
+}
+async function readPage(response, isWhole) {
+  const page = await readJson(response);
+  const keys = listIn(page, "keys");
+  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
+  if (!keys.every(isKnown))
+    throw unreadable("it does not say how many siblings a key has");
+  if (!isWhole || !page.partial)
+    return page;
+  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
+}
+
+// src/client/platform.ts
+function unlessAborted(work, signal) {
+  if (signal === undefined)
+    return work;
+  return new Promise((resolve, reject) => {
+    const onAbort = () => reject(signal.reason);
+    if (signal.aborted)
+      onAbort();
+    signal.addEventListener("abort", onAbort, { once: true });
+    work.then(resolve, reject).then(() => signal.removeEventListener("abort", onAbort));
+  });
+}
+function sleep(platform, ms, signal) {
+  let cancel;
+  const rung = new Promise((resolve) => {
+    cancel = platform.alarm(ms, resolve);
+  });
+  return unlessAborted(rung, signal).finally(cancel);
+}
+
+// src/client/upload.ts
+var UPLOAD_SILENT_MS = 60000;
+var PIECE_BYTES = 64 * 1024;
+
+class Upload {
+  movedMs;
+  #source;
+  #platform;
+  #onProgress;
+  #sizeBytes;
+  #hasBegun = false;
+  #failure = undefined;
+  constructor(source, platform, onProgress) {
+    this.#source = source;
+    this.#platform = platform;
+    this.#onProgress = onProgress;
+    this.#sizeBytes = sizeOf(source);
+    this.movedMs = platform.nowMs();
+  }
+  get isRepeatable() {
+    if (this.#failure !== undefined)
+      return false;
+    return !this.#hasBegun || isWhole(this.#source) || typeof this.#source === "function";
+  }
+  reasonFor(thrown, better) {
+    if (this.#failure !== undefined)
+      return this.#failure;
+    if (this.isRepeatable || !(thrown instanceof RequestError) || thrown.retry === "no")
+      return thrown;
+    const detail = `${thrown.message}; a stream can be sent only once: want ${better}`;
+    return new RequestError(thrown.code, detail, { ...thrown, cause: thrown });
+  }
+  send(url, request) {
+    const { nowMs, send, sendWhole } = this.#platform;
+    this.movedMs = nowMs();
+    if (sendWhole === undefined)
+      return send(url, this.#streaming(request));
+    this.movedMs = Infinity;
+    if (isWhole(this.#source))
+      return sendWhole(url, { ...request, body: this.#source }, (bytes) => this.#moved(bytes));
+    this.#failure = new ValueError("Cannot send a stream from a browser: want a File or Blob, such as `await new Response(stream).blob()`");
+    throw this.#failure;
+  }
+  #moved(bytes) {
+    this.movedMs = this.#platform.nowMs();
+    this.#onProgress?.(bytes, this.#sizeBytes);
+  }
+  #streaming(request) {
+    const length = this.#sizeBytes === undefined ? {} : { "Content-Length": `${this.#sizeBytes}` };
+    const headers = { ...request.headers, ...length };
+    return { ...request, headers, body: this.#stream(), duplex: "half" };
+  }
+  #stream() {
+    let pieces;
+    let sentBytes = 0;
+    let isWanted = true;
+    const pull = async (controller) => {
+      try {
+        this.#hasBegun = true;
+        pieces ??= (await this.#open())[Symbol.asyncIterator]();
+        if (!isWanted)
+          return void await pieces.return?.();
+        const { done, value } = await pieces.next();
+        if (done !== true && !(value instanceof Uint8Array))
+          throw new Error("it gives something else than bytes");
+        sentBytes += value?.length ?? 0;
+        if (this.#isOtherSize(sentBytes, done === true))
+          throw new Error(`it had ${this.#sizeBytes} bytes, and has changed meanwhile`);
+        if (done === true)
+          return controller.close();
+        controller.enqueue(value);
+        this.#moved(sentBytes);
+      } catch (cause) {
+        if (!isWanted)
+          return;
+        this.#failure = new ValueError(`Cannot read what is to be sent: ${messageOf(cause)}`, [], cause);
+        controller.error(this.#failure);
+      }
+    };
+    const cancel = async () => {
+      isWanted = false;
+      await pieces?.return?.();
+    };
+    return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
+  }
+  #isOtherSize(sentBytes, isAll) {
+    if (this.#sizeBytes === undefined)
+      return false;
+    return isAll ? sentBytes < this.#sizeBytes : sentBytes > this.#sizeBytes;
+  }
+  async #open() {
+    const source = this.#source;
+    if (source instanceof Uint8Array)
+      return piecesOf(source);
+    const opened = source instanceof Blob ? source.stream() : source;
+    return typeof opened === "function" ? await opened() : opened;
+  }
+}
+function isWhole(source) {
+  return source instanceof Blob || source instanceof Uint8Array;
+}
+function sizeOf(source) {
+  const bytes = source instanceof Blob ? source.size : source instanceof Uint8Array ? source.length : 0;
+  return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : undefined;
+}
+async function* piecesOf(bytes) {
+  for (let start = 0;start < bytes.length; start += PIECE_BYTES)
+    yield bytes.subarray(start, start + PIECE_BYTES);
+}
+
+// src/client/bucket.ts
+var UPDATE_ATTEMPTS_MAX = 10;
+var UPDATE_PAUSE_MS_MIN = 10;
+var UPDATE_PAUSE_MS_MAX = 500;
+
+class Bucket {
+  name;
+  #calls;
+  #options;
+  #contexts = new ContextMemory;
+  constructor(name, calls, options) {
+    const { consistency } = options;
+    this.name = name;
+    this.#calls = consistency === undefined ? calls : calls.with({ consistency });
+    this.#options = options;
+  }
+  async get(key, options = {}) {
+    const raw = await this.#read(key, options);
+    if (raw.kind === "value") {
+      this.#contexts.set(key, raw.headers.get("X-Causal-Context") ?? "");
+      return this.#options.codec.decode(raw.bytes);
+    }
+    const entry = await this.#entry(raw, key, options);
+    if (entry.kind === "siblings")
+      throw new SiblingsError(key, entry.siblings, entry.context);
+    return entry.value;
+  }
+  async getEntry(key, options = {}) {
+    return this.#entry(await this.#read(key, options), key, options);
+  }
+  #read(key, options) {
+    const request = { method: "GET", path: keyPath(this.name, key) };
+    return this.#calls.key(this.name, key, request, options, readRawEntry);
+  }
+  async #entry(raw, key, options) {
+    const entry = await entryOf(raw, key, this.#options.codec);
+    this.#contexts.set(key, entry.context);
+    const resolve = options.resolve ?? this.#options.resolve;
+    return entry.kind === "siblings" && resolve !== undefined ? this.#resolve(entry, resolve, options) : entry;
+  }
+  async has(key, options = {}) {
+    const request = { method: "HEAD", path: keyPath(this.name, key) };
+    return this.#calls.key(this.name, key, request, options, readHead);
+  }
+  async put(key, value, options = {}) {
+    const encoded = await encodedBy(this.#options.codec, value);
+    return this.#write("PUT", key, options, await encodeContent(encoded, options.contentEncoding));
+  }
+  async upload(key, source, options = {}) {
+    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...write } = options;
+    const body = new Upload(source, this.#calls.platform, onProgress);
+    const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
+    try {
+      return await this.#write("PUT", key, { ...write, timeoutMs, contentType }, body);
+    } catch (thrown) {
+      throw body.reasonFor(thrown, "a Blob, or a function that opens the stream again");
+    }
+  }
+  async download(key, options = {}) {
+    const begun = await this.#calls.download(this.name, key, options);
+    if (begun instanceof Response) {
+      const entry = await entryOf(await readRawEntry(begun), key, bytes());
+      this.#contexts.set(key, entry.context);
+      if (entry.kind === "siblings")
+        throw new SiblingsError(key, entry.siblings, entry.context);
+      return;
+    }
+    const { headers, stream, sizeBytes } = begun;
+    const facts = factsOf(headers);
+    this.#contexts.set(key, facts.context);
+    return { key, stream, sizeBytes, ...facts };
+  }
+  delete(key, options = {}) {
+    return this.#write("DELETE", key, options);
+  }
+  async patch(key, change, options = {}) {
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
+    const body = JSON.stringify(change);
+    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
+    const raw = await this.#calls.key(this.name, key, request, options, readRawEntry);
+    const entry = await entryOf(raw, key, this.#options.codec);
+    this.#contexts.set(key, entry.context);
+    if (entry.kind === "siblings")
+      throw new SiblingsError(key, entry.siblings, entry.context);
+    return entry.value;
+  }
+  async add(value, options = {}) {
+    const encoded = await encodedBy(this.#options.codec, value);
+    const body = await encodeContent(encoded, options.contentEncoding);
+    const headers = this.#writeHeaders(options, "");
+    const path = bucketPath("kv", this.name);
+    const request = { method: "POST", path, headers, body };
+    return this.#calls.any(request, true, options, (response) => {
+      const location = response.headers.get("Location") ?? "";
+      return readWritten(response, decodeURIComponent(location.slice(`${path}/`.length)));
+    });
+  }
+  async update(key, change, options = {}) {
+    const { resolve: _, writeBack: __, ...write } = options;
+    const { platform } = this.#calls;
+    for (let attempt = 0;; attempt++) {
+      const entry = await this.getEntry(key, options);
+      if (entry.kind === "siblings")
+        throw new SiblingsError(key, entry.siblings, entry.context);
+      const value = await change(entry.value);
+      if (value === undefined)
+        return { value: entry.value, written: undefined };
+      const { context = entry.context } = options;
+      try {
+        const written = entry.kind === "value" ? this.put(key, value, { ...keeping(entry, write), context, ifMatch: entry.etag }) : this.put(key, value, { ...write, context, ifNoneMatch: "*" });
+        return { value, written: await written };
+      } catch (thrown) {
+        if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX)
+          throw thrown;
+      }
+      const pauseMsMax = Math.min(UPDATE_PAUSE_MS_MIN * 2 ** attempt, UPDATE_PAUSE_MS_MAX);
+      await sleep(platform, platform.random() * pauseMsMax, options.signal);
+    }
+  }
+  lease(key, options = {}) {
+    const texts = new Bucket(this.name, this.#calls, { codec: text() });
+    return Lease.take(texts, this.#calls.platform, key, options);
+  }
+  async list(options = {}) {
+    return listedPage(await this.#page(options, false, false));
+  }
+  async* keys(options = {}) {
+    for await (const page of this.#pages(options, false))
+      for (const { key } of listedPage(page).keys)
+        yield key;
+  }
+  async* entries(options = {}) {
+    for await (const page of this.#pages(options, true)) {
+      const { keys } = listedPage(page);
+      for (const [index, listed] of keys.entries()) {
+        const entry = await entryIn(page.keys[index], listed.key, this.#options.codec);
+        yield { ...listed, entry };
+      }
+    }
+  }
+  async* watch(options = {}) {
+    const { since = "", onReady } = options;
+    let marker = since;
+    for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
+      if (line.id !== undefined)
+        marker = line.id;
+      else if (line.ready === true)
+        onReady?.();
+      else
+        yield { ...await changedOf(line, this.#options.codec), marker };
+    }
+  }
+  async batch(operations, options = {}) {
+    const { codec } = this.#options;
+    const isWrite = operations.some(({ op }) => op !== "get");
+    const key = isWrite ? this.#calls.idempotencyKey(options.idempotencyKey) : "";
+    const request = {
+      method: "POST",
+      path: "/v1/batch",
+      headers: { "Content-Type": "application/json", "Idempotency-Key": key },
+      body: await batchBody(this.name, operations, codec)
+    };
+    const answer = await this.#calls.any(request, isWrite, options, readJson);
+    return batchResults(answer, operations, codec);
+  }
+  async #write(method, key, options, body) {
+    const context = options.context ?? this.#contexts.get(key);
+    const headers = this.#writeHeaders(options, context, method === "PUT");
+    const path = keyPath(this.name, key);
+    const hasNewKey = !options.idempotencyKey;
+    const request = { method, path, headers, hasNewKey, ...body === undefined ? {} : { body } };
+    const written = await this.#calls.key(this.name, key, request, options, (response) => readWritten(response, key));
+    this.#contexts.set(key, context === "" ? "" : written.context);
+    return written;
+  }
+  #writeHeaders(options, context, hasValue = true) {
+    const { ifMatch, ifNoneMatch, contentType = this.#options.codec.contentType } = options;
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    return writeHeaders(hasValue ? { ...options, context, contentType, idempotencyKey } : { context, ifMatch, ifNoneMatch, idempotencyKey });
+  }
+  async #resolve({ key, siblings, context, etag }, resolve, options) {
+    const { codec } = this.#options;
+    if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
+      throw new SiblingsError(key, siblings, context);
+    const writeBack = async (write) => {
+      try {
+        if (options.writeBack !== false)
+          return await write();
+      } catch (thrown) {
+        if (!(thrown instanceof HutchError && thrown.code === "read-only"))
+          throw thrown;
+      }
+      return { context, etag };
+    };
+    const input = await resolve(siblings, key);
+    if (input === undefined) {
+      const deleted = await writeBack(() => this.delete(key, { ...options, context }));
+      return absentEntry(key, deleted.context);
+    }
+    const write = keeping(keptOf(siblings), { ...options, context });
+    const encoded = await encodedBy(codec, input);
+    const written = await writeBack(async () => this.#write("PUT", key, write, await encodeContent(encoded, write.contentEncoding)));
+    return {
+      kind: "value",
+      key,
+      value: await codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded),
+      context: written.context,
+      etag: written.etag,
+      expiresAt: siblings.find(({ isDeleted }) => !isDeleted)?.expiresAt,
+      metadata: write.metadata ?? {},
+      contentType: write.contentType ?? codec.contentType,
+      contentEncoding: write.contentEncoding
+    };
+  }
+  async #page(options, withValues, isWhole) {
+    const query = listQuery(options, withValues);
+    const request = { method: "GET", path: bucketPath("kv", this.name), query };
+    const read = (response) => readPage(response, isWhole);
+    return this.#calls.any(request, false, options, read);
+  }
+  async* #pages(options, withValues) {
+    let cursor = "";
+    do {
+      const page = await this.#page({ ...options, cursor }, withValues, true);
+      yield page;
+      if (cursor !== "" && page.cursor === cursor)
+        throw unreadable("a page leads to itself");
+      cursor = page.cursor ?? "";
+    } while (cursor !== "");
+  }
+}
+async function changedOf(line, codec) {
+  const { keyB64, deleted } = line;
+  const key = line.key ?? keyB64 ?? "";
+  const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
+  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codec);
+  return { key, keyBytes, entry };
+}
+
+// src/client/retry.ts
+var BUSY = new Set([
+  "overloaded",
+  "rate-limited",
+  "shutting-down",
+  "unavailable",
+  "write-indeterminate",
+  "read-timeout",
+  "body-timeout"
+]);
+function isPassing(code) {
+  return BUSY.has(code) || code === "node-unreachable";
+}
+function isAwayOrBusy(thrown) {
+  return !(thrown instanceof HutchError) || isPassing(thrown.code);
+}
+
+// src/client/download.ts
+var SILENT_MS = 1e4;
+var PAUSE_MS_MIN = 100;
+var PAUSE_MS_MAX = 5000;
+var FAILURES_MAX = 8;
+async function openDownload(open, transport, options) {
+  const [first, last] = options.range ?? [0];
+  if (!(isPlace(first) && (last === undefined || isPlace(last) && last >= first)))
+    throw new ValueError(`Cannot read bytes ${first} to ${last ?? "the end"}: want whole numbers from 0, the last not before the first`);
+  const answer = await open({ Range: `bytes=${first}-${last ?? ""}` });
+  if (isValue(answer))
+    return new Incoming(open, transport, options, answer);
+  const isEmpty = answer.headers.get("Content-Range") === "bytes */0";
+  if (!isEmpty || options.range !== undefined)
+    return answer;
+  await answer.body?.cancel();
+  const whole = await open({});
+  return isValue(whole) ? new Incoming(open, transport, options, whole) : whole;
+}
+function isPlace(place) {
+  return Number.isSafeInteger(place) && place >= 0;
+}
+function isValue({ status }) {
+  return status === 200 || status === 206;
+}
+function placeOf({ status, headers }, wanted) {
+  if (status !== 206) {
+    const length = headers.get("Content-Length") ?? "";
+    const sizeBytes = /^\d+$/.test(length) ? Number(length) : Infinity;
+    return { start: 0, end: sizeBytes, sizeBytes };
+  }
+  const [, first, last, size] = /^bytes (\d+)-(\d+)\/(\d+)$/.exec(headers.get("Content-Range") ?? "") ?? [];
+  const place = { start: Number(first), end: Number(last) + 1, sizeBytes: Number(size) };
+  if (place.start === wanted && place.end > wanted && place.end <= place.sizeBytes)
+    return place;
+  throw unreadable("it is not the part that was asked for", status);
+}
+
+class Incoming {
+  headers;
+  stream;
+  sizeBytes;
+  #open;
+  #transport;
+  #options;
+  #start;
+  #end;
+  #place;
+  #answer;
+  #failures = 0;
+  #isOpen = true;
+  constructor(open, transport, options, response) {
+    const { headers } = response;
+    const [first, last = Infinity] = options.range ?? [0];
+    const { start, end, sizeBytes } = placeOf(response, first);
+    const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
+    if (isEncoded && options.range !== undefined)
+      throw new ValueError(`Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; want all of it`);
+    this.headers = headers;
+    this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;
+    this.#open = open;
+    this.#transport = transport;
+    this.#options = options;
+    this.#end = isEncoded ? Infinity : Math.min(end, last + 1);
+    this.#start = this.#place = Math.min(first, this.#end);
+    this.#answer = new OpenAnswer(response, this.#place - start);
+    this.stream = this.#asStream();
+  }
+  #asStream() {
+    const { signal } = this.#options;
+    let onAbort = () => {
+      return;
+    };
+    const end = () => {
+      this.#isOpen = false;
+      this.#answer?.cancel();
+      signal?.removeEventListener("abort", onAbort);
+    };
+    return new ReadableStream({
+      start(controller) {
+        onAbort = () => {
+          end();
+          controller.error(signal.reason);
+        };
+        signal?.addEventListener("abort", onAbort, { once: true });
+      },
+      pull: async (controller) => {
+        try {
+          const piece = await this.#next();
+          if (!this.#isOpen)
+            return;
+          if (piece !== undefined)
+            return controller.enqueue(piece);
+          end();
+          controller.close();
+        } catch (thrown) {
+          if (!this.#isOpen)
+            return;
+          end();
+          controller.error(thrown);
+        }
+      },
+      cancel: end
+    }, { highWaterMark: 0 });
+  }
+  async #next() {
+    const piece = await this.#read();
+    if (piece === undefined)
+      return;
+    const wanted = piece.subarray(0, this.#end - this.#place);
+    this.#place += wanted.length;
+    const totalBytes = this.#end === Infinity ? undefined : this.#end - this.#start;
+    this.#options.onProgress?.(this.#place - this.#start, totalBytes);
+    return wanted;
+  }
+  async #read() {
+    const { timeoutMs = SILENT_MS } = this.#options;
+    while (this.#isOpen && this.#place < this.#end) {
+      try {
+        this.#answer ??= await this.#rest();
+        const piece = await this.#answer.read(this.#transport.options.platform, timeoutMs);
+        if (piece === undefined && this.#end !== Infinity)
+          throw new Error("the response ended too early");
+        if (piece?.length === 0)
+          continue;
+        this.#failures = 0;
+        return piece;
+      } catch (thrown) {
+        if (this.#isOpen)
+          await this.#afterFailure(thrown);
+      }
+    }
+    return;
+  }
+  async #afterFailure(thrown) {
+    const { platform, pool } = this.#transport.options;
+    if (this.#answer !== undefined) {
+      this.#answer.cancel();
+      pool.brokeOff(this.#answer.node, platform.nowMs());
+      this.#answer = undefined;
+    }
+    const isHopeless = this.#end === Infinity || ++this.#failures > FAILURES_MAX;
+    if (!isAwayOrBusy(thrown))
+      throw thrown;
+    if (isHopeless)
+      throw new RequestError("node-unreachable", `Cannot read the value beyond byte ${this.#place}: ${messageOf(thrown)}`, { retry: "safe", cause: thrown });
+    const pauseMs = this.#failures === 1 ? 0 : PAUSE_MS_MIN * 2 ** (this.#failures - 2);
+    if (pauseMs > 0)
+      await sleep(platform, Math.min(pauseMs, PAUSE_MS_MAX), this.#options.signal);
+  }
+  async #rest() {
+    const etag = this.headers.get("ETag") ?? "";
+    const range = `bytes=${this.#place}-${this.#end - 1}`;
+    const response = await this.#open({ Range: range, "If-Range": etag });
+    const answer = new OpenAnswer(response, this.#place - placeOf(response, this.#place).start);
+    if (isValue(response) && response.headers.get("ETag") === etag)
+      return answer;
+    answer.cancel();
+    throw new RequestError("precondition-failed", `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; want to begin anew`, { status: response.status, retry: "safe" });
+  }
+}
+
+class OpenAnswer {
+  node;
+  #reader;
+  #surplusBytes;
+  constructor({ headers, body }, surplusBytes) {
+    this.node = headers.get("X-Node") ?? "";
+    this.#reader = body?.getReader();
+    this.#surplusBytes = surplusBytes;
+  }
+  async read(platform, timeoutMs) {
+    let isSilent = false;
+    const giveUp = () => {
+      isSilent = true;
+      this.cancel();
+    };
+    const stopAlarm = timeoutMs > 0 ? platform.alarm(timeoutMs, giveUp) : undefined;
+    const read = await this.#reader?.read().finally(stopAlarm);
+    if (isSilent)
+      throw new Error(`nothing came for ${timeoutMs} ms`);
+    const dropped = Math.min(this.#surplusBytes, read?.value?.length ?? 0);
+    this.#surplusBytes -= dropped;
+    return read?.value?.subarray(dropped);
+  }
+  cancel() {
+    this.#reader?.cancel().catch(() => {
+      return;
+    });
+  }
+}
+
+// src/client/watching.ts
+var SILENT_MS2 = 1e4;
+var PAUSE_MS_MIN2 = 100;
+var PAUSE_MS_MAX2 = 5000;
+async function* watchLines(open, platform, since, signal) {
+  const beginning = new Beginning;
+  let marker = since;
+  let hasHeard = false;
+  for (let pauseMs = PAUSE_MS_MIN2;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX2)) {
+    try {
+      for await (const line of linesIn(await open(marker), platform, signal)) {
+        hasHeard = true;
+        pauseMs = PAUSE_MS_MIN2;
+        if (marker === "0")
+          yield* beginning.hear(line);
+        marker = line.id ?? marker;
+        yield line;
+      }
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      if (!hasHeard || !isAwayOrBusy(thrown))
+        throw thrown;
+    }
+    beginning.again();
+    await sleep(platform, pauseMs, signal);
+  }
+}
+
+class Beginning {
+  #told = new Set;
+  #earlier = new Set;
+  again() {
+    for (const name of this.#told)
+      this.#earlier.add(name);
+    this.#told = new Set;
+  }
+  *hear({ key, keyB64, id }) {
+    if (id === undefined) {
+      this.#told.add(JSON.stringify(keyB64 === undefined ? { key } : { keyB64 }));
+      return;
+    }
+    for (const name of this.#earlier)
+      if (!this.#told.has(name))
+        yield { ...JSON.parse(name), deleted: true };
+    this.#told = new Set;
+    this.#earlier = new Set;
+  }
+}
+async function* linesIn(body, platform, signal) {
+  const reader = body.getReader();
+  const decoder = new TextDecoder;
+  const cancel = () => void reader.cancel().catch(() => {
+    return;
+  });
+  signal?.addEventListener("abort", cancel, { once: true });
+  let rest = "";
+  try {
+    for (;; ) {
+      const stopAlarm = platform.alarm(SILENT_MS2, cancel);
+      const { done, value } = await reader.read().finally(stopAlarm);
+      signal?.throwIfAborted();
+      if (done)
+        return;
+      const text = decoder.decode(value, { stream: true });
+      if (!text.includes(`
+`)) {
+        rest += text;
+        continue;
+      }
+      const lines = (rest + text).split(`
+`);
+      rest = lines.pop();
+      for (const line of lines)
+        if (line !== "")
+          yield lineOf(line);
+    }
+  } finally {
+    signal?.removeEventListener("abort", cancel);
+    cancel();
+  }
+}
+function lineOf(text) {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new HutchError("internal", "Cannot read the node's change feed: it is not JSON", {
+      cause
+    });
+  }
+}
+
+// src/client/calls.ts
+class Calls {
+  #options;
+  constructor(options) {
+    this.#options = options;
+  }
+  with(others) {
+    return new Calls({ ...this.#options, ...others });
+  }
+  get sessionToken() {
+    return this.#options.session?.token ?? "";
+  }
+  get platform() {
+    return this.#options.transport.options.platform;
+  }
+  idempotencyKey(given = "") {
+    return given === "" ? this.platform.newIdempotencyKey() : given;
+  }
+  download(bucket, key, options) {
+    const path = keyPath(bucket, key);
+    const query = { dot: options.dot };
+    const open = (headers) => {
+      const request = { method: "GET", path, query, headers };
+      return typeof key === "string" ? this.key(bucket, key, request, options, readBegun) : this.any(request, false, options, readBegun);
+    };
+    return openDownload(open, this.#options.transport, options);
+  }
+  async* watch(bucket, { prefix, since = "", withValues = false, signal }) {
+    const path = bucketPath("watch", bucket);
+    const headers = { Accept: "application/x-ndjson" };
+    const open = (from) => {
+      const query = { prefix, since: from, values: withValues ? 1 : undefined };
+      return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
+    };
+    yield* watchLines(open, this.platform, since, signal);
+  }
+  key(bucket, key, request, options, read) {
+    const { ring, session, transport } = this.#options;
+    const isWrite = request.method !== "GET" && request.method !== "HEAD";
+    const call = {
+      isWrite,
+      owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
+      timeoutMs: options.timeoutMs,
+      signal: options.signal
+    };
+    const levelled = this.#levelled(request, options);
+    if (session === undefined)
+      return transport.run(levelled, call, read);
+    return this.#inSession(session, `${bucket}/${key}`, levelled, call, read);
+  }
+  any(request, isWrite, options, read) {
+    const call = { isWrite, timeoutMs: options.timeoutMs, signal: options.signal };
+    return this.#options.transport.run(this.#levelled(request, options), call, read);
+  }
+  #levelled(request, { consistency = this.#options.consistency }) {
+    if (consistency === undefined)
+      return request;
+    return { ...request, headers: { ...request.headers, "X-Consistency": consistency } };
+  }
+  #inSession(session, place, request, call, read) {
+    const { transport } = this.#options;
+    const { platform, timeoutMs: timeoutMsDefault } = transport.options;
+    const timeoutMs = call.timeoutMs ?? timeoutMsDefault;
+    const startMs = platform.nowMs();
+    return session.run(place, call.signal, (token, keep) => {
+      const leftMs = timeoutMs - (platform.nowMs() - startMs);
+      const timed = timeoutMs === 0 ? call : { ...call, timeoutMs: Math.max(leftMs, 1) };
+      const headers = { ...request.headers, "X-Session": token };
+      return transport.run({ ...request, headers }, timed, (response) => {
+        const next = response.headers.get("X-Session");
+        if (next !== null)
+          keep(next);
+        return read(response);
+      });
+    });
+  }
+}
+
+// src/client/ensure.ts
+var ENSURE_ATTEMPTS_MAX = 6;
+var PAUSE_MS_MIN3 = 100;
+async function ensureBuckets(calls, buckets, options) {
+  const differing = [];
+  for (const [name, declared] of Object.entries(buckets)) {
+    const bucket = new DeclaredBucket(name, declared, calls, options);
+    if (await bucket.settle(false))
+      differing.push(bucket);
+  }
+  for (const bucket of differing)
+    await bucket.settle(true);
+  return differing.map(({ name }) => name);
+}
+
+class DeclaredBucket {
+  name;
+  #declared;
+  #calls;
+  #options;
+  constructor(name, declared, calls, options) {
+    this.name = name;
+    this.#calls = calls;
+    this.#options = options;
+    if (!isObject(declared))
+      throw this.#refusal("want an object of properties");
+    this.#declared = declared;
+  }
+  async settle(isSetting) {
+    const { platform } = this.#calls;
+    let refusal;
+    for (let attempt = 1;; attempt++) {
+      try {
+        const differs = this.#differsFrom(await this.#send("GET"));
+        if (!differs || !isSetting)
+          return differs;
+        if (refusal !== undefined)
+          throw refusal;
+        await this.#send("PATCH", JSON.stringify(this.#declared));
+        return true;
+      } catch (thrown) {
+        if (!(thrown instanceof RequestError) || thrown.status === 0)
+          throw thrown;
+        const isFinal = thrown.retry === "no";
+        if (attempt >= ENSURE_ATTEMPTS_MAX || isFinal && (!isSetting || refusal !== undefined))
+          throw this.#withCommand(thrown);
+        if (isFinal)
+          refusal = thrown;
+      }
+      await sleep(platform, platform.random() * PAUSE_MS_MIN3 * 2 ** attempt, this.#options.signal);
+    }
+  }
+  async #send(method, body) {
+    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
+    const request = { method, path: bucketPath("buckets", this.name), ...json };
+    return await this.#calls.any(request, false, this.#options, readJson);
+  }
+  #differsFrom(actual) {
+    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
+    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    if (isResized && this.#options.resizeCaches !== true)
+      throw this.#refusal(`another size or policy empties the cache; pass "resizeCaches", or run: ${this.#command()}`);
+    return names.length > 0;
+  }
+  #differences(declared, actual) {
+    return Object.keys(declared).filter((name) => {
+      const [wanted, found] = [declared[name], actual[name]];
+      if (isObject(wanted) && isObject(found))
+        return this.#differences(wanted, found).length > 0;
+      return wanted !== undefined && !isSame(name, wanted, found);
+    });
+  }
+  #refusal(why) {
+    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
+  }
+  #withCommand(cause) {
+    const { code, status, retry, requestId, message } = cause;
+    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
+    const hasRemedy = code === "bucket-not-empty" || status === 403;
+    const remedy = hasRemedy ? `. ${who}, run: ${this.#command()}` : "";
+    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
+    return new RequestError(code, detail, { status, retry, requestId, cause });
+  }
+  #command() {
+    const { cache, links, ...rest } = this.#declared;
+    const cacheFlags = isObject(cache) ? {
+      cache: cache["bytesMax"],
+      cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru")
+    } : { cache: cache === null ? "none" : cache };
+    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
+    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
+  }
+}
+function isObject(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+function isSame(name, wanted, found) {
+  if (typeof wanted === "string" && typeof found === "number")
+    return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
+  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
+}
+function flagOf([name, value]) {
+  if (value === undefined)
+    return "";
+  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
+  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
+}
+
+// src/client/node-url.ts
+function nodeUrl(text) {
+  const trimmed = text.trim();
+  if (/^\d+$/.test(trimmed))
+    return;
+  const whole = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`;
+  if (!URL.canParse(whole))
+    return;
+  const { protocol, host, username, password, pathname } = new URL(whole);
+  if (!/^https?:$/.test(protocol) || username !== "" || password !== "")
+    return;
+  return `${protocol}//${host}${pathname.replace(/\/(?:(?:ui|v1)(?:\/.*)?)?$/, "")}`;
+}
+
+// src/client/node-pool.ts
+var BAD_MS_MIN = 1000;
+var BAD_MS_MAX = 16000;
+var NODES_MAX = 1024;
+
+class NodePool {
+  #nodes;
+  #order;
+  #next = 0;
+  constructor(urls, order, firstIndex = 0) {
+    this.#nodes = urls.map((url) => newNode(url, true));
+    this.#order = order;
+    this.#next = firstIndex;
+  }
+  pick(owners, tried, nowMs) {
+    for (const owner of owners) {
+      const node = this.#nodes.find(({ id }) => id === owner);
+      if (node !== undefined && node.badUntilMs <= nowMs && !tried.includes(node))
+        return node;
+    }
+    const start = this.#next;
+    if (this.#order === "spread" && tried.length === 0)
+      this.#next = (this.#next + 1) % this.#nodes.length;
+    const inTurn = this.#nodes.map((_, i) => this.#nodes[(start + i) % this.#nodes.length]);
+    const untried = inTurn.filter((node) => !tried.includes(node));
+    const candidates = untried.length > 0 ? untried : inTurn;
+    return candidates.find(({ badUntilMs }) => badUntilMs <= nowMs) ?? candidates.reduce((best, node) => node.badUntilMs < best.badUntilMs ? node : best);
+  }
+  hasFresh(tried, nowMs) {
+    return this.#nodes.some((node) => node.badUntilMs <= nowMs && !tried.includes(node));
+  }
+  answered(node, id) {
+    node.badUntilMs = 0;
+    node.badMs = 0;
+    if (id !== null)
+      node.id = id;
+    if (this.#order === "sticky")
+      this.#next = this.#nodes.indexOf(node);
+  }
+  failed(node, nowMs) {
+    node.badMs = Math.min(Math.max(node.badMs * 2, BAD_MS_MIN), BAD_MS_MAX);
+    node.badUntilMs = nowMs + node.badMs;
+  }
+  brokeOff(id, nowMs) {
+    const node = this.#nodes.find((each) => each.id === id);
+    if (node !== undefined)
+      this.failed(node, nowMs);
+  }
+  knows(id) {
+    const node = this.#nodes.find((each) => each.id === id);
+    return node !== undefined && (node.isGiven || node.badMs === 0);
+  }
+  learn(id, url) {
+    const known = this.#nodes.find((node) => node.id === id || node.url === url);
+    if (known === undefined) {
+      if (this.#nodes.length < NODES_MAX)
+        this.#nodes.push({ ...newNode(url, false), id });
+      return;
+    }
+    known.id = id;
+    if (!known.isGiven)
+      known.url = url;
+  }
+}
+function newNode(url, isGiven) {
+  return { url: url.replace(/\/+$/, ""), isGiven, id: "", badUntilMs: 0, badMs: 0 };
+}
+
+// src/base/byte-reader.ts
+function readU32(bytes, offset) {
+  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
+}
+
+// src/kernels/kernels-js.ts
+var high = 0;
+var low = 0;
+function multiplyHigh(a, b) {
+  const aLow = a & 65535;
+  const aHigh = a >>> 16;
+  const bLow = b & 65535;
+  const bHigh = b >>> 16;
+  const middle = aHigh * bLow + (aLow * bLow >>> 16);
+  const carry = aLow * bHigh + (middle & 65535);
+  return aHigh * bHigh + (middle >>> 16) + (carry >>> 16) | 0;
+}
+function multiply64(aHigh, aLow, bHigh, bLow) {
+  high = multiplyHigh(aLow, bLow) + Math.imul(aHigh, bLow) + Math.imul(aLow, bHigh) | 0;
+  low = Math.imul(aLow, bLow);
+}
+function add64(aHigh, aLow, bHigh, bLow) {
+  const sum = (aLow >>> 0) + (bLow >>> 0);
+  low = sum | 0;
+  high = aHigh + bHigh + (sum > 4294967295 ? 1 : 0) | 0;
+}
+function rotate64(aHigh, aLow, count) {
+  high = aHigh << count | aLow >>> 32 - count;
+  low = aLow << count | aHigh >>> 32 - count;
+}
+function scramble1(kHigh, kLow) {
+  multiply64(kHigh, kLow, 2277735313, 289559509);
+  rotate64(high, low, 31);
+  multiply64(high, low, 1291169091, 658871167);
+}
+function scramble2(kHigh, kLow) {
+  multiply64(kHigh, kLow, 1291169091, 658871167);
+  rotate64(low, high, 1);
+  multiply64(high, low, 2277735313, 289559509);
+}
+function finalMix(kHigh, kLow) {
+  multiply64(kHigh, kLow ^ kHigh >>> 1, 4283543511, 3981806797);
+  multiply64(high, low ^ high >>> 1, 3301882366, 444984403);
+  low ^= high >>> 1;
+}
+function readTail(bytes, offset, end) {
+  let word = 0;
+  for (let i = 0;i < 4 && offset + i < end; i++)
+    word |= bytes[offset + i] << i * 8;
+  return word;
+}
+function hashKeyJs(bytes, start, end, target) {
+  let h1High = 0;
+  let h1Low = 0;
+  let h2High = 0;
+  let h2Low = 0;
+  const length = end - start;
+  let at = start;
+  for (const blocksEnd = start + (length & ~15);at < blocksEnd; at += 16) {
+    scramble1(readU32(bytes, at + 4), readU32(bytes, at));
+    rotate64(h1High ^ high, h1Low ^ low, 27);
+    add64(high, low, h2High, h2Low);
+    multiply64(high, low, 0, 5);
+    add64(high, low, 0, 1390208809);
+    h1High = high;
+    h1Low = low;
+    scramble2(readU32(bytes, at + 12), readU32(bytes, at + 8));
+    rotate64(h2High ^ high, h2Low ^ low, 31);
+    add64(high, low, h1High, h1Low);
+    multiply64(high, low, 0, 5);
+    add64(high, low, 0, 944331445);
+    h2High = high;
+    h2Low = low;
+  }
+  if (end - at > 8) {
+    scramble2(readTail(bytes, at + 12, end), readTail(bytes, at + 8, end));
+    h2High ^= high;
+    h2Low ^= low;
+  }
+  if (end > at) {
+    scramble1(readTail(bytes, at + 4, end), readTail(bytes, at, end));
+    h1High ^= high;
+    h1Low ^= low;
+  }
+  finishKeyHash(h1High, h1Low ^ length, h2High, h2Low ^ length, target);
+}
+function finishKeyHash(h1High, h1Low, h2High, h2Low, target) {
+  add64(h1High, h1Low, h2High, h2Low);
+  const sumHigh = high;
+  const sumLow = low;
+  add64(h2High, h2Low, sumHigh, sumLow);
+  finalMix(high, low);
+  const mixed2High = high;
+  const mixed2Low = low;
+  finalMix(sumHigh, sumLow);
+  add64(high, low, mixed2High, mixed2Low);
+  target[0] = low;
+  target[1] = high;
+  add64(high, low, mixed2High, mixed2Low);
+  target[2] = low;
+  target[3] = high;
+}
+var crcTable = new Int32Array(256);
+for (let byte = 0;byte < 256; byte++) {
+  let crc = byte;
+  for (let bit = 0;bit < 8; bit++)
+    crc = crc & 1 ? crc >>> 1 ^ 3988292384 : crc >>> 1;
+  crcTable[byte] = crc;
+}
+
+// src/client/ring-view.ts
+var REFRESH_MS = 30000;
+var REFRESH_AGAIN_MS = 5000;
+var PROBE_MS = 2000;
+var PARTITIONS_MAX = 8192;
+var NO_OWNERS = [];
+var words = new Uint32Array(4);
+function partitionOfKey(bucket, key, partitionBits) {
+  const place = utf8(`${bucket}\x00${key}`);
+  hashKeyJs(place, 0, place.length, words);
+  return words[1] >>> 32 - partitionBits;
+}
+
+class RingView {
+  #transport;
+  #pool;
+  #platform;
+  #protocol;
+  #ring;
+  #dueMs = -Infinity;
+  #turn = 0;
+  constructor(transport, pool, platform, protocol) {
+    this.#transport = transport;
+    this.#pool = pool;
+    this.#platform = platform;
+    this.#protocol = protocol;
+  }
+  get layoutVersion() {
+    return this.#ring?.layoutVersion ?? 0;
+  }
+  ownersOf(bucket, key, isWrite) {
+    if (this.#platform.nowMs() >= this.#dueMs)
+      this.#refresh();
+    if (this.#ring === undefined)
+      return NO_OWNERS;
+    const { owners: all, partitionBits } = this.#ring;
+    const owners = all[partitionOfKey(bucket, key, partitionBits)] ?? NO_OWNERS;
+    if (isWrite || owners.length < 2)
+      return owners;
+    const start = this.#turn++ % owners.length;
+    return [...owners.slice(start), ...owners.slice(0, start)];
+  }
+  async #refresh() {
+    this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
+    try {
+      const cluster = await this.#read("/v1/cluster");
+      if (cluster.layoutVersion !== this.layoutVersion && cluster.q <= PARTITIONS_MAX)
+        await this.#readRing();
+      this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
+    } catch {}
+  }
+  #read(path) {
+    return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
+  }
+  async #readRing() {
+    const [ring, { nodes }] = await Promise.all([
+      this.#read("/v1/cluster/ring"),
+      this.#read("/v1/cluster/nodes")
+    ]);
+    for (const { id, address, state } of nodes)
+      if (state === "up" || state === "syncing")
+        this.#meet(id, `${this.#protocol}//${address}`);
+    const owners = [];
+    for (const { partition, owners: ids } of ring.partitions)
+      owners[partition] = [...ids];
+    this.#ring = { layoutVersion: ring.layoutVersion, partitionBits: Math.log2(ring.q), owners };
+  }
+  async #meet(id, url) {
+    if (this.#pool.knows(id))
+      return;
+    const controller = new AbortController;
+    const cancel = this.#platform.alarm(PROBE_MS, () => controller.abort());
+    try {
+      const answer = await this.#platform.send(`${url}/healthz`, { signal: controller.signal });
+      await answer.arrayBuffer();
+      if (answer.headers.get("X-Node") === id)
+        this.#pool.learn(id, url);
+    } catch {} finally {
+      cancel();
+    }
+  }
+}
+
+// src/client/session.ts
+var SESSION_LANES = 256;
+var NEW_SESSION = "new";
+
+class Session {
+  #tokens;
+  #ends;
+  constructor(token, laneCount) {
+    this.#tokens = new Array(laneCount).fill(token === "" ? NEW_SESSION : token);
+    this.#ends = new Array(laneCount).fill(undefined);
+  }
+  get token() {
+    return this.#tokens.length === 1 ? this.#tokens[0] : "";
+  }
+  run(place, signal, call) {
+    const lane = hashOf(place) & this.#tokens.length - 1;
+    const before = this.#ends[lane];
+    const turn = async () => {
+      if (before !== undefined)
+        await unlessAborted(before, signal);
+      return call(this.#tokens[lane], (token) => void (this.#tokens[lane] = token));
+    };
+    const answer = turn();
+    const end = Promise.allSettled([before, answer]).then(() => {
+      if (this.#ends[lane] === end)
+        this.#ends[lane] = undefined;
+    });
+    this.#ends[lane] = end;
+    return answer;
+  }
+}
+function hashOf(place) {
+  let hash = 2166136261;
+  for (let i = 0;i < place.length; i++)
+    hash = Math.imul(hash ^ place.charCodeAt(i), 16777619);
+  return hash ^ hash >>> 16;
+}
+
+// src/client/retry-budget.ts
+var SHARE = 0.2;
+var PER_SECOND = 10;
+var BALANCE_MAX = 2000;
+
+class RetryBudget {
+  #balance = PER_SECOND;
+  #paidMs;
+  constructor(nowMs) {
+    this.#paidMs = nowMs;
+  }
+  pay() {
+    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
+  }
+  take(nowMs) {
+    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
+    if (this.#balance < PER_SECOND)
+      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
+    this.#paidMs = nowMs;
+    if (this.#balance < 1)
+      return false;
+    this.#balance--;
+    return true;
+  }
+}
+
+// src/client/transport.ts
+var PAUSE_MS_MIN4 = 50;
+var PAUSE_MS_MAX3 = 2000;
+var ATTEMPT_MS_MIN = 50;
+var NODE_TIMEOUT_MS = 2000;
+var NODE_TIMEOUT_MS_MAX = 60000;
+var ANSWER_MS_MAX = 100;
+var NEVER_SENT = new Set(["ECONNREFUSED", "ConnectionRefused", "ENOTFOUND", "EAI_AGAIN"]);
+
+class Transport {
+  options;
+  #budget;
+  constructor(options) {
+    this.options = options;
+    this.#budget = new RetryBudget(options.platform.nowMs());
+  }
+  async run(request, call, read) {
+    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
+    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
+    const outgoing = isOutgoing(request.body) ? request.body : undefined;
+    const running = {
+      request,
+      call,
+      outgoing,
+      timeoutMs,
+      deadlineMs: outgoing === undefined ? platform.nowMs() + timeoutMs : Infinity,
+      tried: [],
+      failures: [],
+      isUncertain: false
+    };
+    call.signal?.throwIfAborted();
+    this.#budget.pay();
+    for (let attempt = 0;; attempt++) {
+      const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
+      try {
+        return await this.#attempt(running, node, attempt, read);
+      } catch (thrown) {
+        await this.#afterFailure(running, node, attempt, thrown);
+      }
+    }
+  }
+  async #afterFailure(running, node, attempt, thrown) {
+    const { platform, pool, retries, isRetryingProblems } = this.options;
+    const { call, tried, outgoing } = running;
+    if (call.signal?.aborted)
+      throw thrown;
+    const error = asRequestError(thrown, running, node.url);
+    const nowMs = platform.nowMs();
+    if (error.status === 0 || error.code === "shutting-down")
+      pool.failed(node, nowMs);
+    if (!tried.includes(node))
+      tried.push(node);
+    const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
+    const isOver = attempt >= retries || outgoing?.isRepeatable === false;
+    if (!isRetried || isOver)
+      throw finalError(running, error);
+    const pauseMs = isRetryingProblems ? this.#pauseMs(running, attempt, error) : 0;
+    if (nowMs + pauseMs >= running.deadlineMs)
+      throw finalError(running, error);
+    if (isRetryingProblems && !this.#isAffordable(running, error))
+      throw finalError(running, error);
+    if (error.retry === "safe-with-idempotency-key")
+      running.isUncertain = call.isWrite;
+    if (pauseMs > 0)
+      await sleep(platform, pauseMs, call.signal);
+  }
+  #isAffordable({ tried }, error) {
+    const { platform, pool } = this.options;
+    const nowMs = platform.nowMs();
+    return error.status === 0 && pool.hasFresh(tried, nowMs) || this.#budget.take(nowMs);
+  }
+  #pauseMs({ tried }, attempt, error) {
+    const { platform, pool } = this.options;
+    const isElsewhere = pool.hasFresh(tried, platform.nowMs());
+    if (isElsewhere && error.status === 0)
+      return 0;
+    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** attempt, PAUSE_MS_MAX3);
+    return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
+  }
+  async #attempt(running, node, attempt, read) {
+    const { platform, pool } = this.options;
+    const { request, call, outgoing } = running;
+    const budgetMs = this.#budgetMs(running, attempt);
+    const exchange = async (signal) => {
+      const init = requestInit(request, this.#headers(running, attempt, budgetMs), signal);
+      const sender = outgoing ?? platform;
+      const response = checkedAnswer(await sender.send(addressOf(node.url, request), init), node.url);
+      pool.answered(node, response.headers.get("X-Node"));
+      return read(response);
+    };
+    if (budgetMs === Infinity && call.signal === undefined)
+      return exchange(undefined);
+    const controller = new AbortController;
+    const onAbort = () => controller.abort(call.signal.reason);
+    const stopAlarm = alarmOf(platform, budgetMs, outgoing, () => controller.abort(timeoutError(running, budgetMs)));
+    call.signal?.addEventListener("abort", onAbort, { once: true });
+    try {
+      return await unlessAborted(exchange(controller.signal), controller.signal);
+    } finally {
+      stopAlarm();
+      call.signal?.removeEventListener("abort", onAbort);
+    }
+  }
+  #budgetMs({ deadlineMs, timeoutMs, outgoing }, attempt) {
+    if (outgoing !== undefined)
+      return timeoutMs;
+    const leftMs = deadlineMs - this.options.platform.nowMs();
+    if (deadlineMs === Infinity || attempt >= this.options.retries)
+      return Math.max(leftMs, 1);
+    return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
+  }
+  #headers({ call, request }, attempt, budgetMs) {
+    const { token, isTimeoutTold = false } = this.options;
+    const bearer = typeof token === "function" ? token() : token;
+    const isChosen = call.timeoutMs !== undefined || isTimeoutTold;
+    const isTold = budgetMs < NODE_TIMEOUT_MS || isChosen && budgetMs !== Infinity;
+    return {
+      Authorization: bearer === undefined || bearer === "" ? undefined : `Bearer ${bearer}`,
+      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": attempt === 0 && request.hasNewKey === true ? "first" : undefined
+    };
+  }
+}
+function nodeTimeout(budgetMs) {
+  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
+  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
+}
+function alarmOf(platform, budgetMs, outgoing, ring) {
+  if (budgetMs === Infinity)
+    return () => {
+      return;
+    };
+  let stop;
+  const wait = (ms) => {
+    stop = platform.alarm(ms, () => {
+      const leftMs = outgoing === undefined ? 0 : outgoing.movedMs + budgetMs - platform.nowMs();
+      if (leftMs > 0)
+        wait(Math.min(leftMs, budgetMs));
+      else
+        ring();
+    });
+  };
+  wait(budgetMs);
+  return () => stop();
+}
+function timeoutError({ request, call }, budgetMs) {
+  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
+  return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
+}
+function asRequestError(thrown, running, url) {
+  if (thrown instanceof RequestError)
+    return thrown;
+  if (thrown instanceof HutchError)
+    return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
+  const failure = `${url} (${reasonOf(thrown)})`;
+  if (!running.failures.includes(failure))
+    running.failures.push(failure);
+  const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);
+  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}`, { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
+}
+function reasonOf(thrown) {
+  const { cause } = thrown;
+  return cause instanceof Error && cause.message !== "" ? cause.message : messageOf(thrown);
+}
+function wasNeverSent(thrown) {
+  const { code, cause } = thrown;
+  return NEVER_SENT.has(String(code)) || NEVER_SENT.has(String(cause?.code));
+}
+function finalError({ isUncertain, request }, error) {
+  if (!isUncertain || error.retry === "safe-with-idempotency-key")
+    return error;
+  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` + `no response, and the last one got: ${error.message}`, {
+    status: error.status,
+    requestId: error.requestId,
+    retry: "safe-with-idempotency-key",
+    cause: error
+  });
+}
+
+// src/base/this-machine.ts
+function isLoopback(host) {
+  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
+}
+function isEverywhere(host) {
+  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
+}
+function pastProxy(url) {
+  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
+  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
+}
+var HERE = { proxy: false };
+var ELSEWHERE = {};
+
+// src/client/web-platform.ts
+var KEY_BYTES = 16;
+var webPlatform = {
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  nowMs: () => performance.now(),
+  random: () => Math.random(),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey
+};
+function isBrowser() {
+  const { navigator, XMLHttpRequest } = globalThis;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
+  const request = new globalThis.XMLHttpRequest;
+  onSent(0);
+  const answered = new Promise((resolve, reject) => {
+    request.open(method, url);
+    for (const [name, value] of Object.entries(headers))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+function answerOf(request) {
+  const { status, response } = request;
+  const headers = new Headers;
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name, value);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+function newIdempotencyKey() {
+  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+// src/client/hutch-client.ts
+var TIMEOUT_MS_DEFAULT = 1e4;
+var RETRIES_DEFAULT = 3;
+
+class HutchClient {
+  #calls;
+  constructor(options, calls = callsOf(options)) {
+    this.#calls = calls;
+  }
+  bucket(name, options = {}) {
+    return new Bucket(name, this.#calls, { codec: json(), ...options });
+  }
+  ensure(buckets, options = {}) {
+    return ensureBuckets(this.#calls, buckets, options);
+  }
+  withSession(token = "") {
+    return new HutchClient({ urls: [] }, this.#calls.with({ session: new Session(token, 1) }));
+  }
+  get sessionToken() {
+    return this.#calls.sessionToken;
+  }
+  json(path, options = {}) {
+    return this.#calls.any({ method: "GET", path }, false, options, readJson);
+  }
+}
+function callsOf(options) {
+  const urls = checkedUrls(options?.urls);
+  const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token } = options;
+  checkNumbers(timeoutMs, retries);
+  const platform = {
+    ...webPlatform,
+    ...options.fetch === undefined ? {} : sendingBy(options.fetch),
+    ...options.platform
+  };
+  const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length));
+  const transport = new Transport({
+    platform,
+    pool,
+    retries,
+    isRetryingProblems: true,
+    timeoutMs,
+    isTimeoutTold: options.timeoutMs !== undefined,
+    token
+  });
+  const { routing = urls.length > 1 ? "owner" : "any" } = options;
+  const { protocol } = new URL(urls[0]);
+  return new Calls({
+    transport,
+    ring: routing === "owner" ? new RingView(transport, pool, platform, protocol) : undefined,
+    session: sessionOf(options.session),
+    consistency: options.consistency
+  });
+}
+function sendingBy(send) {
+  return { send, sendWhole: webPlatform.sendWhole === undefined ? undefined : send };
+}
+function sessionOf(session) {
+  if (typeof session === "string")
+    return new Session(session, 1);
+  return session === true ? new Session("", SESSION_LANES) : undefined;
+}
+function checkedUrls(given) {
+  if (!Array.isArray(given) || given.some((url) => typeof url !== "string"))
+    throw new RequestError("bad-config", `Cannot make a client: urls ${JSON.stringify(given)}: want strings, as in { urls: ["http://127.0.0.1:7001"] }`);
+  const urls = given.map(nodeUrl).filter((url) => url !== undefined);
+  if (urls.length > 0 && urls.length === given.length)
+    return urls;
+  throw new RequestError("bad-config", `Cannot make a client: urls ${JSON.stringify(given)}: want at least one, all http:// or https://`);
+}
+function checkNumbers(timeoutMs, retries) {
+  if (!(timeoutMs >= 0) || !Number.isInteger(retries) || retries < 0)
+    throw new RequestError("bad-config", `Cannot make a client: timeoutMs ${timeoutMs}, retries ${retries}: want numbers from 0`);
+}
+
+// src/cli/dev/dev-node.ts
 var shared = globalThis;
 var starts = 0;
-function runningOr({ dataDir }, begin) {
+function runningOr({ dataDir, buckets = {} }, begin) {
   const folder = dataDir === undefined ? undefined : resolve(dataDir);
   const isHot = process.execArgv.includes("--hot");
   const name = folder ?? (isHot ? `start ${starts++}` : undefined);
   const nodes = shared.hutchDevNodes ??= new Map;
   const known = name === undefined ? undefined : nodes.get(name);
   if (known !== undefined)
-    return known;
+    return known.then(async (node) => {
+      await new HutchClient({ urls: [node.url] }).ensure(buckets);
+      return node;
+    });
   const forget = () => name !== undefined && nodes.delete(name);
-  const node = begin(folder).then((started) => devNode(started, forget));
+  const node = begin(folder).then(async (started) => devNode(await withBuckets(started, buckets), forget));
   if (name !== undefined)
     nodes.set(name, node);
   node.catch(forget);
   return node;
+}
+async function withBuckets(started, buckets) {
+  try {
+    await new HutchClient({ urls: [started.url] }).ensure(buckets, { resizeCaches: true });
+    return started;
+  } catch (error) {
+    await started.stop();
+    throw error;
+  }
 }
 function devNode({ url, stop }, forget) {
   let stopped;

@@ -11,15 +11,70 @@
 /** `safe`: nothing was done, try again. `safe-with-idempotency-key`: the outcome is unknown. `no`: it cannot work. */
 export type Retry = "safe" | "safe-with-idempotency-key" | "no";
 
-/** The representation of a code in the REST API. */
-interface ProblemKind {
-  readonly status: number;
-  readonly title: string;
-  /** Defaults to `no`. */
-  readonly retry?: Retry;
-}
-
 /** The codes that REST clients can see. Frozen: clients match on them. */
+export const REST_CODES = [
+  "bad-key",
+  "bad-key-encoding",
+  "bad-bucket",
+  "bad-consistency",
+  "bad-ttl",
+  "bad-timeout",
+  "bad-context",
+  "context-mismatch",
+  "bad-json",
+  "unknown-field",
+  "bad-cursor",
+  "bad-session",
+  "bad-property",
+  "bad-request",
+  "unauthenticated",
+  "forbidden",
+  "key-not-found",
+  "no-such-route",
+  "no-such-job",
+  "no-such-snapshot",
+  "method-not-allowed",
+  "not-acceptable",
+  "body-timeout",
+  "too-many-siblings",
+  "wrong-type",
+  "too-old",
+  "layout-conflict",
+  "would-underreplicate",
+  "duplicate-node-id",
+  "node-alive",
+  "bucket-not-empty",
+  "too-many-buckets",
+  "link-conflict",
+  "read-only",
+  "snapshot-conflict",
+  "precondition-failed",
+  "value-too-large",
+  "key-too-long",
+  "unsupported-encoding",
+  "unsupported-media-type",
+  "range-not-satisfiable",
+  "wrong-cluster",
+  "idempotency-mismatch",
+  "rate-limited",
+  "metadata-too-large",
+  "internal",
+  "data-corrupt",
+  "not-implemented",
+  "unavailable",
+  "absence-unproven",
+  "session-unsatisfied",
+  "overloaded",
+  "shutting-down",
+  "clock-skew",
+  "write-indeterminate",
+  "read-timeout",
+  "disk-full",
+  "cache-full",
+  "quota-exceeded",
+] as const;
+
+/** The status and title of each of `REST_CODES`. This file does not read it, so the client's bundle omits it. */
 export const PROBLEM_KINDS = {
   "bad-key": { status: 400, title: "Key not allowed" },
   "bad-key-encoding": { status: 400, title: "Key not decodable" },
@@ -43,7 +98,7 @@ export const PROBLEM_KINDS = {
   "no-such-snapshot": { status: 404, title: "No such snapshot" },
   "method-not-allowed": { status: 405, title: "Method not allowed" },
   "not-acceptable": { status: 406, title: "Not available in an acceptable form" },
-  "body-timeout": { status: 408, title: "Request body too slow", retry: "safe" },
+  "body-timeout": { status: 408, title: "Request body too slow" },
   "too-many-siblings": { status: 409, title: "Too many siblings" },
   "wrong-type": { status: 409, title: "Value of another type" },
   "too-old": { status: 410, title: "Too long ago" },
@@ -64,29 +119,42 @@ export const PROBLEM_KINDS = {
   "range-not-satisfiable": { status: 416, title: "Range outside of the value" },
   "wrong-cluster": { status: 421, title: "Request misdirected" },
   "idempotency-mismatch": { status: 422, title: "Idempotency key used for another request" },
-  "rate-limited": { status: 429, title: "Too many requests", retry: "safe" },
+  "rate-limited": { status: 429, title: "Too many requests" },
   "metadata-too-large": { status: 431, title: "Metadata too large" },
   internal: { status: 500, title: "Internal error" },
   "data-corrupt": { status: 500, title: "Stored data damaged" },
   "not-implemented": { status: 501, title: "Not implemented" },
-  unavailable: { status: 503, title: "Not available", retry: "safe" },
-  "absence-unproven": { status: 503, title: "Absence not proven", retry: "safe" },
-  "session-unsatisfied": { status: 503, title: "Session not satisfied", retry: "safe" },
-  overloaded: { status: 503, title: "Overloaded", retry: "safe" },
-  "shutting-down": { status: 503, title: "Shutting down", retry: "safe" },
-  "clock-skew": { status: 503, title: "Clock skew", retry: "safe" },
+  unavailable: { status: 503, title: "Not available" },
+  "absence-unproven": { status: 503, title: "Absence not proven" },
+  "session-unsatisfied": { status: 503, title: "Session not satisfied" },
+  overloaded: { status: 503, title: "Overloaded" },
+  "shutting-down": { status: 503, title: "Shutting down" },
+  "clock-skew": { status: 503, title: "Clock skew" },
   "write-indeterminate": {
     status: 504,
     title: "Write outcome unknown",
-    retry: "safe-with-idempotency-key",
   },
-  "read-timeout": { status: 504, title: "Read timed out", retry: "safe" },
-  "disk-full": { status: 507, title: "Disk full", retry: "safe" },
-  "cache-full": { status: 507, title: "Cache full", retry: "safe" },
+  "read-timeout": { status: 504, title: "Read timed out" },
+  "disk-full": { status: 507, title: "Disk full" },
+  "cache-full": { status: 507, title: "Cache full" },
   "quota-exceeded": { status: 507, title: "Bucket quota exceeded" },
 } as const;
 
-export const REST_CODES = Object.keys(PROBLEM_KINDS) as readonly RestCode[];
+/** The codes whose default `retry` is not `no`. */
+const RETRIES: Readonly<Partial<Record<ErrorCode, Retry>>> = {
+  "body-timeout": "safe",
+  "rate-limited": "safe",
+  unavailable: "safe",
+  "absence-unproven": "safe",
+  "session-unsatisfied": "safe",
+  overloaded: "safe",
+  "shutting-down": "safe",
+  "clock-skew": "safe",
+  "write-indeterminate": "safe-with-idempotency-key",
+  "read-timeout": "safe",
+  "disk-full": "safe",
+  "cache-full": "safe",
+};
 
 /** Codes that end a start or stop a running process; each has an exit code. */
 export const PROCESS_CODES = [
@@ -108,7 +176,7 @@ export const CLIENT_CODES = ["siblings", "bad-value", "lease-lost"] as const;
 /** Codes that only nodes send to each other. Clients see them as `internal`. */
 export const PEER_CODES = ["not-owner", "bad-dot", "suspect-state"] as const;
 
-export type RestCode = keyof typeof PROBLEM_KINDS;
+export type RestCode = (typeof REST_CODES)[number];
 export type ProcessCode = (typeof PROCESS_CODES)[number];
 export type ClientCode = (typeof CLIENT_CODES)[number];
 export type PeerCode = (typeof PEER_CODES)[number];
@@ -116,8 +184,7 @@ export type ErrorCode = RestCode | ProcessCode | ClientCode | PeerCode;
 
 /** The default `retry` of a code; `no` for codes that REST clients never see. */
 export function retryOf(code: ErrorCode): Retry {
-  const kinds: Partial<Record<ErrorCode, ProblemKind>> = PROBLEM_KINDS;
-  return kinds[code]?.retry ?? "no";
+  return RETRIES[code] ?? "no";
 }
 
 export interface HutchErrorOptions {

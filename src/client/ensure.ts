@@ -1,17 +1,16 @@
 /**
  * Gives buckets the properties that an application declares.
  *
- *   read every bucket -> refuse unknown properties and resized caches -> PATCH each bucket that differs
+ *   read every bucket -> refuse resized caches -> PATCH each bucket that differs
  *   a failed PATCH -> read again -> done if the bucket matches now, else retry or throw
  *
  * - A bucket that already has its properties is only read, so the role `read` is enough then.
  * - A property that is not declared keeps its value.
  * - Concurrent calls with the same declaration send the same idempotent request, and a call that loses the race
  *   succeeds when it reads the winner's result.
- * - The node's response defines which properties exist, so this file has no list of them.
+ * - A property that the node does not show counts as different. The node then sets it, or refuses it as unknown.
  */
 
-import type { ErrorCode } from "../base/errors.ts";
 import { parseDurationMs, parseSizeBytes } from "../base/spellings.ts";
 import type { Calls } from "./calls.ts";
 import { RequestError } from "./errors.ts";
@@ -85,7 +84,8 @@ class DeclaredBucket {
   }
 
   #differsFrom(actual: Properties): boolean {
-    const names = this.#differences(this.#declared, actual);
+    // A node omits a quota that is not set.
+    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
     const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
     if (isResized && this.#options.resizeCaches !== true)
       throw this.#refusal(
@@ -96,19 +96,14 @@ class DeclaredBucket {
 
   #differences(declared: Properties, actual: Properties): string[] {
     return Object.keys(declared).filter((name) => {
-      if (!Object.hasOwn(actual, name))
-        throw this.#refusal(
-          `"${name}" is no property, want ${Object.keys(actual).join(", ")}`,
-          "unknown-field",
-        );
       const [wanted, found] = [declared[name], actual[name]];
       if (isObject(wanted) && isObject(found)) return this.#differences(wanted, found).length > 0;
       return wanted !== undefined && !isSame(name, wanted, found);
     });
   }
 
-  #refusal(why: string, code: ErrorCode = "bad-property"): RequestError {
-    return new RequestError(code, `Cannot ensure bucket "${this.name}": ${why}`);
+  #refusal(why: string): RequestError {
+    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
   }
 
   #withCommand(cause: RequestError): RequestError {
@@ -144,7 +139,7 @@ function isSame(name: string, wanted: unknown, found: unknown): boolean {
     return name === "ttl"
       ? parseDurationMs(wanted, 1000) === found * 1000
       : parseSizeBytes(wanted) === found;
-  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found).toLowerCase();
+  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
 }
 
 function flagOf([name, value]: readonly [string, unknown]): string {

@@ -308,6 +308,7 @@ export interface BucketDeclaration {
   readonly ttl?: number | string | undefined;
   readonly siblingsMax?: number | undefined;
   readonly valueBytesMax?: number | string | undefined;
+  readonly quotaBytes?: number | string | undefined;
   readonly links?: readonly string[] | undefined;
   readonly readOnly?: boolean | undefined;
   /** Any other property is passed to the node, and refused if the node does not have it. */

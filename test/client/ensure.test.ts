@@ -48,7 +48,7 @@ describe("on three nodes", () => {
       sessions: { conflicts: "lww", ttl: "2h" },
       limits: { cache: { bytesMax: "16MiB" }, ttl: 60 },
       names: { strong: true },
-      avatars: { valueBytesMax: "20MiB" },
+      avatars: { valueBytesMax: "20MiB", quotaBytes: "1GiB" },
     };
     const program = (index: number) => `
       import { HutchClient } from "./src/client/index.ts";
@@ -123,7 +123,7 @@ describe("on three nodes", () => {
 
   test("unknown properties and bad values are refused", async () => {
     for (const [declared, expected, text] of [
-      [{ tll: 60 }, "unknown-field", '"tll" is no property'],
+      [{ tll: 60 }, "unknown-field", '"tll"'],
       [{ cache: { size: 1 } }, "unknown-field", "size"],
       [{ ttl: "soon" }, "bad-property", "ttl"],
       ["lww", "bad-property", "want an object"],

@@ -49,7 +49,7 @@ export function runningOr(
   const folder = dataDir === undefined ? undefined : resolve(dataDir);
   const isHot = process.execArgv.includes("--hot");
   const name = folder ?? (isHot ? `start ${starts++}` : undefined);
-  const nodes = (shared.hutchDevNodes ??= new Map());
+  const nodes: Running = (shared.hutchDevNodes ??= new Map());
   const known = name === undefined ? undefined : nodes.get(name);
   if (known !== undefined)
     return known.then(async (node) => {

@@ -10,6 +10,8 @@
 /** `safe`: nothing was done, try again. `safe-with-idempotency-key`: the outcome is unknown. `no`: it cannot work. */
 export type Retry = "safe" | "safe-with-idempotency-key" | "no";
 /** The codes that REST clients can see. Frozen: clients match on them. */
+export declare const REST_CODES: readonly ["bad-key", "bad-key-encoding", "bad-bucket", "bad-consistency", "bad-ttl", "bad-timeout", "bad-context", "context-mismatch", "bad-json", "unknown-field", "bad-cursor", "bad-session", "bad-property", "bad-request", "unauthenticated", "forbidden", "key-not-found", "no-such-route", "no-such-job", "no-such-snapshot", "method-not-allowed", "not-acceptable", "body-timeout", "too-many-siblings", "wrong-type", "too-old", "layout-conflict", "would-underreplicate", "duplicate-node-id", "node-alive", "bucket-not-empty", "too-many-buckets", "link-conflict", "read-only", "snapshot-conflict", "precondition-failed", "value-too-large", "key-too-long", "unsupported-encoding", "unsupported-media-type", "range-not-satisfiable", "wrong-cluster", "idempotency-mismatch", "rate-limited", "metadata-too-large", "internal", "data-corrupt", "not-implemented", "unavailable", "absence-unproven", "session-unsatisfied", "overloaded", "shutting-down", "clock-skew", "write-indeterminate", "read-timeout", "disk-full", "cache-full", "quota-exceeded"];
+/** The status and title of each of `REST_CODES`. This file does not read it, so the client's bundle omits it. */
 export declare const PROBLEM_KINDS: {
 	readonly "bad-key": {
 		readonly status: 400;
@@ -102,7 +104,6 @@ export declare const PROBLEM_KINDS: {
 	readonly "body-timeout": {
 		readonly status: 408;
 		readonly title: "Request body too slow";
-		readonly retry: "safe";
 	};
 	readonly "too-many-siblings": {
 		readonly status: 409;
@@ -187,7 +188,6 @@ export declare const PROBLEM_KINDS: {
 	readonly "rate-limited": {
 		readonly status: 429;
 		readonly title: "Too many requests";
-		readonly retry: "safe";
 	};
 	readonly "metadata-too-large": {
 		readonly status: 431;
@@ -208,66 +208,55 @@ export declare const PROBLEM_KINDS: {
 	readonly unavailable: {
 		readonly status: 503;
 		readonly title: "Not available";
-		readonly retry: "safe";
 	};
 	readonly "absence-unproven": {
 		readonly status: 503;
 		readonly title: "Absence not proven";
-		readonly retry: "safe";
 	};
 	readonly "session-unsatisfied": {
 		readonly status: 503;
 		readonly title: "Session not satisfied";
-		readonly retry: "safe";
 	};
 	readonly overloaded: {
 		readonly status: 503;
 		readonly title: "Overloaded";
-		readonly retry: "safe";
 	};
 	readonly "shutting-down": {
 		readonly status: 503;
 		readonly title: "Shutting down";
-		readonly retry: "safe";
 	};
 	readonly "clock-skew": {
 		readonly status: 503;
 		readonly title: "Clock skew";
-		readonly retry: "safe";
 	};
 	readonly "write-indeterminate": {
 		readonly status: 504;
 		readonly title: "Write outcome unknown";
-		readonly retry: "safe-with-idempotency-key";
 	};
 	readonly "read-timeout": {
 		readonly status: 504;
 		readonly title: "Read timed out";
-		readonly retry: "safe";
 	};
 	readonly "disk-full": {
 		readonly status: 507;
 		readonly title: "Disk full";
-		readonly retry: "safe";
 	};
 	readonly "cache-full": {
 		readonly status: 507;
 		readonly title: "Cache full";
-		readonly retry: "safe";
 	};
 	readonly "quota-exceeded": {
 		readonly status: 507;
 		readonly title: "Bucket quota exceeded";
 	};
 };
-export declare const REST_CODES: readonly RestCode[];
 /** Codes that end a start or stop a running process; each has an exit code. */
 export declare const PROCESS_CODES: readonly ["usage", "bad-config", "node-unreachable", "port-in-use", "data-dir-in-use", "data-dir-unusable", "permission-denied", "data-refused", "io-error", "disk-stuck"];
 /** Codes that only the client library throws. */
 export declare const CLIENT_CODES: readonly ["siblings", "bad-value", "lease-lost"];
 /** Codes that only nodes send to each other. Clients see them as `internal`. */
 export declare const PEER_CODES: readonly ["not-owner", "bad-dot", "suspect-state"];
-export type RestCode = keyof typeof PROBLEM_KINDS;
+export type RestCode = (typeof REST_CODES)[number];
 export type ProcessCode = (typeof PROCESS_CODES)[number];
 export type ClientCode = (typeof CLIENT_CODES)[number];
 export type PeerCode = (typeof PEER_CODES)[number];

@@ -12,7 +12,7 @@
 import { Bucket, type BucketOptions } from "./bucket.js";
 import { Calls } from "./calls.js";
 import type { Platform } from "./platform.js";
-import type { CallOptions, ConsistencyLevel } from "./types.js";
+import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./types.js";
 import type { Send } from "./wire.js";
 export interface HutchClientOptions {
 	/** Base addresses such as `http://127.0.0.1:7001`, at least one: of nodes, or of a load balancer. */
@@ -53,6 +53,16 @@ export declare class HutchClient {
 	>(name: string, options: BucketOptions<Value, Input>): Bucket<Value, Input>;
 	/** A handle on a bucket whose values are JSON, taken on trust to be of this type. */
 	bucket<Value = unknown>(name: string, options?: Omit<BucketOptions<Value>, "codec">): Bucket<Value>;
+	/**
+	* Sets the declared properties of buckets where they differ, and returns the names of those
+	* buckets. Any number of processes may call it at once.
+	*
+	*   await client.ensure({ sessions: { conflicts: "lww", ttl: "2h" }, names: { strong: true } });
+	*
+	* @throws RequestError with the `hutch buckets set` command if the token may not set them, if a
+	* bucket is not empty, or if a cache would be emptied
+	*/
+	ensure(buckets: BucketDeclarations, options?: EnsureOptions): Promise<string[]>;
 	/**
 	* The same client in a session of its own, whose token can be handed on. `token` resumes an
 	* earlier session; "" or none starts a new one.

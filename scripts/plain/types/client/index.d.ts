@@ -12,6 +12,7 @@ export { Lease } from "./lease.js";
 export type { LeaseOptions } from "./lease.js";
 export { HutchClient } from "./hutch-client.js";
 export type { HutchClientOptions } from "./hutch-client.js";
+export type { PatchOf } from "./patch-types.js";
 export type { Platform } from "./platform.js";
 export type { StandardSchema } from "./standard-schema.js";
 export type * from "./types.js";

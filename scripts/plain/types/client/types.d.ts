@@ -267,4 +267,36 @@ export type BatchResult<Value> = Entry<Value> | ({
 	readonly key: string;
 	readonly error: HutchError;
 };
+/** One of these words. A declaration in a variable has the type `string`, so the node checks it. */
+type Word<Words extends string> = Words | (string & {});
+/**
+* The properties that a bucket needs, as in `PATCH /v1/buckets/NAME`. A size is bytes or a text such
+* as "16MiB", and `ttl` is seconds or a text such as "2h".
+*/
+export interface BucketDeclaration {
+	readonly n?: number | undefined;
+	readonly conflicts?: Word<"siblings" | "lww"> | undefined;
+	readonly blindPut?: Word<"supersede" | "sibling"> | undefined;
+	readonly consistency?: string | undefined;
+	readonly strict?: boolean | undefined;
+	readonly strong?: boolean | undefined;
+	readonly cache?: {
+		readonly bytesMax?: number | string | undefined;
+		readonly policy?: string | undefined;
+	} | null | undefined;
+	readonly ttl?: number | string | undefined;
+	readonly siblingsMax?: number | undefined;
+	readonly valueBytesMax?: number | string | undefined;
+	readonly quotaBytes?: number | string | undefined;
+	readonly links?: readonly string[] | undefined;
+	readonly readOnly?: boolean | undefined;
+	/** Any other property is passed to the node, and refused if the node does not have it. */
+	readonly [property: string]: unknown;
+}
+/** Declarations by the name of their bucket. */
+export type BucketDeclarations = Readonly<Record<string, BucketDeclaration>>;
+export interface EnsureOptions extends Omit<CallOptions, "consistency"> {
+	/** Allows another size or policy for an existing cache, which empties it. */
+	readonly resizeCaches?: boolean | undefined;
+}
 export {};

@@ -1,6 +1,9 @@
+import type { BucketDeclarations } from "../../client/types.js";
 export interface DevOptions {
 	/** Where your data is kept. Without it they go away with the node. */
 	readonly dataDir?: string;
+	/** The properties that buckets have when the start returns, as for `client.ensure`. */
+	readonly buckets?: BucketDeclarations;
 }
 export interface DevNode {
 	/** For `urls` of a client. */
@@ -19,4 +22,4 @@ export interface Started {
 * --hot` loaded the program anew; otherwise calls `begin`. Without `--hot` two starts are two
 * nodes, so that parallel tests are isolated.
 */
-export declare function runningOr({ dataDir }: DevOptions, begin: (dataDir: string | undefined) => Promise<Started>): Promise<DevNode>;
+export declare function runningOr({ dataDir, buckets }: DevOptions, begin: (dataDir: string | undefined) => Promise<Started>): Promise<DevNode>;
