@@ -31,9 +31,7 @@ interface Operation {
     readonly description: string;
     readonly content: Readonly<Record<string, Content>>;
   };
-  readonly responses: Readonly<
-    Record<string, { readonly description: string; readonly content?: unknown }>
-  >;
+  readonly responses: Readonly<Record<string, { readonly description: string }>>;
 }
 
 const HEAD = `# REST API
@@ -157,7 +155,7 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
     lines.push("- **query**", ...query.map((one) => `  - ${parameterText(one)}`));
   const headers = parameters.filter((parameter) => parameter.in === "header");
   const headerNames = codes(headers.map((header) => headerName(header.name)));
-  const answers = Object.entries(responses).filter(([, { content }]) => content === undefined);
+  const answers = Object.entries(responses).filter(([status]) => Number(status) < 400);
   const answerTexts = answers.map(([status, { description }]) => `${status} ${description}`);
   for (const [title, text] of [
     ["[headers](headers.md)", headerNames],
@@ -257,7 +255,7 @@ const TOLD_ONCE = new Set<string>(Object.values(COMMON).flat());
 
 /** Those that are special to a call. */
 function problemsText(responses: Operation["responses"]): string {
-  const problems = Object.entries(responses).filter(([, { content }]) => content !== undefined);
+  const problems = Object.entries(responses).filter(([status]) => Number(status) >= 400);
   const own = problems.flatMap(([status, { description }]) => {
     const names = description.split(", ").filter((name) => !TOLD_ONCE.has(name));
     return names.length === 0 ? [] : [`${status} ${codes(names)}`];

@@ -8,27 +8,28 @@ import type { Handler, Route } from "./exchange/route.ts";
 import { utf8 } from "../base/bytes.ts";
 import { admissionOffsetOf } from "./exchange/admitted-request.ts";
 import { bytesAnswer, typedHeaders } from "./exchange/answers.ts";
-import { RESPONSE_HEADERS } from "./exchange/response-headers.ts";
+import { RESPONSE_HEADERS, type ResponseHeader } from "./exchange/response-headers.ts";
+import { named } from "./api/json-schema.ts";
+import { type Content, OPERATIONS, type Operation, SCHEMAS } from "./openapi-operations.ts";
 
 type Json = Record<string, unknown>;
 
 /** A binary body, which no schema can describe. */
 const BINARY = {};
 
-const PROBLEM_SCHEMA = {
-  type: "object",
-  required: ["type", "title", "status", "detail", "instance", "code", "requestId", "retry"],
-  properties: {
-    type: { type: "string" },
-    title: { type: "string" },
-    status: { type: "integer" },
-    detail: { type: "string" },
-    instance: { type: "string" },
-    code: { type: "string", enum: Object.keys(PROBLEM_KINDS) },
-    requestId: { type: "string" },
-    retry: { type: "string", enum: ["safe", "safe-with-idempotency-key", "no"] },
-  },
+const ALWAYS: readonly ResponseHeader[] = ["X-Request-Id", "X-Node"];
+const HEADERS_OF_STATUS: Readonly<Record<string, readonly ResponseHeader[]>> = {
+  201: ["Location"],
+  202: ["Location"],
+  206: ["Content-Range"],
+  302: ["Location"],
+  308: ["Location"],
+  416: ["Content-Range"],
+  429: ["Retry-After"],
+  503: ["Retry-After"],
 };
+/** On the routes of one key, these problems can describe what is stored, and how it was read. */
+const STATUSES_WITH_STATE: readonly number[] = [404, 406, 409, 412, 416];
 
 /** Problems that the guard and the server themselves can return, on any route. */
 const COMMON_PROBLEMS = ["bad-request", "forbidden", "wrong-cluster", "internal"] as const;
@@ -60,17 +61,19 @@ export function openApiDocument(routes: readonly Route[]): Json {
   const paths: Record<string, Json> = {};
   for (const route of routes) {
     const path = (paths[route.path] ??= {});
-    path[route.method.toLowerCase()] = operationOf(route);
+    const name = `${route.method} ${route.path}`;
+    // A test requires a row for every route; without one the route is still documented.
+    const operation = OPERATIONS[name] ?? { id: name, bodies: {} };
+    path[route.method.toLowerCase()] = operationOf(route, operation);
     // The framework serves HEAD from GET.
-    if (route.method === "GET")
-      path["head"] = { ...operationOf(route), summary: `${route.summary}, headers only` };
+    if (route.method === "GET") path["head"] = headOf(route, operation);
   }
   return {
     openapi: "3.1.0",
     info: { title: "hutch", version: "1", description: "A leaderless, replicated key-value store" },
     paths,
     components: {
-      schemas: { Problem: PROBLEM_SCHEMA },
+      schemas: SCHEMAS,
       headers: responseHeaderComponents(),
       securitySchemes: { bearer: { type: "http", scheme: "bearer" } },
     },
@@ -86,8 +89,22 @@ function responseHeaderComponents(): Json {
   );
 }
 
-function operationOf(route: Route): Json {
+function headOf(route: Route, operation: Operation): Json {
+  const get = operationOf(route, operation);
+  const responses = Object.entries(get["responses"] as Record<string, Json>).map(
+    ([status, { content: _, ...response }]) => [status, response],
+  );
   return {
+    ...get,
+    operationId: `${operation.id}Headers`,
+    summary: `${route.summary}, headers only`,
+    responses: Object.fromEntries(responses),
+  };
+}
+
+function operationOf(route: Route, operation: Operation): Json {
+  return {
+    operationId: operation.id,
     summary: route.summary,
     "x-role": route.role,
     security: route.role === "none" ? [] : [{ bearer: [route.role] }, {}],
@@ -98,7 +115,7 @@ function operationOf(route: Route): Json {
       ...parametersOf("header", route.headers),
     ],
     ...(route.body === undefined ? {} : { requestBody: bodyOf(route.body) }),
-    responses: { ...answersOf(route), ...problemsOf(route) },
+    responses: { ...answersOf(route, operation), ...problemsOf(route, operation) },
   };
 }
 
@@ -113,11 +130,14 @@ function pathParameters(path: string): Json[] {
 
 function parametersOf(place: "query" | "header", schema: z.ZodObject | undefined): Json[] {
   if (schema === undefined) return [];
-  const { properties = {} } = jsonSchemaOf(schema) as { properties?: Record<string, Json> };
+  const { properties = {}, required = [] } = jsonSchemaOf(schema) as {
+    properties?: Record<string, Json>;
+    required?: string[];
+  };
   return Object.entries(properties).map(([name, { description, ...shape }]) => ({
     name,
     in: place,
-    required: false,
+    required: required.includes(name),
     ...(description === undefined ? {} : { description }),
     schema: shape,
   }));
@@ -137,28 +157,62 @@ function bodyOf({
   return { description, required: !isOptional, content: { [mediaType]: shape } };
 }
 
-function answersOf(route: Route): Json {
-  const references = route.responseHeaders?.map((name) => [
-    name,
-    { $ref: `#/components/headers/${name}` },
-  ]);
-  const headers = references === undefined ? {} : { headers: Object.fromEntries(references) };
+function answersOf(route: Route, { bodies, headers = [] }: Operation): Json {
+  const own = [...(route.responseHeaders ?? []), ...headers];
   return Object.fromEntries(
-    Object.entries(route.answers).map(([status, description]) => [
-      status,
-      { description, ...headers },
-    ]),
+    Object.entries(route.answers).map(([status, description]) => {
+      const content = bodies[Number(status)];
+      // The response to a write that returns the value has the date of that value, too.
+      const dated = content !== undefined && own.includes("X-Causal-Context");
+      return [
+        status,
+        responseOf(status, description, dated ? [...own, "Last-Modified"] : own, content),
+      ];
+    }),
   );
 }
 
+function responseOf(
+  status: string,
+  description: string,
+  own: readonly ResponseHeader[],
+  content: Content | undefined,
+): Json {
+  const names = [...ALWAYS, ...own, ...(HEADERS_OF_STATUS[status] ?? [])];
+  const headers = names.map((name) => [name, { $ref: `#/components/headers/${name}` }]);
+  const types = Object.entries(content ?? {}).map(([type, name]) => [
+    type,
+    { schema: named(name) },
+  ]);
+  return {
+    description,
+    headers: Object.fromEntries(headers),
+    ...(content !== undefined && { content: Object.fromEntries(types) }),
+  };
+}
+
 /** Problems by status; several codes of one status stand in one description. */
-function problemsOf(route: Route): Json {
+function problemsOf(route: Route, { bodies, headers = [] }: Operation): Json {
   const ofTokens = route.role === "none" ? [] : TOKEN_PROBLEMS;
   const ofAdmission = admissionOffsetOf(route.path) < 0 ? [] : (["overloaded"] as const);
   const codes = new Set([...route.problems, ...ofAdmission, ...COMMON_PROBLEMS, ...ofTokens]);
   const byStatus = Map.groupBy(codes, (code) => PROBLEM_KINDS[code].status);
-  const content = { [PROBLEM_MEDIA_TYPE]: { schema: { $ref: "#/components/schemas/Problem" } } };
+  const ofRoute = route.responseHeaders ?? headers;
+  const ofKey = ofRoute.includes("X-Causal-Context")
+    ? ([...ofRoute, "X-Tombstone", "X-Condition"] as const)
+    : [];
   return Object.fromEntries(
-    [...byStatus].map(([status, names]) => [status, { description: names.join(", "), content }]),
+    [...byStatus].map(([status, names]) => {
+      const content: Content = { [PROBLEM_MEDIA_TYPE]: "Problem", ...bodies[status] };
+      return [
+        status,
+        responseOf(
+          String(status),
+          names.join(", "),
+          STATUSES_WITH_STATE.includes(status) ? ofKey : [],
+          content,
+        ),
+      ];
+    }),
   );
 }

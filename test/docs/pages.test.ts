@@ -21,6 +21,8 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/merging.md": ["e2e/merging-examples.test.ts"],
   "docs/operations.md": ["docs/operations.test.ts"],
   "docs/recipes.md": ["docs/recipes.test.ts"],
+  "docs/openapi.md": ["contract/openapi.test.ts"],
+  "docs/python.md": ["docs/python.test.ts"],
   "docs/rest.md": ["docs/rest.test.ts"],
   "docs/scaling.md": ["docs/scaling.test.ts"],
   "docs/security.md": ["e2e/security-page.test.ts", "e2e/secure-cluster.test.ts"],
@@ -41,7 +43,7 @@ const NOT_RUN: Readonly<Record<string, number>> = {
   "docs/tour.md": 1,
   "docs/two-data-centres.md": 1,
 };
-const CODE = ["sh", "console", "ts", "json"];
+const CODE = ["sh", "console", "ts", "json", "python"];
 /** What a block without a language must not begin a line with. */
 const COMMAND = /^(\$ |curl |hutch |bun |npx |npm |kill |docker |kubectl )/;
 

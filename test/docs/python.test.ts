@@ -1,0 +1,68 @@
+/** docs/python.md, run by real Python on a cluster of three. */
+import { expect, test } from "bun:test";
+import { freePort, withCluster } from "../e2e/node-process.ts";
+import { blocksOf, pageText } from "../support/pages.ts";
+
+const python = Bun.which(process.env["HUTCH_PYTHON"] ?? "python3");
+const canRun = python !== null && Bun.spawnSync([python, "-c", "import requests"]).success;
+if (!canRun) console.log("skipped: the test of docs/python.md needs python3 with requests");
+
+/** Forwards each request to a node, and closes the connection instead of returning the response. */
+function losingProxy(nodeUrl: string) {
+  const lost: string[] = [];
+  const server = Bun.listen({
+    hostname: "127.0.0.1",
+    port: 0,
+    socket: {
+      open(client) {
+        client.data = Bun.connect({
+          hostname: "127.0.0.1",
+          port: Number(new URL(nodeUrl).port),
+          socket: {
+            data(node, response) {
+              lost.push(response.toString().slice(0, "HTTP/1.1 200".length));
+              node.end();
+              client.end();
+            },
+          },
+        });
+      },
+      async data(client, bytes) {
+        const copy = Buffer.from(bytes);
+        (await client.data).write(copy);
+      },
+    },
+  });
+  return {
+    lost,
+    url: `http://127.0.0.1:${server.port}`,
+    [Symbol.dispose]: () => server.stop(true),
+  };
+}
+
+test.skipIf(!canRun)(
+  "docs/python.md prints what it says, although one node is down and another loses its responses",
+  async () => {
+    await withCluster(3, async (cluster) => {
+      using proxy = losingProxy(cluster.url(0));
+      const program = blocksOf(pageText("docs/python.md"))
+        .flatMap(({ lines }) => lines)
+        .join("\n")
+        .replace("http://127.0.0.1:7001", `http://127.0.0.1:${freePort()}`)
+        .replace("http://127.0.0.1:7002", proxy.url)
+        .replace("http://127.0.0.1:7003", cluster.url(1));
+      const said = [...program.matchAll(/^print\(.*  # (.+)$/gm)].map(([, line]) => line);
+      const child = Bun.spawn([python!, "-c", program], {
+        stderr: "pipe",
+        env: { ...process.env, no_proxy: "127.0.0.1" },
+      });
+      const [out, error] = await Promise.all([child.stdout.text(), child.stderr.text()]);
+      expect([await child.exited, error]).toEqual([0, ""]);
+      expect(said.length).toBeGreaterThan(3);
+      expect(out.trim().split("\n")).toEqual(said);
+      // The first node did apply the increment, and the counter is 1 all the same.
+      expect(proxy.lost[0]).toBe("HTTP/1.1 200");
+    });
+  },
+  60_000,
+);
