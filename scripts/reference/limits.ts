@@ -6,6 +6,7 @@ import { CLIENTS_MAX } from "../../src/bun/redis-listener.ts";
 import { PARTS_MAX } from "../../src/causality/change-parts.ts";
 import { CHANGES_MAX } from "../../src/causality/change.ts";
 import { SESSION_KEYS_MAX } from "../../src/causality/session-token.ts";
+import * as doctor from "../../src/cli/admin/doctor-report.ts";
 import { LOCAL_NODES_MAX } from "../../src/cli/cluster/cluster-plan.ts";
 import { MACHINES_MAX } from "../../src/cli/init/machines.ts";
 import { FILE_BYTES_MAX } from "../../src/cli/keys/import.ts";
@@ -15,6 +16,7 @@ import { DECODED_BYTES_MAX } from "../../src/client/content-encoding.ts";
 import { CONTEXTS_MAX } from "../../src/client/context-memory.ts";
 import * as lease from "../../src/client/lease.ts";
 import { JOBS_MAX } from "../../src/cluster/admin/admin-jobs.ts";
+import * as survey from "../../src/cluster/admin/node-survey.ts";
 import * as buckets from "../../src/cluster/buckets/bucket-limits.ts";
 import * as properties from "../../src/cluster/buckets/property-rules.ts";
 import { METERED_BUCKETS_MAX } from "../../src/cluster/sizes/local-sizes.ts";
@@ -30,6 +32,7 @@ import { BODY_BOUNDS } from "../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../src/http/exchange/key-path.ts";
 import { TRANSFERS_MAX, WATCHERS_MAX } from "../../src/http/exchange/services.ts";
 import { PLACE_BYTES } from "../../src/http/exchange/streams.ts";
+import { FAILING_LINKS_MAX } from "../../src/http/findings/node-facts.ts";
 import * as admission from "../../src/http/gate/admission.ts";
 import { LIST_LIMIT_MAX } from "../../src/http/keys/list-routes.ts";
 import * as unstorage from "../../src/http/keys/unstorage-routes.ts";
@@ -130,6 +133,9 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
+    ["check of all nodes for findings", `${survey.SURVEY_REQUESTS_MAX} nodes at once, ${survey.SURVEY_MS_MAX / 1000} s in all`, "the finding `node-not-checked` names the rest"],
+    ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],
+    ["`hutch doctor --out`", `${doctor.REPORT_NODES_AT_ONCE} nodes at once, ${doctor.REPORT_MS_MAX / 1000} s in all`, "`missing` in the file names the rest"],
   ],
   Redis: [
     ["key", `${size(SETTINGS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],

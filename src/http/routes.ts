@@ -176,6 +176,7 @@ const manyKeysRoutes: readonly Route[] = [
     path: "/v1/export/{bucket}",
     role: "read",
     summary: "Export all keys with their version vectors",
+    isAudited: true,
     query: EXPORT_QUERY,
     answers: { 200: "a stream of NDJSON" },
     problems: ["bad-bucket", "not-acceptable", "unavailable", "overloaded"],

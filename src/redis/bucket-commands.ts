@@ -72,6 +72,8 @@ export interface CommandCaller {
   requirePrefix(prefix: Uint8Array, isWrite: boolean): void;
   /** For a command without keys: the role, and some key of the bucket. @throws HutchError `forbidden` */
   requireBucket(isWrite: boolean): void;
+  /** Runs `work`, and records it in the audit log under the name `act`. */
+  audited<Result>(act: string, work: () => Promise<Result>): Promise<Result>;
 }
 
 export interface CommandWorld {

@@ -27,6 +27,7 @@ export interface DatabaseNode {
 const WITHOUT_DATABASE: CommandCaller = {
   requirePrefix: refuseWithoutDatabase,
   requireBucket: refuseWithoutDatabase,
+  audited: refuseWithoutDatabase,
 };
 
 export class Databases {

@@ -166,10 +166,18 @@ async function scan(bucket: BucketCommands, words: Words): Promise<Reply> {
 async function flush(bucket: BucketCommands): Promise<Reply> {
   bucket.caller.requirePrefix(NO_BYTES, true);
   const { store } = bucket.world;
-  if (bucketKindOf(store.bucket(bucket.bucket)).name === "cache")
-    await store.flushCache(bucket.bucket);
-  else for await (const keys of pagesOf(bucket, "*")) await deleteEach(bucket, keys);
+  await bucket.caller.audited("flush", async () => {
+    if (bucketKindOf(store.bucket(bucket.bucket)).name === "cache")
+      await store.flushCache(bucket.bucket);
+    else for await (const keys of pagesOf(bucket, "*")) await deleteEach(bucket, keys);
+  });
   return OK;
+}
+
+async function manageScripts({ world, caller }: BucketCommands, words: Words): Promise<Reply> {
+  const manage = async (): Promise<Reply> => world.scripts.manage(words);
+  const isFlush = words.length > 0 && words.upper(0) === "FLUSH";
+  return isFlush ? caller.audited("SCRIPT FLUSH", manage) : manage();
 }
 
 function deleteEach(bucket: BucketCommands, keys: readonly string[]): Promise<number> {
@@ -199,7 +207,7 @@ async function evaluate(bucket: BucketCommands, words: Words): Promise<Reply> {
     : undefined;
   if (sweep !== undefined) {
     for (const key of sweep.deleted) bucket.expectAllowed(key, undefined, []);
-    await deleteEach(bucket, sweep.deleted);
+    await bucket.caller.audited("delete by pattern", () => deleteEach(bucket, sweep.deleted));
     return sweep.reply;
   }
   return keys.length === 0
@@ -223,7 +231,7 @@ const COMMANDS = new Map<string, Entry>(
     // Their text takes the place of the hash before they run (`scripts.ts`).
     EVALSHA: EVAL,
     EVALSHA_RO: EVAL_RO,
-    SCRIPT: [0, MANY, ({ world }, words) => world.scripts.manage(words), 0],
+    SCRIPT: [0, MANY, manageScripts, 0],
     DEL: [2, MANY, (bucket, words) => deleteEach(bucket, words.from(0))],
     UNLINK: [2, MANY, (bucket, words) => deleteEach(bucket, words.from(0))],
     MSET: [2, MANY, setEach],

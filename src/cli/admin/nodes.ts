@@ -3,9 +3,11 @@
  * hints held for nodes that were down.
  */
 
+import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/readings.ts";
 import type { NodeSummary, ClusterSummary, Zone } from "../../quorum/administration.ts";
+import type { FindingsReport } from "../../quorum/findings.ts";
 import { type Answers, ask, type HeldForNodeJson } from "../console/answers.ts";
 import {
   type Cell,
@@ -19,6 +21,7 @@ import {
 import { type Style, styled, visible } from "../console/terminal.ts";
 import { showView } from "../console/view.ts";
 import type { Options } from "../console/option-values.ts";
+import { askFindings, briefFindingLines } from "./finding-lines.ts";
 
 type NodesAnswer = Answers["/v1/cluster/nodes"];
 
@@ -69,7 +72,7 @@ export function hintsCell({ hintsFor }: NodeSummary): Cell {
   return hintsFor === 0 ? "0" : { text: countText(hintsFor), style: "yellow" };
 }
 
-interface StatusAnswer extends NodesAnswer {
+interface StatusAnswer extends NodesAnswer, Partial<FindingsReport> {
   readonly cluster: ClusterSummary;
   /** The reporting node. */
   readonly node: string;
@@ -84,13 +87,28 @@ async function askStatus(client: Client): Promise<StatusAnswer> {
     cluster: (await readJson(response)) as ClusterSummary, // as `Answers` has it
     node: response.headers.get("X-Node") ?? "",
   }));
-  return { ...seen, ...(await ask(client, "/v1/cluster/nodes")) };
+  const [listed, found] = await Promise.all([
+    ask(client, "/v1/cluster/nodes"),
+    askFindings(client).catch(uncheckedReport),
+  ]);
+  return { ...seen, ...listed, ...found };
+}
+
+/** The status is worth showing even if the check fails, for example because the token's rate is used up. */
+function uncheckedReport(thrown: unknown): FindingsReport {
+  if (!(thrown instanceof HutchError)) throw thrown;
+  const message = `No node was checked. ${thrown.message}`;
+  const remedy = "Run `hutch doctor`.";
+  return {
+    findings: [{ code: "node-not-checked", severity: "warning", nodes: [], message, remedy }],
+    versions: [],
+  };
 }
 
 const BAR_PLACES = 10;
 
 export function statusLines(answer: StatusAnswer, width: number): readonly string[] {
-  const { nodes } = answer;
+  const { nodes, findings = [], versions = [] } = answer;
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
   const share = ({ partitions }: NodeSummary): string =>
     shareBar(copies === 0 ? 0 : partitions / copies, BAR_PLACES);
@@ -104,7 +122,13 @@ export function statusLines(answer: StatusAnswer, width: number): readonly strin
     { title: "data", align: "right", cell: (node) => sizeText(node.bytes) },
     { title: "hints for it", align: "right", cell: hintsCell },
   ];
-  return [...headLines(answer), ...strainLines(nodes), "", ...tableLines(columns, nodes, width)];
+  return [
+    ...headLines(answer),
+    ...strainLines(nodes),
+    ...briefFindingLines({ findings, versions }, width),
+    "",
+    ...tableLines(columns, nodes, width),
+  ];
 }
 
 function headLines({ cluster, node }: StatusAnswer): string[] {

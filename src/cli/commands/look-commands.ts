@@ -8,6 +8,19 @@ export const LOOK_COMMANDS: Commands = {
       .examples("hutch status", "hutch status --watch --url http://127.0.0.1:7002")
       .does(async () => (await import("../admin/nodes.ts")).status),
 
+  doctor: (program) =>
+    clientCommand(program, "doctor", "say what is wrong with the cluster, and what to do")
+      .description(
+        "Checks all nodes, and says what is wrong and what to do. The exit code is 1 if there are findings.",
+      )
+      .option(
+        "--out <FILE>",
+        "also write a JSON report of all nodes, without secrets, keys or values",
+      )
+      .addOption(jsonOption())
+      .examples("hutch doctor", "hutch doctor --out report.json")
+      .does(async () => (await import("../admin/doctor.ts")).doctor),
+
   top: (program) =>
     clientCommand(program, "top", "watch rates, latencies and hot keys of all nodes")
       .description(

@@ -15,6 +15,7 @@ import type {
   RingSummary,
   SnapshotSummary,
 } from "../../quorum/administration.ts";
+import type { FindingsReport } from "../../quorum/findings.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
 import type { ScaleSummary } from "../../quorum/scaling.ts";
 
@@ -32,6 +33,7 @@ export type KeptSnapshot = Omit<SnapshotSummary, "createdMs"> & { readonly creat
 
 export interface Answers {
   readonly "/v1/cluster": ClusterSummary;
+  readonly "/v1/cluster/findings": FindingsReport;
   readonly "/v1/cluster/layout": LayoutSummary;
   readonly "/v1/cluster/nodes": { readonly nodes: readonly NodeSummary[] };
   readonly "/v1/cluster/ring": RingSummary;

@@ -222,7 +222,11 @@ async function setBucket(exchange: Exchange, mode: "put" | "patch"): Promise<Res
   const { links } = properties;
   if (links !== undefined)
     await exchange.services.links?.expectFree(bucket, links, body.merge === true);
-  return jsonAnswer(exchange, await kv.setBucket(bucket, mode, properties));
+  // A change that fails may still take effect, so its line names what was requested.
+  exchange.services.audit.noteChanges(exchange, before, properties);
+  const after = await kv.setBucket(bucket, mode, properties);
+  exchange.services.audit.noteChanges(exchange, before, after);
+  return jsonAnswer(exchange, after);
 }
 
 async function restoreBucket(exchange: Exchange): Promise<Response> {
@@ -235,6 +239,7 @@ async function restoreBucket(exchange: Exchange): Promise<Response> {
   checkRelations(before, properties, "patch");
   const savedMs = Number(exchange.query.text("until"));
   await backupsOf(exchange).restoreProperties(bucket, properties, savedMs);
+  exchange.services.audit.noteChanges(exchange, before, kv.bucket(bucket));
   return jsonAnswer(exchange, kv.bucket(bucket));
 }
 

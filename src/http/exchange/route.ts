@@ -33,7 +33,7 @@ export interface Route {
    * data. The default is true for routes with `{bucket}` in their path, which `key-path.ts` checks.
    */
   readonly checksScopes?: boolean;
-  /** Whether it is audited although it changes nothing, because it shows secrets. */
+  /** Whether it is audited although it changes nothing, because it shows secrets or a whole bucket. */
   readonly isAudited?: boolean;
   readonly summary: string;
   /** Request headers that it knows, as a schema of an object. */

@@ -28,6 +28,8 @@ export class Audit {
   readonly #clock: Clock;
   readonly #sink: AuditSink;
   readonly #refusals = new Meter(REFUSALS_PER_SECOND);
+  /** What handlers have added to the lines of their requests. */
+  readonly #details = new WeakMap<Requester, LogFields>();
   #unwritten = 0;
 
   constructor(logger: Logger, clock: Clock, sink: AuditSink = () => undefined) {
@@ -52,6 +54,35 @@ export class Audit {
     };
   }
 
+  /** Runs an action on a whole bucket that its route does not reveal, such as a flush, and writes a line for it. */
+  async during<Result>(
+    requester: Requester,
+    act: string,
+    bucket: string,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    // The client may disconnect or change its token meanwhile.
+    const fields = { ...originOf(requester), act, bucket };
+    try {
+      const result = await work();
+      this.#write({ ...fields, status: 200 });
+      return result;
+    } catch (thrown) {
+      this.#write({ ...fields, status: PROBLEM_KINDS[restCodeOf(thrown)].status });
+      throw thrown;
+    }
+  }
+
+  /** Adds the properties that differ to the line of this request, as in `n: 3 -> 5, ttl: 0 -> 60`. */
+  noteChanges(requester: Requester, before: object, after: object): void {
+    const old = new Map(Object.entries(before));
+    const changes = Object.entries(after).flatMap(([name, value]) => {
+      const [from, to] = [JSON.stringify(old.get(name)), JSON.stringify(value)];
+      return from === to ? [] : [`${name}: ${from} -> ${to}`];
+    });
+    this.#details.set(requester, { changed: changes.join(", ") });
+  }
+
   /** Takes any exception, but records only those that denied access. */
   refused(exchange: Requester, route: string, thrown: unknown): void {
     if (!(thrown instanceof HutchError)) return;
@@ -74,16 +105,18 @@ export class Audit {
   }
 
   #acted(exchange: RequestContext, status: number): void {
-    const fields = {
-      who: exchange.grant?.id ?? ANYBODY,
-      from: exchange.clientAddress,
-      act: `${exchange.request.method} ${exchange.path.slice(0, PATH_CHARACTERS)}`,
-      status,
-      requestId: exchange.id,
-    };
+    const act = `${exchange.request.method} ${exchange.path.slice(0, PATH_CHARACTERS)}`;
+    this.#write({ ...originOf(exchange), act, ...this.#details.get(exchange), status });
+  }
+
+  #write(fields: LogFields): void {
     this.#logger.info("admin_act", fields);
     this.#sink("admin_act", fields);
   }
+}
+
+function originOf({ grant, clientAddress, id }: Requester): LogFields {
+  return { who: grant?.id ?? ANYBODY, from: clientAddress, requestId: id };
 }
 
 /** Administrative actions: routes that need the admin role and are not read-only. */

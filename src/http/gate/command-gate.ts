@@ -83,7 +83,8 @@ export class CommandGate implements ClientGate, Requester {
   }
 
   callerOf(bucket: string): CommandCaller {
-    return new TokenCaller(() => this.#currentGrant(), bucket);
+    const audit = this.#guards.commands.auditOf(this, bucket);
+    return new TokenCaller(() => this.#currentGrant(), bucket, audit);
   }
 
   requireBucket(bucket: string): void {

@@ -11,6 +11,7 @@ import { CommandError } from "../../redis/reply.ts";
 import type { Audit, Requester } from "./audit.ts";
 import { type HttpCounters, outcomeOf } from "../request/http-counters.ts";
 import { causeFields, restCodeOf } from "../text/problem.ts";
+import type { CommandAudit } from "../tokens/command-caller.ts";
 
 /** Further kinds of refusal are not logged. */
 const KINDS_MAX = 256;
@@ -53,6 +54,10 @@ export class CommandMonitor {
 
   begin(requester: Requester, name: string, operation: KeyOperation | undefined): ObservedCommand {
     return new Observed(this, requester, name, operation, this.#clock.monoMs());
+  }
+
+  auditOf(requester: Requester, bucket: string): CommandAudit {
+    return (act, work) => this.#audit.during(requester, `redis ${act}`, bucket, work);
   }
 
   /** Counts and logs an error. @returns the status that HTTP has for it */

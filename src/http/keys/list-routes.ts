@@ -62,8 +62,14 @@ export async function listKeys(exchange: Exchange): Promise<Response> {
   checkOptions(exchange, bucket);
   const request = listRequestOf(exchange);
   exchange.grant?.requirePrefix(bucket, request.prefix);
-  if (type === NDJSON_TYPE) return ndjsonAnswer(exchange, listLines(exchange, request));
-  return answerPage(exchange, await pageOf(exchange, request));
+  const answer = async (): Promise<Response> =>
+    type === NDJSON_TYPE
+      ? ndjsonAnswer(exchange, listLines(exchange, request))
+      : answerPage(exchange, await pageOf(exchange, request));
+  // An export as CSV begins with this request.
+  const isExport = request.withValues && request.prefix.length === 0 && request.cursor === "";
+  if (!isExport) return answer();
+  return exchange.services.audit.during(exchange, "list with values", bucket, answer);
 }
 
 /**

@@ -217,7 +217,8 @@ function queueOf(exchange: Exchange): CommandQueue {
     guard: services.readGuard,
   };
   const mayBePage = request.method !== "POST" && head.authorization === null;
-  const caller = new (mayBePage ? ReadingCaller : TokenCaller)(() => grant, bucket);
+  const audit = services.commands.auditOf(exchange, bucket);
+  const caller = new (mayBePage ? ReadingCaller : TokenCaller)(() => grant, bucket, audit);
   return new CommandQueue(new BucketCommands(world, bucket, caller));
 }
 

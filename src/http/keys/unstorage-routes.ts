@@ -102,9 +102,12 @@ async function deleteItem(exchange: Exchange): Promise<Response> {
   const { kv } = exchange.services;
   const request = writeRequestOf(exchange, bucket, "delete");
   exchange.grant?.requirePrefix(bucket, utf8(base));
-  if (base === "" && kindOf(kv.bucket(bucket)).name === "cache") await kv.flushCache(bucket);
-  else
-    for (const name of await keysBelow(exchange, base)) await kv.write(bucket, utf8(name), request);
+  await exchange.services.audit.during(exchange, "unstorage clear", bucket, async () => {
+    if (base === "" && kindOf(kv.bucket(bucket)).name === "cache") await kv.flushCache(bucket);
+    else
+      for (const name of await keysBelow(exchange, base))
+        await kv.write(bucket, utf8(name), request);
+  });
   return emptyAnswer(exchange, 204);
 }
 

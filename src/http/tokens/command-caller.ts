@@ -2,12 +2,17 @@
 import type { CommandCaller } from "../../redis/bucket-commands.ts";
 import type { Grant } from "./grant.ts";
 
+/** Runs the work of a command, and writes its line in the audit log. */
+export type CommandAudit = CommandCaller["audited"];
+
 export class TokenCaller implements CommandCaller {
+  readonly audited: CommandAudit;
   readonly #grantOf: () => Grant | undefined;
   readonly #bucket: string;
 
   /** @param grantOf returns `undefined` if access is unrestricted */
-  constructor(grantOf: () => Grant | undefined, bucket: string) {
+  constructor(grantOf: () => Grant | undefined, bucket: string, audited: CommandAudit) {
+    this.audited = audited;
     this.#grantOf = grantOf;
     this.#bucket = bucket;
   }

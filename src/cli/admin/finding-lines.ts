@@ -1,0 +1,89 @@
+/** Findings as text, for `hutch doctor` and `hutch status`. */
+import { HutchError } from "../../base/errors.ts";
+import type { Client } from "../../client/client.ts";
+import type { Finding, FindingsReport } from "../../quorum/findings.ts";
+import { ask } from "../console/answers.ts";
+import { counted } from "../console/table.ts";
+import { styled, visible } from "../console/terminal.ts";
+
+const SEVERITY_STYLES = { problem: "red", warning: "yellow" } as const;
+/** The width of the labels of `hutch status`. */
+const STATUS_INDENT = 12;
+const DOCTOR_INDENT = 9;
+const TEXT_WIDTH_MAX = 100;
+
+/** A node of an earlier release has no such route, which is a finding itself. */
+export async function askFindings(client: Client): Promise<FindingsReport> {
+  try {
+    return await ask(client, "/v1/cluster/findings");
+  } catch (thrown) {
+    if (!(thrown instanceof HutchError) || thrown.code !== "no-such-route") throw thrown;
+    const name = await client.nodeName();
+    const finding: Finding = {
+      code: "node-too-old",
+      severity: "warning",
+      nodes: [name],
+      message: `No node was checked, because ${name} runs an earlier release without this report.`,
+      remedy: "Finish the rolling upgrade, or give --url the address of an upgraded node.",
+    };
+    return { findings: [finding], versions: [] };
+  }
+}
+
+/** The lines for the head of `hutch status`. */
+export function briefFindingLines({ findings, versions }: FindingsReport, width: number): string[] {
+  return [
+    ...(versions.length === 0
+      ? []
+      : labelled("version", versionsText(versions), STATUS_INDENT, width)),
+    ...findings.flatMap(({ severity, message }) =>
+      labelled(severity, message, STATUS_INDENT, width),
+    ),
+    ...(findings.length === 0
+      ? []
+      : [" ".repeat(STATUS_INDENT) + styled("dim", "`hutch doctor` says what to do.")]),
+  ];
+}
+
+export function doctorLines({ findings, versions }: FindingsReport, width: number): string[] {
+  const checkedCount = versions.reduce((sum, { nodes }) => sum + nodes.length, 0);
+  const checked =
+    checkedCount === 0
+      ? ""
+      : ` Checked ${counted(checkedCount, "node")}: ${versionsText(versions)}.`;
+  if (findings.length === 0) return [styled("green", "No findings.") + visible(checked)];
+  const problems = findings.filter(({ severity }) => severity === "problem").length;
+  const total = `${counted(problems, "problem")}, ${counted(findings.length - problems, "warning")}.`;
+  return [
+    ...findings.flatMap(({ code, severity, message, remedy }) => [
+      `${styled(SEVERITY_STYLES[severity], severity)}  ${styled("bold", visible(code))}`,
+      ...labelled("", message, DOCTOR_INDENT, width),
+      ...labelled("", `Remedy: ${remedy}`, DOCTOR_INDENT, width),
+      "",
+    ]),
+    total + visible(checked),
+  ];
+}
+
+function versionsText(versions: FindingsReport["versions"]): string {
+  if (versions.length === 1) return `hutch ${versions[0]!.version}`;
+  return versions
+    .map(({ version, nodes }) => `hutch ${version} on ${counted(nodes.length, "node")}`)
+    .join(", ");
+}
+
+/** Wraps the text beside its label. A command in backticks stays on one line. */
+function labelled(label: string, text: string, indent: number, width: number): string[] {
+  const places = Math.min(width, TEXT_WIDTH_MAX) - indent;
+  const lines: string[] = [];
+  for (const word of visible(text).match(/(?:`[^`]*`|\S)+/g) ?? []) {
+    const last = lines.at(-1);
+    if (last === undefined || last.length + 1 + word.length > places) lines.push(word);
+    else lines[lines.length - 1] = `${last} ${word}`;
+  }
+  const head =
+    label === "problem" || label === "warning" ? styled(SEVERITY_STYLES[label], label) : label;
+  return lines.map((line, at) =>
+    at === 0 ? head + " ".repeat(indent - label.length) + line : " ".repeat(indent) + line,
+  );
+}

@@ -1,0 +1,216 @@
+/** The rules of the findings, the bounds of the survey, and both together in a simulated cluster. */
+import { createHash } from "node:crypto";
+import { describe, expect, test } from "bun:test";
+import { HutchError } from "../../../src/base/errors.ts";
+import { doctorLines } from "../../../src/cli/admin/finding-lines.ts";
+import * as survey from "../../../src/cluster/admin/node-survey.ts";
+import { type CheckedNode, findingsOf } from "../../../src/http/findings/findings.ts";
+import { ownFacts } from "../../../src/http/findings/node-facts.ts";
+import { Access } from "../../../src/http/gate/access.ts";
+import { TokenTable } from "../../../src/http/tokens/token-table.ts";
+import type { LogFields } from "../../../src/ports/logger.ts";
+import { FINDING_CODES, type FindingsReport } from "../../../src/quorum/findings.ts";
+import { SimCluster, type SimClusterOptions } from "../../../src/simulator/cluster.ts";
+import { bearer, entry, tokenOf } from "../../attacks/closed-node.ts";
+import { SimRedis } from "../../support/sim-redis.ts";
+
+const HOUR = 3_600_000;
+const NOW = 1e12;
+const node = (name: string, facts: Partial<CheckedNode> = {}): CheckedNode => ({
+  name,
+  version: "1.0.0",
+  uptimeMs: HOUR,
+  preset: "lan",
+  isLoopbackOnly: false,
+  tokens: "aa",
+  clusterKeys: ["k1", "k2", "k3"],
+  certificates: [{ setting: "tls-cert", expiresAtMs: NOW + 15 * 24 * HOUR }],
+  openFiles: { count: 50, limit: 65_536 },
+  lastBackupMs: NOW - HOUR,
+  writeRefusal: "",
+  failingLinks: [],
+  ...facts,
+});
+const brief = ({ findings }: FindingsReport) =>
+  findings.map(({ code, nodes }) => `${code} ${nodes}`);
+const link = (state: string) => ({
+  failingLinks: [{ bucket: "b", cluster: "eu", state, why: "" }],
+});
+const certificate = (expiresAtMs: number) => ({
+  certificates: [{ setting: "peer-cert", expiresAtMs }],
+});
+const FAULTS: [string, Partial<CheckedNode>][] = [
+  ["versions-differ", { version: "1.1.0" }],
+  ["tokens-differ", { tokens: null }],
+  ["cluster-keys-differ", { clusterKeys: ["k2", "k1", "k3"] }],
+  ["certificate-expired", certificate(NOW)],
+  ["certificate-expires", certificate(NOW + 13 * 24 * HOUR)],
+  ["link-down", link("down")],
+  ["link-incomplete", link("incomplete")],
+  ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
+  ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
+  ["writes-refused", { writeRefusal: "the disk is full" }],
+];
+
+describe("rules", () => {
+  test.each(FAULTS)("%s names the node", (code, facts) => {
+    const nodes = [node("a"), node("b", facts), node("c", { clusterKeys: ["k1", "k3", "k2"] })];
+    expect(brief(findingsOf(nodes, [], NOW))).toEqual([`${code} b`]);
+  });
+
+  test("the latest backup of any node counts, and a throw-away cluster needs none", () => {
+    const of = (...facts: Partial<CheckedNode>[]) =>
+      brief(
+        findingsOf(
+          facts.map((each) => node("a", { lastBackupMs: 0, ...each })),
+          [],
+          NOW,
+        ),
+      );
+    expect(of({}, { lastBackupMs: NOW - 29 * HOUR })).toEqual([]);
+    expect(of({}, { lastBackupMs: NOW - 31 * HOUR })).toEqual(["backup-stale "]);
+    expect(of({}, { isLoopbackOnly: true })).toEqual(["backup-missing "]);
+    expect(of({ isLoopbackOnly: true })).toEqual([]);
+    const old = { isLoopbackOnly: true, uptimeMs: 31 * HOUR };
+    expect(of(old)).toEqual(["backup-missing "]);
+    expect(of({ ...old, preset: "local" })).toEqual([]);
+  });
+
+  test("1,000 nodes with every fault give one short finding for each code", () => {
+    const checked = Array.from({ length: 700 }, (_, at) =>
+      node(`n${at}`, { ...FAULTS[at % FAULTS.length]![1], tokens: `t${at}`, lastBackupMs: 0 }),
+    );
+    const outcomes = ["down", "silent", "too-old"] as const;
+    const unchecked = Array.from({ length: 300 }, (_, at) => ({
+      name: `u${at}`,
+      outcome: outcomes[at % 3]!,
+    }));
+    const report = findingsOf(checked, unchecked, NOW);
+    expect(report.findings.map(({ code }) => code).sort()).toEqual(
+      FINDING_CODES.filter((code) => code !== "backup-stale").sort(),
+    );
+    for (const { message } of report.findings) expect(message.length).toBeLessThan(240);
+    expect(doctorLines(report, 80).length).toBeLessThan(100);
+  });
+
+  test("the facts omit the key that an incomplete link quotes", () => {
+    const summaries = () => [
+      { bucket: "b", cluster: "eu", state: "incomplete", why: "key PLANTED" },
+    ];
+    const facts = ownFacts({ self: { facts: () => node("a") }, links: { summaries } } as never);
+    expect(facts.failingLinks).toEqual(link("incomplete").failingLinks);
+  });
+});
+
+test("a survey is bounded in concurrency and time, and accounts for every node", async () => {
+  const nodes = Array.from({ length: 1000 }, (_, at) => ({
+    id: `${at}`,
+    name: `n${at}`,
+    isDown: false,
+  }));
+  let [nowMs, running, runningMax, sent] = [0, 0, 0, 0];
+  const send = async (id: string, _: unknown, timeoutMs: number) => {
+    const endMs = nowMs + timeoutMs;
+    sent++;
+    runningMax = Math.max(runningMax, ++running);
+    await new Promise(setImmediate);
+    running--;
+    nowMs = Math.max(nowMs, endMs);
+    if (id === "0") return { status: 501, headers: [], body: new Uint8Array() };
+    throw new HutchError(id === "1" ? "not-implemented" : "unavailable", "no");
+  };
+  const result = await survey.surveyNodes(nodes, "/", send, { monoMs: () => nowMs });
+  expect([runningMax, nowMs]).toEqual([survey.SURVEY_REQUESTS_MAX, survey.SURVEY_MS_MAX]);
+  expect(sent).toBeLessThan(1000);
+  expect(result.map(({ outcome }) => outcome)).toEqual([
+    "too-old",
+    "too-old",
+    ...Array(998).fill("silent"),
+  ]);
+});
+
+describe("in a cluster", () => {
+  const TOKENS = [entry("admin", ["admin"]), entry("app", ["read", "write"])];
+  function site(seed: string, nodes: number) {
+    const accesses: Access[] = [];
+    const audited: LogFields[] = [];
+    const digest = (text: string) => createHash("sha256").update(text).digest();
+    const ports: SimClusterOptions["ports"] = ({ clock }) => {
+      accesses.push(new Access(new TokenTable(TOKENS), digest, clock));
+      return { access: accesses.at(-1)!, auditSink: (_, fields) => void audited.push(fields) };
+    };
+    const cluster = new SimCluster(seed, { nodes, ports });
+    for (const index of cluster.present) cluster.start(index);
+    cluster.world.run(15_000);
+    const send = (id: string, line: string, body?: unknown) => {
+      const [method = "", path = ""] = line.split(" ");
+      const headers = { ...bearer(id), "Content-Type": "application/json" };
+      return cluster.request(0, path, { method, headers, body: JSON.stringify(body) });
+    };
+    return { cluster, accesses, audited, send };
+  }
+
+  test("a node that missed a revocation is named, and so is one that is silent or down", () => {
+    const { cluster, accesses, send } = site("findings", 3);
+    const found = () => brief(JSON.parse(send("admin", "GET /v1/cluster/findings").text));
+    expect(send("admin", "POST /v1/admin/backups/export?node=n2").status).toBe(204);
+    accesses[1]!.replace(new TokenTable(TOKENS.toReversed()));
+    expect(found()).toEqual([]);
+    for (const access of accesses.slice(0, 2)) access.replace(new TokenTable(TOKENS.slice(0, 1)));
+    expect(found()).toEqual(["tokens-differ n3"]);
+    cluster.crash(2);
+    expect(found()).toEqual(["node-not-checked n3"]);
+    cluster.world.run(60_000);
+    expect(found()).toEqual(["node-down n3"]);
+  });
+
+  test("the same tokens have another fingerprint in another cluster", () => {
+    const [one, other] = ["one", "other"].map(
+      (seed) => JSON.parse(site(seed, 1).send("admin", "GET /v1/admin/facts").text).tokens,
+    );
+    expect(one).toMatch(/^[0-9a-f]{16}$/);
+    expect(one).not.toBe(other);
+  });
+
+  test("exports, flushes and changed properties are audited, without keys", () => {
+    const { cluster, audited, send } = site("audit", 1);
+    const taken = () =>
+      audited
+        .splice(0)
+        .map(({ who, act, bucket, changed, status }) =>
+          [who, act, bucket, changed, status].filter((each) => each !== undefined).join(" | "),
+        );
+    send("admin", "PATCH /v1/buckets/b", { ttl: 60, strict: false });
+    expect(taken()).toEqual(["admin | PATCH /v1/buckets/b | ttl: 0 -> 60 | 200"]);
+    for (const path of ["export/b", "kv/b?values=1", "kv/b", "kv/b?values=1&prefix=x"])
+      send("app", `GET /v1/${path}`);
+    expect(taken()).toEqual(["app | GET /v1/export/b | 200", "app | list with values | b | 200"]);
+    send("app", "POST /redis/b", ["FLUSHDB"]);
+    send("app", "POST /redis/b/multi-exec", [["FLUSHALL"]]);
+    send("app", "DELETE /unstorage/b/planted/:");
+    send("app", "DELETE /unstorage/b/planted");
+    expect(taken()).toEqual([
+      "app | redis flush | b | 200",
+      "app | redis flush | b | 200",
+      "app | unstorage clear | b | 200",
+    ]);
+    const redis = new SimRedis(cluster, 0);
+    redis.ask(["AUTH", tokenOf("app")]);
+    for (const line of [
+      "FLUSHDB",
+      "FLUSHALL",
+      "MULTI",
+      "FLUSHDB",
+      "DISCARD",
+      "MULTI",
+      "FLUSHDB",
+      "EXEC",
+    ])
+      redis.ask([line]);
+    const databases = Array.from({ length: 16 }, (_, at) => (at === 0 ? "app" : `app.db${at}`));
+    const flushed = ["app", ...databases, "app"];
+    expect(taken()).toEqual(flushed.map((bucket) => `app | redis flush | ${bucket} | 200`));
+    redis.ask(["SCRIPT", "FLUSH"]);
+    expect(taken()).toEqual([expect.stringContaining("redis SCRIPT FLUSH")]);
+  });
+});
