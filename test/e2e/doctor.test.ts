@@ -26,12 +26,14 @@ test("doctor tells findings by its exit code, and its file has no secret, key or
         headers: { "Content-Type": "application/json" },
         body: JSON.stringify({ links: ["http://127.0.0.1:9"], merge: true }),
       });
-      const [doctor, status, refused] = await Promise.all([
+      const [doctor, status, refused, notFile] = await Promise.all([
         run("ops", "doctor", "--json", "--out", out),
         run("ops", "status"),
         run("app", "doctor", "--json", "--out", `${out}2`),
+        run("ops", "doctor", "--out", directory),
       ]);
       expect([doctor.exitCode, status.exitCode, refused.exitCode]).toEqual([1, 0, 77]);
+      expect(notFile.stderr).toContain("want a regular file");
       expect(doctor.stdout).toContain('"link-down"');
       expect(refused.stdout).not.toContain("link-down");
       expect(status.stdout).toMatch(/^version +hutch \d.*\nproblem +Replication of bucket far/m);

@@ -4,8 +4,9 @@
  * Invariant: the file holds no secret, key or value. It takes only the routes that are listed here. Suspect records,
  * hot keys, the details of jobs and `/v1/links` can quote keys, so they are not among them.
  */
+import { lstatSync } from "node:fs";
 import { rfc3339 } from "../../base/dates.ts";
-import { HutchError } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { VERSION } from "../../base/version.ts";
 import type { Client } from "../../client/client.ts";
@@ -52,6 +53,9 @@ export async function writeReport(
   findings: FindingsReport,
   options: Options,
 ): Promise<{ readonly nodeCount: number; readonly incompleteCount: number }> {
+  // The file is replaced by a rename, which would replace a device or a link such as /dev/stdout too.
+  if (attempt(Error, () => lstatSync(path))?.isFile() === false)
+    throw new HutchError("usage", `Cannot write the report to "${path}": want a regular file`);
   const client = connect(options, REQUEST_TIMEOUT_MS);
   const deadlineMs = performance.now() + REPORT_MS_MAX;
   const { nodes: known } = await ask(client, "/v1/cluster/nodes");

@@ -46,11 +46,10 @@ export function briefFindingLines({ findings, versions }: FindingsReport, width:
 }
 
 export function doctorLines({ findings, versions }: FindingsReport, width: number): string[] {
-  const checkedCount = versions.reduce((sum, { nodes }) => sum + nodes.length, 0);
   const checked =
-    checkedCount === 0
+    versions.length === 0
       ? ""
-      : ` Checked ${counted(checkedCount, "node")}: ${versionsText(versions)}.`;
+      : ` Checked ${versionsText(versions)}.`;
   if (findings.length === 0) return [styled("green", "No findings.") + visible(checked)];
   const problems = findings.filter(({ severity }) => severity === "problem").length;
   const total = `${counted(problems, "problem")}, ${counted(findings.length - problems, "warning")}.`;
@@ -65,8 +64,8 @@ export function doctorLines({ findings, versions }: FindingsReport, width: numbe
   ];
 }
 
+/** The counts show when some nodes were not checked. */
 function versionsText(versions: FindingsReport["versions"]): string {
-  if (versions.length === 1) return `hutch ${versions[0]!.version}`;
   return versions
     .map(({ version, nodes }) => `hutch ${version} on ${counted(nodes.length, "node")}`)
     .join(", ");
