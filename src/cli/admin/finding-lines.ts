@@ -46,10 +46,7 @@ export function briefFindingLines({ findings, versions }: FindingsReport, width:
 }
 
 export function doctorLines({ findings, versions }: FindingsReport, width: number): string[] {
-  const checked =
-    versions.length === 0
-      ? ""
-      : ` Checked ${versionsText(versions)}.`;
+  const checked = versions.length === 0 ? "" : ` Checked ${versionsText(versions)}.`;
   if (findings.length === 0) return [styled("green", "No findings.") + visible(checked)];
   const problems = findings.filter(({ severity }) => severity === "problem").length;
   const total = `${counted(problems, "problem")}, ${counted(findings.length - problems, "warning")}.`;

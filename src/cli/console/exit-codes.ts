@@ -2,7 +2,8 @@
  * How the program exits (sysexits.h where it has a word for it). Scripts and service managers match on these: frozen.
  *
  *   0 ok · 1 not found, findings, or a broken simulation · 64 usage ·
- *     69 unavailable, or a simulation that proves nothing · 71 cannot bind · 73 cannot use the data directory · 74 I/O error
+ *     69 unavailable, or a simulation that proves nothing · 71 cannot bind ·
+ *     73 cannot use the data directory · 74 I/O error
  *   75 temporary, stuck disk · 77 permission · 78 configuration, or input or data that can never be accepted
  */
 

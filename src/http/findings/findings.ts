@@ -73,7 +73,7 @@ function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
         severity: "problem",
         remedy:
           "Start each such node, or read in its log why it cannot connect. " +
-          "If a node is lost for good, run `hutch replace` or `hutch remove`.",
+          "If a node is lost for good, replace it, or run `hutch remove`.",
       },
       (names) => `${names} ${down.length === 1 ? "is" : "are"} down, and could not be checked.`,
     ),
