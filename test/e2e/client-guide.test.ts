@@ -63,6 +63,7 @@ describe("docs/client.md", () => {
   test("has examples", () => {
     expect(examples.map(({ heading }) => heading)).toEqual([
       "first",
+      "Declare buckets",
       "Values",
       "Batches and listings",
       "Files as streams",
