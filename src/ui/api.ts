@@ -23,7 +23,7 @@ export const wantsToken = (): boolean => token !== "" || hasDeclined;
 /** Prompts for a token to replace the current one. */
 export function signIn(): Promise<boolean> {
   hasDeclined = false;
-  return gotToken("Another token takes the place of the one in use.");
+  return gotToken("The new token replaces the current one.");
 }
 
 export function mayAskAgain(): void {

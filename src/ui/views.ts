@@ -1,5 +1,6 @@
 /** The views in the order of the navigation. A view is a component that gets its place in the address. */
 import type { ComponentType } from "preact";
+import { BucketsView } from "./buckets/buckets-view.tsx";
 import { ConflictsView } from "./conflicts/conflicts-view.tsx";
 import { HintsView } from "./hints/hints-view.tsx";
 import { KeysView } from "./keys/keys-view.tsx";
@@ -19,6 +20,7 @@ export interface View {
 export const VIEWS: readonly View[] = [
   { id: "", title: "Overview", Page: OverviewView },
   { id: "ring", title: "Ring", Page: RingView },
+  { id: "buckets", title: "Buckets", Page: BucketsView },
   { id: "keys", title: "Keys", Page: KeysView },
   { id: "conflicts", title: "Conflicts", Page: ConflictsView },
   { id: "layout", title: "Layout", Page: LayoutView },

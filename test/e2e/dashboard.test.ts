@@ -5,10 +5,11 @@
  * With `HUTCH_SCREENSHOTS=DIR` it also takes the pictures of the README: `HUTCH_SCREENSHOTS=docs/images bun test test/e2e/dashboard.test.ts`.
  */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Page, Request } from "playwright-core";
 import { put, until, untilAllUp } from "../support/cluster-eyes.ts";
 import {
   browserPath,
@@ -27,6 +28,7 @@ import { ClusterProcess, hutch, NodeProcess } from "./node-process.ts";
 setDefaultTimeout(60_000);
 
 const SCREENSHOTS = process.env["HUTCH_SCREENSHOTS"] ?? "";
+const LARGE = randomBytes(1536 * 1024);
 const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
 
 test("there is a browser, or this test says why nothing of the dashboard was tested", () => {
@@ -50,6 +52,11 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
     `#/keys/${bucket}?key=${encodeURIComponent(key)}`;
   const panel = () => page.getByRole("region", { name: "Key", exact: true });
   const contextOf = (answer: Response): string => answer.headers.get("x-causal-context")!;
+
+  async function setBucket(name: string, properties: object): Promise<void> {
+    const answer = await patchJson(`${cluster.url(0)}/v1/buckets/${name}`, properties);
+    expect([answer.status, await answer.text()]).toEqual([200, expect.any(String)]);
+  }
 
   /** Two writers that know the same and not each other. */
   async function makeConflict(key: string, left: string, right: string): Promise<void> {
@@ -95,7 +102,7 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
 
   test("the layout says whether there are enough nodes", async () => {
     await go("#/layout");
-    await page.getByText("There are as many nodes as there should be").waitFor();
+    await page.getByText("The cluster has the recommended number of nodes").waitFor();
   });
 
   test("two carts clash, are merged, and go away again, each with one click, beside keys of the user, too", async () => {
@@ -104,11 +111,11 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
     await go("#/conflicts");
     await page.getByText("The store has no keys.").waitFor();
     await put(cluster.key(0, "demo", "own"), "mine");
-    await page.getByRole("button", { name: "Look again" }).click();
-    await page.getByText("Every key was looked at: 1 key in 1 bucket.").waitFor();
+    await page.getByRole("button", { name: "Scan again" }).click();
+    await page.getByText("All keys were scanned: 1 key in 1 bucket.").waitFor();
     expect((await fetch(cart)).status).toBe(404);
 
-    await click("Make two carts clash");
+    await click("Create a sample conflict");
     for (const [device, item] of [
       ["phone", "honey"],
       ["laptop", "sugar"],
@@ -123,7 +130,7 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
     expect(items.sort()).toEqual(["honey", "sugar", "tea"]);
 
     await click("Remove the sample bucket");
-    await page.getByRole("button", { name: "Make two carts clash" }).waitFor();
+    await page.getByRole("button", { name: "Create a sample conflict" }).waitFor();
     const { buckets } = (await (await fetch(`${cluster.url(0)}/v1/buckets`)).json()) as {
       buckets: unknown[];
     };
@@ -301,7 +308,7 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
   });
 
   describe("what is typed into the search stays, however fast or slow it comes", () => {
-    const bucket = () => page.getByLabel("Bucket");
+    const bucket = () => page.getByRole("combobox", { name: "Bucket", exact: true });
     const prefix = () => page.getByLabel("Keys that start with");
     const isShown = (...fields: string[]) =>
       until(
@@ -394,6 +401,134 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
     await page.getByRole("button", { name: /^key-0100/ }).waitFor();
   });
 
+  test.each([
+    ["locks", { strong: true }],
+    ["pages", { cache: {} }],
+  ])(
+    "a key of the bucket %s with %j is edited and deleted at the default level",
+    async (bucket, properties) => {
+      await setBucket(bucket, properties);
+      const url = cluster.key(0, bucket, "door");
+      await until(
+        "the bucket takes writes",
+        () => put(url, "open"),
+        ({ ok }) => ok,
+      );
+      await go(keyOf(bucket, "door"));
+      await panel().getByRole("button", { name: "Edit" }).click();
+      await panel().getByLabel("Value", { exact: true }).last().fill("shut");
+      await panel().getByRole("button", { name: "Save" }).click();
+      await panel().locator("pre", { hasText: "shut" }).waitFor();
+      expect(await (await fetch(url)).text()).toBe("shut");
+      await panel().getByRole("button", { name: "Delete" }).click();
+      await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+      await panel().getByRole("button", { name: "Write a value" }).waitFor();
+      expect((await fetch(url)).status).toBe(404);
+    },
+  );
+
+  test("the list of buckets shows kind and properties, and links to the keys", async () => {
+    await setBucket("sessions", { conflicts: "lww", ttl: 5400, quotaBytes: "1GiB" });
+    await go("#/buckets");
+    const row = (name: string) => page.getByRole("row", { name });
+    expect(await row("sessions").innerText()).toMatch(
+      /last write wins.*n = 3.*TTL 90 min.*quota 1.0 GiB/s,
+    );
+    expect(await row("locks").innerText()).toContain("strong");
+    expect(await row("pages").innerText()).toMatch(/cache.*64 MiB per node, lru/s);
+    expect(await row("many").innerText()).toMatch(/siblings\s+[\d,]+\s+[\d.]+ (B|KiB)/);
+    await page.getByRole("link", { name: "many" }).click();
+    await page.getByRole("button", { name: /^key-0000/ }).waitFor();
+  });
+
+  test("1,000 buckets are paged, sorted and filtered", async () => {
+    const buckets = Array.from({ length: 1000 }, (_, i) => ({
+      name: `tenant-${i}`,
+      n: 3,
+      size: { keys: i, bytes: 1024 * i },
+    }));
+    const response = { json: { buckets }, headers: { "X-Node": "n1" } };
+    await page.route("**/v1/buckets", (route) => route.fulfill(response));
+    await go("#/buckets");
+    await page.getByText("Page 1 of 20").waitFor();
+    const rows = page.locator("tbody tr");
+    expect(await rows.count()).toBe(50);
+    await page.getByLabel("Sort by").selectOption("Size");
+    await page.getByRole("button", { name: "Next" }).click();
+    await rows.first().getByText("949 KiB").waitFor();
+    await page.getByLabel("Filter").fill("tenant-77");
+    await page.getByText("11 of 1,000 buckets").waitFor();
+    expect(await rows.count()).toBe(11);
+    await page.unrouteAll();
+  });
+
+  test.each(["png", "jpeg", "webp"])("a %s image is shown", async (format) => {
+    const dataUrl = await page.evaluate<string>(
+      `document.createElement("canvas").toDataURL("image/${format}")`,
+    );
+    expect(dataUrl).toStartWith(`data:image/${format};`);
+    const body = Buffer.from(dataUrl.split(",")[1]!, "base64");
+    await fetch(cluster.key(0, "media", format), { method: "PUT", body });
+    await go(keyOf("media", format));
+    await panel().getByRole("heading", { name: format }).waitFor();
+    const width = `document.querySelector(".value-image img")?.naturalWidth`;
+    await until(
+      "the image is decoded",
+      () => page.evaluate(width),
+      (pixels) => pixels === 300,
+    );
+  });
+
+  test("HTML and SVG stay text whatever their content type claims", async () => {
+    const svg = '<svg xmlns="http://www.w3.org/2000/svg" onload="window.wasRun=1"></svg>';
+    const html = "<!doctype html><script>window.wasRun=2</script>";
+    for (const [markup, type] of [
+      [svg, "image/svg+xml"],
+      [svg, "image/png"],
+      [html, "text/html"],
+      [html, "image/jpeg"],
+    ] as const) {
+      const key = `markup-${type}`;
+      await put(cluster.key(0, "media", key), markup, { "Content-Type": type });
+      await go(keyOf("media", key));
+      await panel().getByText(type, { exact: true }).waitFor();
+      expect(await panel().getByLabel("Value", { exact: true }).innerText()).toBe(markup);
+      expect(await page.locator(".value *, main img, iframe, object, embed").count()).toBe(0);
+    }
+    expect(await page.evaluate<unknown>("window.wasRun")).toBeUndefined();
+  });
+
+  test.each([
+    ["whole", "16MiB"],
+    ["chunked", "1GiB"],
+  ])(
+    "a large value that is stored %s is transferred only for its download",
+    async (bucket, valueBytesMax) => {
+      await setBucket(bucket, { valueBytesMax, blindPut: "sibling" });
+      const store = (body: Buffer) =>
+        fetch(cluster.key(0, bucket, "films/a.bin"), { method: "PUT", body });
+      expect((await store(LARGE)).status).toBe(204);
+      const reads: string[] = [];
+      const note = (request: Request): void => {
+        if (request.url().endsWith("a.bin")) reads.push(request.method());
+      };
+      page.on("request", note);
+      await go(keyOf(bucket, "films/a.bin"));
+      await panel().getByText("Large value: 1.5 MiB").waitFor();
+      page.off("request", note);
+      expect(reads).toEqual(["HEAD"]);
+      expect(await downloadOf(page)).toEqual(["a.bin", Bun.hash(LARGE)]);
+
+      const newer = LARGE.subarray(1);
+      expect((await store(newer)).status).toBe(204);
+      await panel().getByRole("button", { name: "Read again" }).click();
+      await panel().getByText("2 siblings.").waitFor();
+      expect(await downloadOf(page)).toEqual(["a.bin", Bun.hash(newer)]);
+      const keep = panel().getByRole("button", { name: "Keep A", exact: true });
+      expect(await keep.isDisabled()).toBe(bucket === "chunked");
+    },
+  );
+
   test("a form on a page of another site changes nothing", async () => {
     const target = `${cluster.url(0)}/v1/kv/forged`;
     const foreign = Bun.serve({
@@ -459,12 +594,30 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
 
     await page.evaluate("location.hash = '#/'");
     await page.getByRole("heading", { name: "n3 is down" }).waitFor();
+    await page
+      .getByRole("region", { name: "Findings" })
+      .getByText("n3", { exact: true })
+      .first()
+      .waitFor();
     await page.evaluate(`location.hash = ${JSON.stringify(keyOf("demo", "held"))}`);
     await panel().getByText("n3 does not respond.").waitFor();
     await panel()
       .getByRole("img", { name: /n3 no response/ })
       .waitFor();
     expect(await page.evaluate<unknown>("window.isSamePage")).toBe(true);
+  });
+
+  test("the hints for a node that is down fit 390 pixels", async () => {
+    await put(cluster.key(0, "demo", "hinted"), "later");
+    await page.setViewportSize({ width: 390, height: 800 });
+    await go("#/hints");
+    const table = page.getByRole("group", { name: "Hints" });
+    await table.getByText("n3").waitFor();
+    const hidden = "(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)";
+    expect(await page.evaluate<number>(`${hidden}(document.querySelector(".table-scroll"))`)).toBe(
+      0,
+    );
+    await page.setViewportSize({ width: 1280, height: 800 });
   });
 
   test("nothing went wrong on the way: no error, no dialog, no broken policy, no request elsewhere", () => {
@@ -487,14 +640,14 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
     await cluster.kill(1, "SIGKILL");
     const alarm = own.page.getByRole("alert");
     await alarm.getByText("n2 does not respond.").waitFor();
-    expect(await alarm.getByRole("link", { name: "Look at n1" }).getAttribute("href")).toBe(
+    expect(await alarm.getByRole("link", { name: "Open n1" }).getAttribute("href")).toBe(
       `${cluster.url(0)}/ui`,
     );
     await own.page.getByText("n1", { exact: true }).first().waitFor();
     await own.close();
   });
 
-  test("a node that wants tokens asks for one, once, and then shows what it has", async () => {
+  test("a node that wants tokens asks for one, once, and then shows keys, downloads and a link that is down", async () => {
     const file = join(directory, "tokens.json");
     const made = await hutch([
       "token",
@@ -511,6 +664,11 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
       args: ["--auth-tokens", file],
     });
     const own = await watchedPage(browser, [node.url]);
+    const unavailable = Bun.serve({
+      port: 0,
+      hostname: "127.0.0.1",
+      fetch: () => new Response(null, { status: 503 }),
+    });
     try {
       const headers = { Authorization: `Bearer ${token}` };
       expect((await put(node.key("demo", "secret"), "seen", headers)).status).toBe(204);
@@ -521,13 +679,44 @@ describe.skipIf(browserPath === undefined)("the dashboard in a browser", () => {
       await own.page.locator(".pulse.is-live").waitFor();
       expect(await own.page.getByRole("dialog").count()).toBe(0);
       expect(await own.page.evaluate<string>("document.cookie + localStorage.length")).toBe("0");
+
+      const bucket = `${node.url}/v1/buckets/demo`;
+      expect((await patchJson(bucket, { valueBytesMax: "2MiB" }, headers)).status).toBe(200);
+      await fetch(node.key("demo", "large"), { method: "PUT", headers, body: LARGE });
+      await own.page.goto(`${node.url}/ui${keyOf("demo", "large")}`);
+      await own.page.getByText("Large value:").waitFor();
+      expect(await downloadOf(own.page)).toEqual(["large", Bun.hash(LARGE)]);
+      await own.page.getByRole("button", { name: "Show" }).click();
+      await own.page.getByText("Only the beginning is shown").waitFor();
+
+      const link = { links: [unavailable.url.origin] };
+      expect((await patchJson(`${node.url}/v1/buckets/orders`, link, headers)).status).toBe(200);
+      await own.page.goto(`${node.url}/ui#/`);
+      await own.page.getByRole("heading", { name: /^The link to .* is down$/ }).waitFor();
       expect(own.troubles.filter((each) => !each.includes("401"))).toEqual([]);
     } finally {
       await own.close();
       await node.end("SIGKILL");
+      await unavailable.stop(true);
     }
   });
 });
+
+const patchJson = (url: string, body: object, headers = {}): Promise<Response> =>
+  fetch(url, {
+    method: "PATCH",
+    headers: { ...headers, "Content-Type": "application/json" },
+    body: JSON.stringify(body),
+  });
+
+/** Presses the first download button, and returns the name and the hash of the file. */
+async function downloadOf(page: Page): Promise<unknown[]> {
+  const [download] = await Promise.all([
+    page.waitForEvent("download"),
+    page.getByRole("button", { name: "Download" }).first().click(),
+  ]);
+  return [download.suggestedFilename(), Bun.hash(readFileSync(await download.path()))];
+}
 
 const focused = (page: Page): Promise<string> =>
   page.evaluate<string>("document.activeElement.textContent");

@@ -96,12 +96,12 @@ test("many empty buckets are many requests, and one look sends only some of them
 
 test("what could not be read counts neither as looked at nor as absent", async () => {
   serve({ away: { count: 3, status: 503 } });
-  expect(coverageOf(await look(undefined, signal))).toBe("Looked at: 0 keys in 1 bucket.");
+  expect(coverageOf(await look(undefined, signal))).toBe("Scanned: 0 keys in 1 bucket.");
   serve({ away: { count: 3, status: 503 }, there: { count: 2 } });
-  expect(coverageOf(await look(undefined, signal))).toBe("Looked at: 2 keys in 2 buckets.");
+  expect(coverageOf(await look(undefined, signal))).toBe("Scanned: 2 keys in 2 buckets.");
   serve({ there: { count: 2 } });
   expect(coverageOf(await look(undefined, signal))).toBe(
-    "Every key was looked at: 2 keys in 1 bucket.",
+    "All keys were scanned: 2 keys in 1 bucket.",
   );
   serve({ empty: { count: 0 } });
   expect(coverageOf(await look(undefined, signal))).toBe("The store has no keys.");

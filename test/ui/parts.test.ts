@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { LiveSample } from "../../src/http/api/live-api.ts";
 import { EventParser } from "../../src/client/event-parser.ts";
+import type { LinkSummary } from "../../src/quorum/administration.ts";
 import { type Past, SAMPLES_MAX, latencyIn, remembered } from "../../src/ui/live/live.ts";
 import { healthOf } from "../../src/ui/overview/health.ts";
 import { byNumber, coloursOf } from "../../src/ui/parts/colours.ts";
@@ -57,17 +58,48 @@ test("how many nodes there should be is one sentence", () => {
   const advice = { nodes: 3, wanted: 3, load: 0.7, because: "busy", hold: "" } as const;
   const moves = { bytes: 0, seconds: 0 };
   const of = (more: object) => wordsOfAdvice({ ...advice, moves, ...more });
-  expect(of({})).toBe("There are as many nodes as there should be: load is 0.7, its target 1.");
-  expect(of({ wanted: 5, load: 1.6 })).toStartWith("There should be 5 nodes: load is 1.6");
-  expect(of({ hold: "n2 is not up and ready" })).toContain("has to wait, as n2 is not up");
+  expect(of({})).toBe(
+    "The cluster has the recommended number of nodes: the load is 0.7, and the target is 1.",
+  );
+  expect(of({ wanted: 5, load: 1.6 })).toStartWith(
+    "The recommended size is 5 nodes: the load is 1.6",
+  );
+  expect(of({ hold: "n2 is not up and ready" })).toContain("on hold because n2 is not up");
 });
 
 describe("the health of a cluster in a sentence", () => {
   const of = (...states: readonly State[]) => healthOf(sampleOf(states));
 
   test("is good when all are up and nothing waits", () => {
-    expect(of("up", "up", "up")).toMatchObject({ level: "good", title: "All 3 nodes are well" });
-    expect(of("up").title).toBe("The node is well");
+    expect(of("up", "up", "up")).toMatchObject({ level: "good", title: "All 3 nodes are healthy" });
+    expect(of("up").title).toBe("The node is healthy");
+  });
+
+  test("a link that does not replicate turns it, also beside a node that is down", () => {
+    const link = {
+      bucket: "shop",
+      cluster: "west",
+      addresses: [],
+      why: "",
+      lagSeconds: 0,
+      checkedSeconds: null,
+      refused: 0,
+    };
+    const withLink = (state: LinkSummary["state"], node: State = "up") =>
+      healthOf(sampleOf(["up", "up", node]), [{ ...link, state }]);
+    expect(withLink("down")).toMatchObject({ level: "warn", title: "The link to west is down" });
+    expect(withLink("down", "down").title).toBe("n3 is down. The link to west is down");
+    for (const state of ["refused", "restored", "waiting", "incomplete"] as const)
+      expect(withLink(state).level).toBe("warn");
+    for (const state of ["up", "copying"] as const) expect(withLink(state).level).toBe("good");
+  });
+
+  test("a finding turns it if it is a problem", () => {
+    const finding = { code: "node-down", nodes: [], message: "", remedy: "" } as const;
+    const levels = (["warning", "problem"] as const).map(
+      (severity) => healthOf(sampleOf(["up"]), [], [{ ...finding, severity }]).level,
+    );
+    expect(levels).toEqual(["good", "warn"]);
   });
 
   test("names slow nodes and those that refuse requests", () => {
@@ -103,7 +135,7 @@ describe("the health of a cluster in a sentence", () => {
     const hints = [{ node: "n2", count: 1, bytes: 9, oldestMs: 700_000 }];
     const held = healthOf(sampleOf(["up", "up"], { hints }));
     expect(held).toMatchObject({ level: "warn" });
-    expect(held.detail).toBe("1 hint on the way, the oldest has waited 5 min.");
+    expect(held.detail).toBe("1 hint pending; the oldest has waited 5 min.");
   });
 });
 

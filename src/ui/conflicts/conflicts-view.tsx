@@ -25,10 +25,7 @@ export function ConflictsView(): preact.JSX.Element {
     <>
       <div class="page-head">
         <h1>Conflicts</h1>
-        <p>
-          Two writers changed a key, and neither knew of the other. Both values are kept until you
-          keep one or merge them.
-        </p>
+        <p>Concurrent writes to a key are stored as siblings until you keep one or merge them.</p>
       </div>
       <section class="card stack" aria-label="Keys in conflict" aria-busy={found.isLoading}>
         <Failure words={found.error} onAgain={found.again} />
@@ -41,7 +38,7 @@ export function ConflictsView(): preact.JSX.Element {
             </Button>
           )}
           <Button disabled={found.isLoading} onClick={lookAgain}>
-            Look again
+            Scan again
           </Button>
         </div>
       </section>
@@ -96,7 +93,7 @@ function Found({ looked }: { readonly looked: Looked }): preact.JSX.Element {
 }
 
 function titleOf(count: number, hasUnread: boolean): string {
-  if (count === 0) return hasUnread ? "No conflicts in what could be read" : "No conflicts";
+  if (count === 0) return hasUnread ? "No conflicts in the readable keys" : "No conflicts";
   return `${counted(count, "key")} ${count === 1 ? "has" : "have"} several values`;
 }
 

@@ -106,8 +106,8 @@ function withPage(looked: Looked, bucket: string, { keys, partial }: ListAnswer)
 /** Describes how far the scans have got. */
 export function coverageOf({ keyCount, buckets, unread, next }: Looked): string {
   const seen = `${counted(keyCount, "key")} in ${counted(buckets.length, "bucket")}`;
-  if (next === undefined && unread.length > 0) return `Looked at: ${seen}.`;
+  if (next === undefined && unread.length > 0) return `Scanned: ${seen}.`;
   if (keyCount === 0 && next === undefined) return "The store has no keys.";
-  if (next === undefined) return `Every key was looked at: ${seen}.`;
-  return `The first ${counted(keyCount, "key")} were looked at, as far as bucket ${next.bucket}. There are more.`;
+  if (next === undefined) return `All keys were scanned: ${seen}.`;
+  return `The first ${counted(keyCount, "key")} were scanned, up to bucket ${next.bucket}. There are more.`;
 }

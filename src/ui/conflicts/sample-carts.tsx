@@ -41,8 +41,8 @@ export function SampleCarts({ isThere, onChanged }: SampleCartsProps): preact.JS
       )}
       <Failure words={work.failed} />
       <div class="actions">
-        {carts.length === 0 && button("Make two carts clash", clash, "primary")}
-        {carts.length === 1 && button("Let them clash again", clash)}
+        {carts.length === 0 && button("Create a sample conflict", clash, "primary")}
+        {carts.length === 1 && button("Create another conflict", clash)}
         {carts.length > 1 && button("Merge the carts", merge, "primary")}
         {carts.length > 0 && button("Remove the sample bucket", remove)}
         {carts.length > 0 && (
@@ -56,11 +56,11 @@ export function SampleCarts({ isThere, onChanged }: SampleCartsProps): preact.JS
 }
 
 /** By the number of carts: none, one, several. */
-const TITLES = ["See a conflict", "One cart again", "Two carts that clash"] as const;
+const TITLES = ["See a conflict", "The merged cart", "Two conflicting carts"] as const;
 const WORDS = [
   `The button writes Ada's cart into a bucket of its own, ${SAMPLE.bucket}. ` +
-    "Then her phone and her laptop change it, and neither knows of the other.",
-  "The merged cart was written with the context of both, so it took their place on every node.",
+    "Her phone and her laptop then change it concurrently.",
+  "The merged cart was written with the context of both, so it replaced them on every node.",
   "Phone and laptop had read the same cart. Each sent the context of what it had read, so the node kept both.",
 ] as const;
 

@@ -2,7 +2,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import { client } from "../api.ts";
 import { mergedDraft, valueOfDraft } from "../keys/draft.ts";
-import { KeyOfBucket, type KeyReading, contextOf } from "../keys/key-client.ts";
+import { KeyOfBucket, type KeyReading } from "../keys/key-client.ts";
 import { keyOfText } from "../keys/stored-key.ts";
 
 export const SAMPLE = new KeyOfBucket("sample-carts", keyOfText("ada"));
@@ -18,8 +18,8 @@ async function writeCart(items: readonly string[], device: string, context: stri
 
 /** Phone and laptop read the same cart, and each writes without knowing of the other. */
 export async function clash(): Promise<void> {
-  await writeCart(["tea"], "", contextOf(await readSample()));
-  const context = contextOf(await readSample());
+  await writeCart(["tea"], "", (await readSample()).context);
+  const context = (await readSample()).context;
   await writeCart(["tea", "honey"], "phone", context);
   await writeCart(["tea", "sugar"], "laptop", context);
 }
@@ -35,6 +35,6 @@ export async function merge(): Promise<void> {
 /** The node refuses to delete a bucket with other keys in it. */
 export async function remove(): Promise<void> {
   const reading = await readSample();
-  if (reading.kind !== "absent") await SAMPLE.delete(contextOf(reading), "QUORUM");
+  if (reading.kind !== "absent") await SAMPLE.delete(reading.context, "QUORUM");
   await client.ask("DELETE", `/v1/buckets/${SAMPLE.bucket}`);
 }

@@ -12,11 +12,11 @@ export function HintsView() {
   const { hints, nodes, atMs } = sample;
   const stateOf = (id: string) => nodes.find((node) => node.id === id)?.state ?? "left";
   const columns: readonly Column<HeldForNode>[] = [
-    column("For", ({ node }) => node),
-    column("It is", ({ node }) => <NodeState state={stateOf(node)} />),
-    numbers("Writes held", ({ count }) => formatCount(count)),
-    numbers("Bytes", ({ bytes }) => formatBytes(bytes)),
-    numbers("The oldest waits for", ({ oldestMs }) => formatAge(atMs - oldestMs)),
+    column("Replica", ({ node }) => node),
+    column("State", ({ node }) => <NodeState state={stateOf(node)} />),
+    numbers("Hints", ({ count }) => formatCount(count)),
+    numbers("Size", ({ bytes }) => formatBytes(bytes)),
+    numbers("Age of the oldest", ({ oldestMs }) => formatAge(atMs - oldestMs)),
   ];
   return (
     <>
@@ -29,9 +29,9 @@ export function HintsView() {
       </div>
       <section class="card">
         {hints.length === 0 ? (
-          <p class="empty">None: no write is waiting for a replica.</p>
+          <p class="empty">There are no pending hints.</p>
         ) : (
-          <Table label="Hints" columns={columns} rows={hints} keyOf={({ node }) => node} />
+          <Table label="Hints" columns={columns} rows={hints} keyOf={({ node }) => node} hasCards />
         )}
       </section>
     </>

@@ -134,6 +134,8 @@ export function valueOfSibling(
   siblings: readonly Sibling[],
   context: string,
 ): NewValue {
+  if (sibling.unloaded !== undefined)
+    throw new Error("Cannot keep the sibling: the page has not loaded its large value");
   const { bytes, contentType, contentEncoding, meta, expiresAt } = sibling;
   const newest = siblings.find(({ isDeleted }) => !isDeleted);
   const metadata = Object.fromEntries(meta);

@@ -41,7 +41,7 @@ export function Editor({ initial, onSave, ...editing }: EditorProps): preact.JSX
           />
         </label>
         <label class="field">
-          Lifetime
+          TTL
           <input
             value={draft.ttl}
             placeholder="as the bucket says; 60s, 5m, 7d, keep"
@@ -82,7 +82,7 @@ export function ChangeEditor({ onChange, ...editing }: ChangeEditorProps): preac
     <EditorForm
       {...editing}
       title="Change the value"
-      hint="Several people may change it at once: say what changes, not what it is then."
+      hint="This value is a CRDT. Enter a partial update, which merges with concurrent updates."
       words={["Change", "Changing…"]}
       isReady={change.trim() !== ""}
       onSubmit={() => onChange(change)}

@@ -24,7 +24,7 @@ export function HotKeys(): preact.JSX.Element | null {
   return (
     <Card title="Hot keys">
       {keys.length === 0 ? (
-        <p class="soft">{sample.node} has not been asked for any key in the last while.</p>
+        <p class="soft">{sample.node} has had no recent requests for keys.</p>
       ) : (
         <>
           <Table
@@ -33,7 +33,7 @@ export function HotKeys(): preact.JSX.Element | null {
             rows={keys.slice(0, SHOWN_MAX)}
             keyOf={({ bucket, path }) => `${bucket}/${path}`}
           />
-          <p class="soft">Requests to this node, of which it looks at one in {sampleEvery}.</p>
+          <p class="soft">This node samples one in {sampleEvery} of its requests.</p>
         </>
       )}
     </Card>

@@ -2,9 +2,10 @@
  * The requests of the key views: listings, one key with all its siblings, writes with the context
  * that was read, `explain`.
  *
- * A key is read as an envelope, also where it has one value: so its bytes are data from the first
- * to the last, and nothing of them is ever a document of its own.
+ * A HEAD request comes first, so that opening a key does not transfer a large value. Other values
+ * are read as an envelope, so their bytes are never a document of their own.
  */
+import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import type { WriteOptions } from "../../client/client.ts";
 import { decodeContent } from "../../client/content-encoding.ts";
 import type { SiblingJson } from "../../base/sibling-json.ts";
@@ -12,16 +13,34 @@ import { bytesOf, listIn, readWritten } from "../../client/readings.ts";
 import { webPlatform } from "../../client/web-platform.ts";
 import { keyPath, problemOf, writeHeaders } from "../../client/wire.ts";
 import { client, getJson } from "../api.ts";
+import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import type { StoredKey } from "./stored-key.ts";
 
-export const LEVELS = ["ONE", "QUORUM", "ALL"] as const;
-export type Level = (typeof LEVELS)[number];
+/** The empty level is not sent, so the bucket's own level applies. */
+export const LEVELS = [["", "as the bucket says"], "ONE", "QUORUM", "ALL", "STRONG"] as const;
+export type Level = "" | Extract<(typeof LEVELS)[number], string>;
 
-/** A response above this is not read; the value can still be downloaded. */
-export const ENVELOPE_BYTES_MAX = 8 * 1024 * 1024;
+const consistencyOf = (level: Level): { consistency?: string } =>
+  level === "" ? {} : { consistency: level };
+
+/** A larger value is not transferred when its key is opened. */
+const LOADED_BYTES_MAX = 1024 * 1024;
+/** An envelope of siblings is not read beyond this size. */
+const ENVELOPE_BYTES_MAX = 8 * 1024 * 1024;
+const META_PREFIX = "x-meta-";
 const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
 
+/** A value that has not been transferred. */
+export interface Unloaded {
+  readonly sizeBytes: number;
+  /** Returns exactly the version that was read, or fails. */
+  readonly path: string;
+}
+
 export interface Sibling {
+  /** Set for a large value, whose `bytes` are then empty. */
+  readonly unloaded?: Unloaded;
+  /** Empty if the response does not report it. */
   readonly dot: string;
   readonly wallMs: number;
   readonly isDeleted: boolean;
@@ -47,27 +66,21 @@ export type KeyReading =
       readonly node: string;
     }
   | { readonly kind: "absent"; readonly context: string; readonly isDeleted: boolean }
-  | { readonly kind: "too-large"; readonly sizeBytes: number };
-
-export const contextOf = (reading: KeyReading): string =>
-  reading.kind === "too-large" ? "" : reading.context;
+  | { readonly kind: "too-large"; readonly context: string };
 
 export interface NewValue extends Omit<WriteOptions, "consistency"> {
   /** As they are to be stored. */
   readonly bytes: Uint8Array;
 }
 
-export interface BucketFacts {
-  readonly name: string;
-  /** Set for a cache, whose keys cannot be listed; `null` for other buckets. */
-  readonly cache?: object | null;
-}
-
 export async function bucketsThere(signal: AbortSignal): Promise<readonly BucketFacts[]> {
   return (await getJson<{ buckets: readonly BucketFacts[] }>("/v1/buckets", signal)).buckets;
 }
 
-async function readingOf(answer: Response): Promise<KeyReading> {
+/** Returns the path of one version of the key. */
+type PathOf = (version: Readonly<Record<string, string>>) => string;
+
+async function readingOf(answer: Response, pathOf: PathOf): Promise<KeyReading> {
   const header = (name: string): string => answer.headers.get(name) ?? "";
   if (!answer.ok) {
     const problem = await problemOf(answer);
@@ -76,34 +89,81 @@ async function readingOf(answer: Response): Promise<KeyReading> {
     const isDeleted = header("X-Tombstone") === "true";
     return { kind: "absent", context: problem.context, isDeleted };
   }
-  const sizeBytes = Number(header("Content-Length"));
-  if (sizeBytes > ENVELOPE_BYTES_MAX) {
-    await answer.body?.cancel();
-    return { kind: "too-large", sizeBytes };
+  const envelope = await boundedText(answer);
+  if (envelope === undefined) return { kind: "too-large", context: header("X-Causal-Context") };
+  const siblings = listIn<SiblingJson>(JSON.parse(envelope), "siblings");
+  return found(answer, await Promise.all(siblings.map((json) => siblingOf(json, pathOf))));
+}
+
+/** Returns `undefined` above `ENVELOPE_BYTES_MAX`. A long envelope does not state its length. */
+async function boundedText({ body }: Response): Promise<string | undefined> {
+  const reader = body!.getReader();
+  const decoder = new TextDecoder();
+  let text = "";
+  for (let sizeBytes = 0; sizeBytes <= ENVELOPE_BYTES_MAX;) {
+    const { done, value } = await reader.read();
+    if (done) return text;
+    sizeBytes += value.length;
+    text += decoder.decode(value, { stream: true });
   }
-  const siblings = listIn<SiblingJson>(await answer.json(), "siblings");
-  const large = siblings.find((sibling) => sibling.large === true);
-  if (large !== undefined) return { kind: "too-large", sizeBytes: large.size ?? 0 };
+  await reader.cancel();
+  return undefined;
+}
+
+/** Describes a single large value from the response to HEAD; `undefined` for any other response. */
+function largeReadingOf(answer: Response, pathOf: PathOf): KeyReading | undefined {
+  const header = (name: string): string => answer.headers.get(name) ?? "";
+  const sizeBytes = Number(header("Content-Length"));
+  if (answer.status !== 200 || sizeBytes <= LOADED_BYTES_MAX) return undefined;
+  const meta = [...answer.headers]
+    .filter(([name]) => name.startsWith(META_PREFIX))
+    .map(([name, value]) => [name.slice(META_PREFIX.length), headerText(value)] as const);
+  const sibling = {
+    unloaded: { sizeBytes, path: pathOf({ "if-match": header("ETag") }) },
+    dot: "",
+    wallMs: Date.parse(header("Last-Modified")),
+    isDeleted: false,
+    isMerged: false,
+    bytes: EMPTY_BYTES,
+    content: undefined,
+    contentType: header("Content-Type"),
+    contentEncoding: header("Content-Encoding"),
+    meta,
+    expiresAt: header("X-Expires-At") || undefined,
+  };
+  return found(answer, [sibling]);
+}
+
+/** A browser reports each byte of a header as one character. */
+const headerText = (value: string): string =>
+  utf8Text(Uint8Array.from(value, (character) => character.charCodeAt(0))) ?? value;
+
+function found({ headers }: Response, siblings: readonly Sibling[]): KeyReading {
+  const header = (name: string): string => headers.get(name) ?? "";
   return {
     kind: "found",
     context: header("X-Causal-Context"),
-    siblings: await Promise.all(siblings.map(siblingOf)),
+    siblings,
     etag: header("ETag"),
     replies: header("X-Replies"),
     node: header("X-Node"),
   };
 }
 
-async function siblingOf(json: SiblingJson): Promise<Sibling> {
+async function siblingOf(json: SiblingJson, pathOf: PathOf): Promise<Sibling> {
   const { dot = "", hlc = "", contentType = "", contentEncoding = "", meta = {} } = json;
-  const bytes = bytesOf(json, 200);
+  const isLarge = json.large === true;
+  const bytes = isLarge ? EMPTY_BYTES : bytesOf(json, 200);
   return {
+    ...(isLarge && { unloaded: { sizeBytes: json.size ?? 0, path: pathOf({ dot }) } }),
     dot,
     wallMs: Number.parseInt(hlc, 10),
     isDeleted: json.deleted === true,
     isMerged: json.merged === true,
     bytes,
-    content: await decodeContent(bytes, contentEncoding).catch(() => undefined),
+    content: isLarge
+      ? undefined
+      : await decodeContent(bytes, contentEncoding).catch(() => undefined),
     contentType,
     contentEncoding,
     meta: Object.entries(meta),
@@ -128,20 +188,33 @@ export class KeyOfBucket {
     return keyPath(this.bucket, this.#name);
   }
 
-  read(level: Level, signal: AbortSignal): Promise<KeyReading> {
-    const headers = { Accept: SIBLINGS_TYPE, "X-Consistency": level };
-    return client.exchange({ method: "GET", path: this.path, headers }, readingOf, signal);
+  async read(level: Level, signal: AbortSignal): Promise<KeyReading> {
+    const { path } = this;
+    const pathOf: PathOf = (version) =>
+      `${path}?${new URLSearchParams({ ...version, ...consistencyOf(level) })}`;
+    const headers = level === "" ? {} : { "X-Consistency": level };
+    // A failed HEAD has no problem document, so the GET below reports the error.
+    const large = await client
+      .exchange(
+        { method: "HEAD", path, headers },
+        async (answer) => largeReadingOf(answer, pathOf),
+        signal,
+      )
+      .catch(() => undefined);
+    if (large !== undefined) return large;
+    const get = { method: "GET", path, headers: { ...headers, Accept: SIBLINGS_TYPE } } as const;
+    return client.exchange(get, (answer) => readingOf(answer, pathOf), signal);
   }
 
   async put({ bytes, ...options }: NewValue, level: Level): Promise<string> {
-    const levelled = { ...options, consistency: level };
+    const levelled = { ...options, ...consistencyOf(level) };
     return (await client.put(this.bucket, this.#name, bytes, levelled)).acks;
   }
 
   /** Applies a CRDT update, given as JSON. */
   async patch(change: string, level: Level): Promise<string> {
     const idempotencyKey = webPlatform.newIdempotencyKey();
-    const options = { contentType: "application/json", consistency: level, idempotencyKey };
+    const options = { contentType: "application/json", ...consistencyOf(level), idempotencyKey };
     const headers = { ...writeHeaders(options), Prefer: "return=minimal" };
     const request = { method: "PATCH", path: this.path, headers, body: change } as const;
     return (await client.exchange(request, (answer) => readWritten(answer, ""))).acks;
@@ -149,6 +222,7 @@ export class KeyOfBucket {
 
   /** Deletes the versions that the context covers. */
   async delete(context: string, level: Level): Promise<string> {
-    return (await client.delete(this.bucket, this.#name, { context, consistency: level })).acks;
+    return (await client.delete(this.bucket, this.#name, { context, ...consistencyOf(level) }))
+      .acks;
   }
 }

@@ -2,8 +2,9 @@
 import { useState } from "preact/hooks";
 import { Confirm } from "../parts/dialog.tsx";
 import { Fact } from "../parts/fact.tsx";
-import { formatBytes } from "../parts/format.ts";
+
 import { Failure, type Work } from "../parts/work.tsx";
+import { fileNameOf } from "./download.ts";
 import {
   type Draft,
   NEW_DRAFT,
@@ -20,11 +21,11 @@ import {
   type Level,
   type NewValue,
   type Sibling,
-  contextOf,
 } from "./key-client.ts";
+import { SiblingValue } from "./sibling-value.tsx";
 import { Siblings, type SiblingsProps } from "./siblings.tsx";
 import { labelOf } from "./stored-key.ts";
-import { ValueBox } from "./value-box.tsx";
+
 import { ValueFacts } from "./value-facts.tsx";
 import { acksText } from "./words.ts";
 import { Button } from "../parts/button.tsx";
@@ -47,14 +48,14 @@ interface Editing {
 }
 
 const MERGE_HINT =
-  "All that they have, in one value. Where they disagree about a field, the newest one is taken.";
+  "This value combines all siblings. If they differ in a field, the newest sibling wins.";
 
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
   const { stored, reading, writeLevel, work, onReload } = props;
   const [open, setOpen] = useState<Editing | "change" | "delete">();
   const isEditing = open !== undefined && open !== "delete";
   const siblings = reading.kind === "found" ? reading.siblings : [];
-  const context = contextOf(reading);
+  const context = reading.context;
   const { isBusy, failed, done } = work;
   const close = (): void => setOpen(undefined);
   /** Returns true on success. */
@@ -76,6 +77,7 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
       {!isEditing && <Failure words={failed} />}
       <Reading
         {...{ reading, isBusy }}
+        fileName={fileNameOf(stored.key)}
         onKeep={keep}
         onMerge={() => edit("Merge the siblings", mergedDraft(siblings), MERGE_HINT)}
       />
@@ -102,32 +104,43 @@ export function KeyContent(props: KeyContentProps): preact.JSX.Element {
         />
       )}
       {open === "delete" && (
-        <Confirm
-          title={`Delete ${stored.bucket}/${labelOf(stored.key)}?`}
-          action="Delete"
-          isDanger
-          onAnswer={(isYes) => (close(), isYes && remove())}
-        >
-          <p>
-            The version that you read is deleted on every node. A value that another client has
-            written since stays.
-          </p>
-        </Confirm>
+        <ConfirmDelete stored={stored} onAnswer={(isYes) => (close(), isYes && remove())} />
       )}
     </>
   );
 }
 
+interface ConfirmDeleteProps {
+  readonly stored: KeyOfBucket;
+  readonly onAnswer: (isYes: boolean) => void;
+}
+
+function ConfirmDelete({ stored, onAnswer }: ConfirmDeleteProps): preact.JSX.Element {
+  return (
+    <Confirm
+      title={`Delete ${stored.bucket}/${labelOf(stored.key)}?`}
+      action="Delete"
+      isDanger
+      onAnswer={onAnswer}
+    >
+      <p>
+        The version that you read is deleted on every node. A value that another client has written
+        since stays.
+      </p>
+    </Confirm>
+  );
+}
+
 type Found = Extract<KeyReading, { kind: "found" }>;
 
-interface ReadingProps extends Pick<SiblingsProps, "isBusy" | "onKeep" | "onMerge"> {
+interface ReadingProps extends Pick<SiblingsProps, "fileName" | "isBusy" | "onKeep" | "onMerge"> {
   readonly reading: KeyReading;
 }
 
 const onlyValue = (reading: KeyReading): Sibling | undefined =>
   reading.kind === "found" && reading.siblings.length === 1 ? reading.siblings[0] : undefined;
 
-function Reading({ reading, isBusy, onKeep, onMerge }: ReadingProps): preact.JSX.Element {
+function Reading({ reading, fileName, isBusy, onKeep, onMerge }: ReadingProps): preact.JSX.Element {
   const nowMs = Date.now();
   if (reading.kind === "absent")
     return (
@@ -138,15 +151,15 @@ function Reading({ reading, isBusy, onKeep, onMerge }: ReadingProps): preact.JSX
   if (reading.kind === "too-large")
     return (
       <p class="notice">
-        The value is too large for this page ({formatBytes(reading.sizeBytes)}). Read it with{" "}
-        <code>hutch get</code> or <code>curl</code>.
+        The siblings of this key are too large for this page. Read them with <code>hutch get</code>{" "}
+        or <code>curl</code>.
       </p>
     );
   const only = onlyValue(reading);
   if (only === undefined)
     return (
       <>
-        <Siblings siblings={reading.siblings} {...{ nowMs, isBusy, onKeep, onMerge }} />
+        <Siblings siblings={reading.siblings} {...{ fileName, nowMs, isBusy, onKeep, onMerge }} />
         <dl class="key-facts">
           <ReadingFacts reading={reading} />
         </dl>
@@ -154,7 +167,7 @@ function Reading({ reading, isBusy, onKeep, onMerge }: ReadingProps): preact.JSX
     );
   return (
     <>
-      <ValueBox bytes={only.content ?? only.bytes} label="Value" />
+      <SiblingValue sibling={only} fileName={fileName} label="Value" />
       <ValueFacts sibling={only} nowMs={nowMs}>
         <ReadingFacts reading={reading} />
       </ValueFacts>

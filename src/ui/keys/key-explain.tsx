@@ -29,7 +29,7 @@ const COLUMNS: readonly Column<JudgedNode>[] = [
       {state !== "up" && <span class="soft">, {state}</span>}
     </>
   )),
-  column("Holds", ({ verdict }) => (
+  column("State", ({ verdict }) => (
     <>
       <span class="verdict" aria-hidden="true">
         {VERDICT_SIGNS[verdict]}
@@ -65,11 +65,11 @@ export function KeyExplain({ stored, turn }: KeyExplainProps): preact.JSX.Elemen
     version: sample?.cluster.layoutVersion,
   });
   return (
-    <section class="key-explain" aria-label="Where it is">
+    <section class="key-explain" aria-label="Replicas">
       <header class="key-head">
-        <h3>Where it is</h3>
+        <h3>Replicas</h3>
         <Button kind="quiet" onClick={explained.again}>
-          Ask the replicas again
+          Refresh
         </Button>
       </header>
       <Failure words={explained.error} />
@@ -90,9 +90,10 @@ export function KeyExplain({ stored, turn }: KeyExplainProps): preact.JSX.Elemen
               />
             )}
             <Table
-              label="What each node holds"
+              label="State of each replica"
               columns={COLUMNS}
               rows={nodes}
+              hasCards
               keyOf={({ node }) => node}
               attributesOf={({ verdict }) => ({ class: `verdict-${verdict}` })}
             />

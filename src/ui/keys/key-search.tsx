@@ -4,8 +4,9 @@
  */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
+import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import { Choice } from "../parts/choice.tsx";
-import { type BucketFacts, KeyOfBucket, LEVELS, type Level, bucketsThere } from "./key-client.ts";
+import { KeyOfBucket, LEVELS, type Level, bucketsThere } from "./key-client.ts";
 import { DELIMITERS, type KeysPlace, keysPlaceHere, move } from "./keys-place.ts";
 import { keyOfText, labelOf } from "./stored-key.ts";
 
@@ -28,13 +29,18 @@ export function KeySearch(props: KeySearchProps): preact.JSX.Element {
       <BucketField {...props} />
       <PrefixField {...props} />
       <Choice
-        name="Folders by"
+        name="Delimiter"
         value={at.delimiter}
         options={[...DELIMITERS, ["", "none"]]}
         onChange={(delimiter) => move({ delimiter })}
       />
-      <Choice name="Read at" value={readLevel} options={LEVELS} onChange={onReadLevel} />
-      <Choice name="Write at" value={writeLevel} options={LEVELS} onChange={onWriteLevel} />
+      <Choice name="Read consistency" value={readLevel} options={LEVELS} onChange={onReadLevel} />
+      <Choice
+        name="Write consistency"
+        value={writeLevel}
+        options={LEVELS}
+        onChange={onWriteLevel}
+      />
     </div>
   );
 }
@@ -135,7 +141,7 @@ function PrefixField({ at, readLevel }: KeySearchProps): preact.JSX.Element {
         data-search
         aria-keyshortcuts="/"
         value={text}
-        placeholder="all; Enter opens the key of this name"
+        placeholder="A prefix, or a full key and Enter"
         autocomplete="off"
         spellcheck={false}
         onInput={({ currentTarget }) => search(currentTarget.value)}

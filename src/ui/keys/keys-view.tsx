@@ -8,10 +8,11 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
 import type { ListAnswer } from "../../client/client.ts";
 import { client } from "../api.ts";
+import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import type { Place } from "../shell/place.ts";
 import { useChanges } from "./changes.ts";
 import { HotKeys } from "./hot-keys.tsx";
-import { type BucketFacts, KeyOfBucket, type Level, bucketsThere } from "./key-client.ts";
+import { KeyOfBucket, type Level, bucketsThere } from "./key-client.ts";
 import { Failure } from "../parts/work.tsx";
 import { KeyList } from "./key-list.tsx";
 import { KeyPanel } from "./key-panel.tsx";
@@ -19,15 +20,17 @@ import { KeySearch } from "./key-search.tsx";
 import { type KeysPlace, hashOf, keysPlaceHere, keysPlaceOf, move } from "./keys-place.ts";
 import { type Loaded, useLoaded } from "../parts/loaded.ts";
 import { type StoredKey, identityOf, keyOfText, labelOf } from "./stored-key.ts";
-import { Button } from "../parts/button.tsx";
+import { Pager } from "../parts/pager.tsx";
 
 export function KeysView({ place }: { readonly place: Place }): preact.JSX.Element {
   const at = keysPlaceOf(place);
-  const [readLevel, setReadLevel] = useState<Level>("QUORUM");
-  const [writeLevel, setWriteLevel] = useState<Level>("QUORUM");
-  const buckets = useLoaded("buckets", bucketsThere);
+  const [readLevel, setReadLevel] = useState<Level>("");
+  const [writeLevel, setWriteLevel] = useState<Level>("");
+  const buckets = useLoaded(`buckets ${at.bucket}`, bucketsThere);
   const isCache = !!buckets.value?.find(({ name }) => name === at.bucket)?.cache;
-  const listed = isCache ? { ...at, bucket: "" } : at;
+  // A cache refuses listings, so the list waits until the kind of the bucket is known.
+  const isKindPending = buckets.value === undefined && buckets.error === "";
+  const listed = isCache || isKindPending ? { ...at, bucket: "" } : at;
   const pages = usePages(listed, readLevel);
   useChanges(listed, pages.again);
   const openId = at.key === undefined ? "" : identityOf(at.key);
@@ -96,8 +99,8 @@ function useShortcuts(close: (() => void) | undefined): void {
 }
 
 const NO_SUCH_NAME =
-  "No bucket has such a name: want up to 63 of a-z, 0-9, dot, underscore and hyphen, " +
-  "the first a letter or a digit.";
+  "The bucket name is invalid. A name has up to 63 characters of a-z, 0-9, dot, underscore and " +
+  "hyphen, and starts with a letter or a digit.";
 const TYPED = "input, textarea, select, [contenteditable]";
 
 interface Pages extends Loaded<ListAnswer> {
@@ -124,7 +127,7 @@ function usePages(at: KeysPlace, level: Level): Pages {
       prefix: prefix.bytes,
       ...{ delimiter, cursor, signal },
       limit: PAGE_KEYS,
-      consistency: level,
+      ...(level !== "" && { consistency: level }),
     }),
   );
   // Until the next page is here the one before stays, so the page does not jump while one types.
@@ -166,13 +169,17 @@ function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JS
         </p>
       )}
       {isCache && (
-        <p class="soft">A cache has no list of its keys. Type a whole key above, then Enter.</p>
+        <p class="soft">
+          The keys of a cache cannot be listed. Type a full key above and press Enter.
+        </p>
       )}
       {isEmpty && (
         <p class="soft">No keys here{at.prefix.bytes.length > 0 && " with this prefix"}.</p>
       )}
       {at.bucket !== "" && !BUCKET_NAME.test(at.bucket) && <Failure words={NO_SUCH_NAME} />}
-      {at.bucket === "" && error === "" && <p class="soft">No bucket yet. Name one above.</p>}
+      {at.bucket === "" && error === "" && (
+        <p class="soft">There are no buckets yet. Type a bucket name above.</p>
+      )}
       {page !== undefined && !isEmpty && (
         <KeyList
           {...{ page, openId }}
@@ -182,22 +189,8 @@ function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JS
           onKey={(key) => move({ key })}
         />
       )}
-      {(pages.next ?? pages.back) !== undefined && <Pager pages={pages} />}
+      <Pager position={`Page ${pages.number}`} back={pages.back} next={pages.next} />
     </section>
-  );
-}
-
-function Pager({ pages }: { readonly pages: Pages }): preact.JSX.Element {
-  return (
-    <nav class="actions" aria-label="Pages of the list">
-      <Button disabled={!pages.back} onClick={pages.back}>
-        Previous
-      </Button>
-      <span class="soft">Page {pages.number}</span>
-      <Button disabled={!pages.next} onClick={pages.next}>
-        Next
-      </Button>
-    </nav>
   );
 }
 

@@ -9,7 +9,7 @@ import { useState } from "preact/hooks";
 import { isEditable, isMergeable, textOf } from "./draft.ts";
 import type { Sibling } from "./key-client.ts";
 import { lineDiff } from "./line-diff.ts";
-import { ValueBox } from "./value-box.tsx";
+import { SiblingValue } from "./sibling-value.tsx";
 import { ValueFacts } from "./value-facts.tsx";
 import { jsonOf } from "./value-text.ts";
 import { Button } from "../parts/button.tsx";
@@ -17,6 +17,7 @@ import { Choice } from "../parts/choice.tsx";
 
 export interface SiblingsProps {
   readonly siblings: readonly Sibling[];
+  readonly fileName: string;
   readonly nowMs: number;
   readonly isBusy: boolean;
   readonly onKeep: (sibling: Sibling) => void;
@@ -29,6 +30,7 @@ export const letterOf = (index: number): string =>
 
 export function Siblings({
   siblings,
+  fileName,
   nowMs,
   isBusy,
   onKeep,
@@ -37,8 +39,10 @@ export function Siblings({
   return (
     <section aria-label="Siblings" class="siblings">
       <p class="notice is-warn">
-        <strong>{siblings.length} siblings.</strong> They were written without knowledge of each
-        other. Keep one, or merge them.
+        <strong>{siblings.length} siblings.</strong> They were written concurrently. Keep one, or
+        merge them.
+        {siblings.some(({ unloaded }) => unloaded) &&
+          " To keep a large value, download it and write it again with the context below."}
       </p>
       <div class="sibling-columns">
         {siblings.map((sibling, index) => (
@@ -48,15 +52,19 @@ export function Siblings({
                 {letterOf(index)}
                 {index === 0 && <span class="soft"> newest</span>}
               </h3>
-              <Button kind="primary" disabled={isBusy} onClick={() => onKeep(sibling)}>
+              <Button
+                kind="primary"
+                disabled={isBusy || sibling.unloaded !== undefined}
+                onClick={() => onKeep(sibling)}
+              >
                 {sibling.isDeleted ? "Keep deleted" : `Keep ${letterOf(index)}`}
               </Button>
             </header>
             {sibling.isDeleted ? (
               <p class="notice">Deleted.</p>
             ) : (
-              <ValueBox
-                bytes={sibling.content ?? sibling.bytes}
+              <SiblingValue
+                {...{ sibling, fileName }}
                 label={`Value of sibling ${letterOf(index)}`}
               />
             )}
@@ -70,7 +78,7 @@ export function Siblings({
           Keep all, merged in an editor
         </Button>
         {!isMergeable(siblings) && (
-          <span class="soft">Only values that are short texts can be merged here.</span>
+          <span class="soft">Only short text values can be merged here.</span>
         )}
       </div>
     </section>
@@ -117,7 +125,7 @@ function Differences({ siblings }: Pick<SiblingsProps, "siblings">): preact.JSX.
         </div>
       )}
       {lines === undefined ? (
-        <p class="soft">Only values that are text are compared by lines.</p>
+        <p class="soft">Only text values can be compared.</p>
       ) : (
         <pre class="value diff" tabIndex={0} aria-label="Lines that differ">
           {lines.slice(0, DIFFERENCES_MAX).map(({ side, text }, index) => (

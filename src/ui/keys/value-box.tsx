@@ -1,22 +1,29 @@
-/** A value, as text, indented JSON or hexadecimal. Stored content is only ever rendered as text. */
-import { useState } from "preact/hooks";
+/** A value, as text, indented JSON, hexadecimal or a raster image. Stored markup is never rendered. */
+import { useEffect, useState } from "preact/hooks";
 import { Button } from "../parts/button.tsx";
 import { formatBytes } from "../parts/format.ts";
+import { saveBytes } from "./download.ts";
+import { imageTypeOf } from "./image-type.ts";
 import { type ValueForm, formsOf, shownAs } from "./value-text.ts";
 
-const FORM_NAMES: Readonly<Record<ValueForm, string>> = { text: "Text", json: "JSON", hex: "Hex" };
+const FORM_NAMES: Readonly<Record<ValueForm, string>> = {
+  image: "Image",
+  text: "Text",
+  json: "JSON",
+  hex: "Hex",
+};
 
 export interface ValueBoxProps {
   readonly bytes: Uint8Array;
-  /** For the name of a downloaded file and for screen readers. */
+  readonly fileName: string;
+  /** For screen readers. */
   readonly label: string;
 }
 
-export function ValueBox({ bytes, label }: ValueBoxProps): preact.JSX.Element {
+export function ValueBox({ bytes, label, fileName }: ValueBoxProps): preact.JSX.Element {
   const forms = formsOf(bytes);
   const [chosen, setChosen] = useState<ValueForm>(forms[0]!);
   const form = forms.includes(chosen) ? chosen : forms[0]!;
-  const { text, isCut } = shownAs(bytes, form);
   return (
     <div class="value-box">
       <div class="value-bar">
@@ -33,25 +40,46 @@ export function ValueBox({ bytes, label }: ValueBoxProps): preact.JSX.Element {
           ))}
         </div>
         <span class="soft">{formatBytes(bytes.length)}</span>
-        <Button kind="quiet" onClick={() => saveAs(bytes)}>
+        <Button kind="quiet" onClick={() => saveBytes(bytes, fileName)}>
           Download
         </Button>
       </div>
-      <pre class={form === "hex" ? "value is-hex" : "value"} tabIndex={0} aria-label={label}>
-        {bytes.length === 0 ? <span class="soft">(empty)</span> : text}
-      </pre>
-      {isCut && <p class="soft">Only the beginning is shown. Download it to see all.</p>}
+      {form === "image" ? (
+        <ValueImage {...{ bytes, label }} />
+      ) : (
+        <ValueText {...{ bytes, label, form }} />
+      )}
     </div>
   );
 }
 
-/** As bytes without a type, so that no browser renders it under our origin. */
-function saveAs(bytes: Uint8Array): void {
-  const part = bytes as Uint8Array<ArrayBuffer>; // never a SharedArrayBuffer
-  const url = URL.createObjectURL(new Blob([part], { type: "application/octet-stream" }));
-  const link = document.createElement("a");
-  link.href = url;
-  link.download = "value";
-  link.click();
-  URL.revokeObjectURL(url);
+type ShownProps = Omit<ValueBoxProps, "fileName">;
+
+function ValueText({ bytes, label, form }: ShownProps & { form: ValueForm }) {
+  const { text, isCut } = shownAs(bytes, form);
+  return (
+    <>
+      <pre class={form === "hex" ? "value is-hex" : "value"} tabIndex={0} aria-label={label}>
+        {bytes.length === 0 ? <span class="soft">(empty)</span> : text}
+      </pre>
+      {isCut && <p class="soft">Only the beginning is shown. The download has the whole value.</p>}
+    </>
+  );
+}
+
+function ValueImage({ bytes, label }: ShownProps) {
+  const [url, setUrl] = useState("");
+  const [brokenUrl, setBrokenUrl] = useState<string>();
+  useEffect(() => {
+    const part = bytes as Uint8Array<ArrayBuffer>; // never a SharedArrayBuffer
+    const created = URL.createObjectURL(new Blob([part], { type: imageTypeOf(bytes)! }));
+    setUrl(created);
+    return () => URL.revokeObjectURL(created);
+  }, [bytes]);
+  if (url === brokenUrl) return <p class="notice">The browser cannot decode this image.</p>;
+  return (
+    <div class="value value-image">
+      {url !== "" && <img src={url} alt={label} onError={() => setBrokenUrl(url)} />}
+    </div>
+  );
 }

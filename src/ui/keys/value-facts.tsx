@@ -30,11 +30,13 @@ export function ValueFacts({ sibling, nowMs, children }: ValueFactsProps): preac
           <span title={sibling.expiresAt}>{untilText(sibling.expiresAt, nowMs)}</span>
         </Fact>
       )}
-      <Fact name="Dot">
-        <code class="one-line" title={sibling.dot}>
-          {sibling.dot}
-        </code>
-      </Fact>
+      {sibling.dot !== "" && (
+        <Fact name="Dot">
+          <code class="one-line" title={sibling.dot}>
+            {sibling.dot}
+          </code>
+        </Fact>
+      )}
       {sibling.meta.map(([name, value]) => (
         <Fact key={name} name={`Meta ${visible(name)}`}>
           {visible(value)}

@@ -2,9 +2,10 @@
  * The bytes of a value as people read them: text, indented JSON, hexadecimal; each up to a limit that a page can bear.
  */
 import { utf8Text } from "../../base/bytes.ts";
+import { imageTypeOf } from "./image-type.ts";
 import { indentedJson } from "./json-text.ts";
 
-export type ValueForm = "text" | "json" | "hex";
+export type ValueForm = "image" | "text" | "json" | "hex";
 
 /** More makes a page slow; a download has all of it. */
 export const SHOWN_CHARACTERS_MAX = 64 * 1024;
@@ -15,6 +16,7 @@ const HEX_LINE_BYTES = 16;
 
 /** The best form first. */
 export function formsOf(bytes: Uint8Array): readonly ValueForm[] {
+  if (imageTypeOf(bytes) !== undefined) return ["image", "hex"];
   const text = utf8Text(bytes);
   if (text === undefined) return ["hex"];
   return jsonOf(text) === undefined ? ["text", "hex"] : ["json", "text", "hex"];
@@ -30,8 +32,10 @@ export interface ShownValue {
   readonly isCut: boolean;
 }
 
+/** The text of an image is its hexadecimal form. */
 export function shownAs(bytes: Uint8Array, form: ValueForm): ShownValue {
-  if (form === "hex") return { text: hexLines(bytes), isCut: bytes.length > SHOWN_HEX_BYTES_MAX };
+  if (form === "hex" || form === "image")
+    return { text: hexLines(bytes), isCut: bytes.length > SHOWN_HEX_BYTES_MAX };
   const plain = utf8Text(bytes) ?? "";
   const text = form === "json" ? (jsonOf(plain) ?? plain) : plain;
   return { text: text.slice(0, SHOWN_CHARACTERS_MAX), isCut: text.length > SHOWN_CHARACTERS_MAX };

@@ -6,9 +6,9 @@ import { commonest } from "../ring/arcs.ts";
 export type Verdict = "same" | "other" | "nothing" | "silent";
 
 export const VERDICT_WORDS: Readonly<Record<Verdict, string>> = {
-  same: "has it",
-  other: "has another state",
-  nothing: "has nothing",
+  same: "in sync",
+  other: "differs",
+  nothing: "no data",
   silent: "no response",
 };
 export const VERDICT_SIGNS: Readonly<Record<Verdict, string>> = {
@@ -58,7 +58,8 @@ export function summaryOf(explanation: ExplainAnswer): string {
     return "The replicas differ; read repair and anti-entropy make them equal.";
   const names = silent.map(({ node }) => node).join(", ");
   const verb = silent.length === 1 ? "does" : "do";
-  const keeps = explanation.fallbacks.length > 0 ? " A fallback node keeps it meanwhile." : "";
+  const keeps =
+    explanation.fallbacks.length > 0 ? " A fallback node takes the writes meanwhile." : "";
   return `${names} ${verb} not respond.${keeps}`;
 }
 

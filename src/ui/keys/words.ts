@@ -7,7 +7,7 @@ export function untilText(expiresAt: string | undefined, nowMs: number): string 
   return leftMs <= 0 ? "expired" : `in ${formatAge(leftMs)}`;
 }
 
-/** `n=3, ok=2, primary=2, hinted=1` as "2 of 3 nodes have it, 1 hinted". */
+/** `n=3, ok=2, primary=2, hinted=1` as "2 of 3 replicas acknowledged, 1 hinted". */
 export function acksText(header: string): string {
   const counts = new Map(
     header.split(",").map((pair) => pair.trim().split("=") as [string, string]),
@@ -16,5 +16,5 @@ export function acksText(header: string): string {
   if (ok === undefined) return "done";
   const hinted = counts.get("hinted") ?? "0";
   const hints = hinted === "0" ? "" : `, ${hinted} as a hint`;
-  return `${ok} of ${counts.get("n")} nodes have it${hints}`;
+  return `${ok} of ${counts.get("n")} replicas acknowledged${hints}`;
 }

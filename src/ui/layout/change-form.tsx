@@ -5,11 +5,11 @@ import { Button } from "../parts/button.tsx";
 import { Choice } from "../parts/choice.tsx";
 
 const ACTIONS = [
-  ["weight", "Give it another weight"],
-  ["leave", "Let it hand over all it has, and go"],
-  ["remove", "Remove it: it is gone for good"],
-  ["replace", "Put another node in its place"],
-  ["join", "Let it join"],
+  ["weight", "Change its weight"],
+  ["leave", "Decommission it after a handoff"],
+  ["remove", "Remove it (permanently lost)"],
+  ["replace", "Replace it with another node"],
+  ["join", "Add it to the ring"],
 ] as const;
 
 type Action = (typeof ACTIONS)[number][0];
@@ -52,11 +52,11 @@ export function ChangeForm({ layout, names, onPreview, onStage }: ChangeFormProp
         </label>
       )}
       {action === "replace" && (
-        <Choice name="By" value={successor} options={others} onChange={setSuccessor} />
+        <Choice name="Replacement" value={successor} options={others} onChange={setSuccessor} />
       )}
       <div class="actions">
         <Button type="submit" disabled={change === undefined}>
-          Show what would move
+          Preview
         </Button>
         <Button
           disabled={change === undefined}

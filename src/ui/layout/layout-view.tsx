@@ -63,7 +63,7 @@ export function LayoutView() {
           }
         />
         {trial?.preview !== undefined && <Preview preview={trial.preview} />}
-        {trial !== undefined && trial.preview === undefined && <p>That changes nothing.</p>}
+        {trial !== undefined && trial.preview === undefined && <p>This change has no effect.</p>}
       </Card>
     </>
   );
@@ -86,7 +86,7 @@ function Staged({ layout, run }: StagedProps) {
   if (staged.length === 0)
     return (
       <Card title="Staged">
-        <p class="soft">Nothing.</p>
+        <p class="soft">No changes are staged.</p>
       </Card>
     );
   const version = preview?.version ?? layout.version + 1;
@@ -121,7 +121,7 @@ function Staged({ layout, run }: StagedProps) {
       {preview !== undefined && <Preview preview={preview} />}
       {asked !== undefined && (
         <Confirm
-          title={asked === "apply" ? `Apply version ${version}?` : "Drop what is staged?"}
+          title={asked === "apply" ? `Apply version ${version}?` : "Discard the staged changes?"}
           action={asked === "apply" ? "Apply" : "Drop"}
           isDanger={asked === "revert" || isForced}
           onAnswer={answer}
@@ -138,15 +138,15 @@ function applyWords({ preview }: LayoutSummary, isForced: boolean): string {
   const forced = isForced ? " The cluster advises against it; it would be forced." : "";
   return (
     `${counted(moves.partitions, "replica")} of partitions move, about ` +
-    `${formatBytes(moves.bytes)}. Reads and writes go on meanwhile.${forced}`
+    `${formatBytes(moves.bytes)}. Reads and writes continue meanwhile.${forced}`
   );
 }
 
 function wordsOfChange({ id, action, weight, zone, replaces }: StagedChange): string {
   const place = zone === undefined ? "" : ` in ${zone.dc} / ${zone.rack}`;
   const heavy = weight === undefined ? "" : ` with weight ${weight}`;
-  if (replaces !== undefined) return `${id} takes the place of ${replaces}`;
-  if (action === "leave") return `${id} hands over all it has, and goes`;
+  if (replaces !== undefined) return `${id} replaces ${replaces}`;
+  if (action === "leave") return `${id} hands off its data and leaves`;
   if (action === "remove") return `${id} is removed`;
   return `${id} ${action === "join" ? "joins" : "goes on"}${place}${heavy}`;
 }
@@ -155,7 +155,7 @@ function Change({ change }: { readonly change: NonNullable<LayoutSummary["change
   const { version, transfers, bytesSent, nodes, synced, waitingFor } = change;
   const { done, total } = transfers;
   return (
-    <Card title={`On the way to version ${version}`}>
+    <Card title={`Rebalancing to version ${version}`}>
       <progress value={synced} max={nodes} aria-label="Nodes that have all their data" />
       <p>
         {synced} of {counted(nodes, "node")} have all their data.{" "}

@@ -20,8 +20,8 @@ export function Preview({ preview }: { readonly preview: PreviewSummary }) {
         {before} → <b>{after}</b>
       </>
     )),
-    numbers("Comes", ({ incoming }) => incoming),
-    numbers("Goes", ({ outgoing }) => outgoing),
+    numbers("Incoming", ({ incoming }) => incoming),
+    numbers("Outgoing", ({ outgoing }) => outgoing),
     numbers("Bytes in", ({ bytesIn }) => formatBytes(bytesIn)),
   ];
   return (
@@ -36,7 +36,7 @@ export function Preview({ preview }: { readonly preview: PreviewSummary }) {
           {detail}
         </p>
       ))}
-      <Table label="What would move" columns={columns} rows={nodes} keyOf={({ id }) => id} />
+      <Table label="Planned moves" columns={columns} rows={nodes} keyOf={({ id }) => id} />
     </div>
   );
 }

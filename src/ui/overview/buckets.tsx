@@ -50,24 +50,30 @@ export function Caches() {
 
 const LINK_COLUMNS: readonly Column<LinkSummary>[] = [
   column("Bucket", ({ bucket }) => bucket),
-  column("Also in", ({ cluster }) => cluster),
-  column("State", ({ state, why }) => (why === "" ? state : `${state}: ${why}`)),
-  numbers("Behind", ({ lagSeconds }) => (lagSeconds === 0 ? "no" : `${lagSeconds} s`)),
+  column("Cluster", ({ cluster }) => cluster),
+  column("State", ({ state, why }) => (
+    <span class="wraps">{why === "" ? state : `${state}: ${why}`}</span>
+  )),
+  numbers("Lag", ({ lagSeconds }) => `${formatCount(lagSeconds)} s`),
 ];
 
 /** As the node that the page shows sees them. */
-export function Links() {
+export function useLinks(): readonly LinkSummary[] | undefined {
   const path = atShownNode("/v1/links", useLive());
   const { value } = useAnswer<{ links: readonly LinkSummary[] }>(path, {
     everyMs: EVERY_MS,
   });
-  if (value === undefined || value.links.length === 0) return null;
+  return value?.links;
+}
+
+export function Links({ links }: { readonly links: readonly LinkSummary[] }) {
+  if (links.length === 0) return null;
   return (
     <Card title="Linked clusters">
       <Table
         label="Linked clusters"
         columns={LINK_COLUMNS}
-        rows={value.links}
+        rows={links}
         keyOf={({ bucket, addresses }) => `${bucket} ${addresses[0]}`}
         hasCards
       />

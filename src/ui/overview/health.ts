@@ -1,5 +1,7 @@
 /** The health of a cluster in one sentence: what works, and what it means where something does not. */
 import type { LiveSample } from "../../http/api/live-api.ts";
+import type { LinkSummary } from "../../quorum/administration.ts";
+
 import { counted, formatAge, formatCount, listed } from "../parts/format.ts";
 
 export interface Health {
@@ -8,7 +10,68 @@ export interface Health {
   readonly detail: string;
 }
 
-export function healthOf(sample: LiveSample): Health {
+/** An entry of `GET /v1/cluster/findings`. */
+export interface Finding {
+  readonly code: string;
+  readonly severity: "warning" | "problem";
+  readonly nodes: readonly string[];
+  readonly message: string;
+  readonly remedy: string;
+}
+
+/** Names the trouble of both nodes and links. Findings decide only if neither has any. */
+export function healthOf(
+  sample: LiveSample,
+  links: readonly LinkSummary[] = [],
+  findings: readonly Finding[] = [],
+): Health {
+  const ofNodes = healthOfNodes(sample);
+  const ofLinks = healthOfLinks(links);
+  if (ofNodes.level === "good") return ofLinks ?? withFindings(ofNodes, findings);
+  if (ofLinks === undefined) return ofNodes;
+  return {
+    level: ofNodes.level,
+    title: `${ofNodes.title}. ${ofLinks.title}`,
+    detail: `${ofNodes.detail} ${ofLinks.detail}`,
+  };
+}
+
+/** The states in which a link does not replicate all writes, the worst first. */
+const BROKEN_LINKS = ["down", "refused", "restored", "waiting", "incomplete"] as const;
+
+function healthOfLinks(links: readonly LinkSummary[]): Health | undefined {
+  const broken = BROKEN_LINKS.flatMap((state) => links.filter((link) => link.state === state));
+  const worst = broken[0];
+  if (worst === undefined) return undefined;
+  const alike = broken.filter(({ state }) => state === worst.state);
+  const clusters = [...new Set(alike.map(({ cluster }) => cluster))];
+  const buckets = [...new Set(broken.map(({ bucket }) => bucket))];
+  const state = worst.state === "restored" ? "paused after a restore" : worst.state;
+  const subject =
+    buckets.length === 1 ? `bucket ${worst.bucket}` : counted(buckets.length, "bucket");
+  return {
+    level: "warn",
+    title:
+      clusters.length === 1
+        ? `The link to ${worst.cluster} is ${state}`
+        : `The links to ${listed(clusters)} are ${state}`,
+    detail: `Writes to ${subject} are not fully replicated between the clusters.`,
+  };
+}
+
+function withFindings(good: Health, findings: readonly Finding[]): Health {
+  const problems = findings.filter(({ severity }) => severity === "problem").length;
+  if (findings.length === 0) return good;
+  if (problems === 0)
+    return { ...good, detail: `${good.detail} See ${counted(findings.length, "warning")} below.` };
+  return {
+    level: "warn",
+    title: `All nodes are up, but the cluster has ${counted(problems, "problem")}`,
+    detail: "The findings below name the remedies.",
+  };
+}
+
+function healthOfNodes(sample: LiveSample): Health {
   const { cluster, nodes, hints, atMs } = sample;
   const named = (...states: readonly string[]): readonly string[] =>
     nodes.filter(({ state }) => states.includes(state)).map(({ id }) => id);
@@ -21,14 +84,14 @@ export function healthOf(sample: LiveSample): Health {
     return {
       level: "warn",
       title: `${listed(suspect)} ${suspect.length === 1 ? "is" : "are"} suspected`,
-      detail: "The others have not heard from it for longer than usual. Reads and writes go on.",
+      detail: "Heartbeats are overdue. Reads and writes continue.",
     };
   const syncing = named("syncing");
   if (syncing.length > 0)
     return {
       level: "warn",
       title: `${listed(syncing)} ${syncing.length === 1 ? "is" : "are"} catching up`,
-      detail: `It fetches missed writes before it serves its partitions again. Reads and writes go on.`,
+      detail: `It fetches missed writes before it serves its partitions again. Reads and writes continue.`,
     };
   const strained = underStrain(nodes);
   if (strained !== undefined) return strained;
@@ -37,13 +100,13 @@ export function healthOf(sample: LiveSample): Health {
     const oldest = Math.min(...hints.map(({ oldestMs }) => oldestMs));
     return {
       level: "warn",
-      title: "All nodes are up; some writes still have to be delivered",
-      detail: `${counted(held, "hint")} on the way, the oldest has waited ${formatAge(atMs - oldest)}.`,
+      title: "All nodes are up; hinted handoff is in progress",
+      detail: `${counted(held, "hint")} pending; the oldest has waited ${formatAge(atMs - oldest)}.`,
     };
   }
   return {
     level: "good",
-    title: members === 1 ? "The node is well" : `All ${members} nodes are well`,
+    title: members === 1 ? "The node is healthy" : `All ${members} nodes are healthy`,
     detail:
       `${formatCount(cluster.q)} partitions with ${counted(copies, "replica")} each; ` +
       "every replica is up and has its data.",
@@ -84,12 +147,12 @@ function withoutNodes(down: readonly string[], copies: number, sample: LiveSampl
   const missable = copies - (Math.floor(copies / 2) + 1);
   const held = sample.hints.reduce((sum, { count }) => sum + count, 0);
   const title = `${listed(down)} ${down.length === 1 ? "is" : "are"} down`;
-  const kept = held > 0 ? ` ${counted(held, "hint")} kept for when it returns.` : "";
+  const kept = held > 0 ? ` ${counted(held, "hint")} pending.` : "";
   if (down.length <= missable)
     return {
       level: "warn",
       title,
-      detail: `Every key still has a quorum: reads and writes go on.${kept}`,
+      detail: `Every key still has a quorum: reads and writes continue.${kept}`,
     };
   return {
     level: "bad",

@@ -20,7 +20,7 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
   const { nodes, node: self } = sample;
   const colourOf = coloursOf(nodes.map(({ id }) => id));
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
-  const bytesMost = Math.max(1, ...nodes.map(({ bytes }) => bytes));
+  const bytesTotal = nodes.reduce((sum, { bytes }) => sum + bytes, 0);
   const columns: readonly Column<NodeSummary>[] = [
     column("Node", (node) => <Name node={node} isSelf={node.id === self} />),
     column("State", ({ state, slow }) => <NodeState state={state} slow={slow} />),
@@ -29,11 +29,12 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
     column("Share of replicas", ({ partitions }) => (
       <Meter part={copies === 0 ? 0 : partitions / copies} />
     )),
-    column("Data on disk", ({ bytes }) => (
-      <Meter part={bytes / bytesMost} words={formatBytes(bytes)} />
+    column("Share of data", ({ bytes }) => (
+      <Meter part={bytesTotal === 0 ? 0 : bytes / bytesTotal} />
     )),
+    numbers("Data on disk", ({ bytes }) => formatBytes(bytes)),
     numbers("Keys", ({ keys }) => formatCount(keys), "Keys of which this node is a replica"),
-    numbers("Hints for it", ({ hintsFor }) => formatCount(hintsFor)),
+    numbers("Pending hints", ({ hintsFor }) => formatCount(hintsFor)),
     ...(nodes.some(({ refusedLastMinute }) => refusedLastMinute) ? [REFUSED] : []),
   ];
   return (
@@ -56,7 +57,7 @@ function Name({ node, isSelf }: { readonly node: NodeSummary; readonly isSelf: b
       <span class="state">
         {swatch}
         {node.id}
-        {isSelf && <small class="soft">this one</small>}
+        {isSelf && <small class="soft">this node</small>}
       </span>
     );
   return (

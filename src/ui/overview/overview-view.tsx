@@ -10,15 +10,19 @@ import { Chart, type Line } from "../parts/chart.tsx";
 import { Fact } from "../parts/fact.tsx";
 import { formatBytes, formatCount, formatMs, formatPercent, formatRate } from "../parts/format.ts";
 import { useLoaded } from "../parts/loaded.ts";
-import { Caches, Links } from "./buckets.tsx";
+import { Caches, Links, useLinks } from "./buckets.tsx";
+import { Findings, useFindings } from "./findings.tsx";
 import { healthOf } from "./health.ts";
 import { NodeTable } from "./node-table.tsx";
 
 export function OverviewView() {
   const state = useLive();
   const { sample } = state;
+  const links = useLinks() ?? [];
+  const states = [...(sample?.nodes ?? []), ...links].map((each) => each.state);
+  const findings = useFindings(states.join());
   if (sample === undefined) return <Waiting />;
-  const { title, detail, level } = healthOf(sample);
+  const { title, detail, level } = healthOf(sample, links, findings.value?.findings);
   return (
     <>
       <div class={`page-head health is-${level}`}>
@@ -26,12 +30,14 @@ export function OverviewView() {
         <p>{detail}</p>
       </div>
       <Facts sample={sample} />
+
       <Charts state={state} />
       <Card title="Nodes" beside={<a href="#/ring">Replica placement</a>}>
         <NodeTable sample={sample} />
       </Card>
+      <Findings loaded={findings} />
       <Caches />
-      <Links />
+      <Links links={links} />
     </>
   );
 }
@@ -40,7 +46,7 @@ export function Waiting() {
   const { status, reason } = useLive();
   return (
     <section class="empty">
-      <h1>{status === "gone" ? "No news from the node" : "Asking the node"}</h1>
+      <h1>{status === "gone" ? "No data from the node" : "Connecting to the node"}</h1>
       <p>
         {status === "gone"
           ? `${reason}. Trying again.`
@@ -61,9 +67,9 @@ function Facts({ sample }: { readonly sample: LiveSample }) {
     <dl class="facts">
       <Fact name="Nodes up" value={`${cluster.nodes.up}`} unit={`of ${present.length}`} />
       <KeyFacts estimate={keys} />
-      <Fact name="Data on disk" value={formatBytes(bytes)} unit="in all" />
+      <Fact name="Data on disk" value={formatBytes(bytes)} unit="in total" />
       <Fact name={`Free on ${sample.node}`} value={formatBytes(disk.freeBytes)} />
-      <Fact name="Hints waiting" value={formatCount(held)} href="#/hints" />
+      <Fact name="Pending hints" value={formatCount(held)} href="#/hints" />
       <Fact
         name="Repair"
         href="#/repair"
@@ -146,7 +152,7 @@ function Charts({ state }: { readonly state: LiveState }) {
         seconds={seconds}
         format={formatMs}
         topMin={1}
-        quiet={<p>Nothing to measure.</p>}
+        quiet={<p>No requests to measure.</p>}
         lines={[
           latencies("read", "p50", "var(--accent)"),
           latencies("read", "p99", "#c084fc"),

@@ -5,7 +5,7 @@ import { atShownNode, useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
 import { Card } from "../parts/card.tsx";
 import { Fact } from "../parts/fact.tsx";
-import { formatAge, formatBytes, formatCount, formatPercent, sinceText } from "../parts/format.ts";
+import { formatBytes, formatCount, formatPercent, sinceText } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Failure, useWork } from "../parts/work.tsx";
 import { AGES, type Cell, cellsOf, colourOfAge } from "./verified.ts";
@@ -36,8 +36,8 @@ export function RepairView() {
       <div class="page-head">
         <h1>Repair</h1>
         <p>
-          {sample.node} compares each of its partitions with the other replicas, by Merkle trees,
-          all the time. Keys that differ are copied, in both directions.
+          {sample.node} continuously compares the Merkle tree of each of its partitions with those
+          of the other replicas (anti-entropy). Keys that differ are repaired in both directions.
         </p>
       </div>
       <Failure words={error} />
@@ -50,14 +50,14 @@ export function RepairView() {
               : formatPercent(running.done / Math.max(1, running.total))
           }
         />
-        <Fact name="Rounds done" value={formatCount(totals?.rounds ?? 0)} />
-        <Fact name="Comparisons equal at once" value={formatCount(totals?.treesEqual ?? 0)} />
+        <Fact name="Rounds completed" value={formatCount(totals?.rounds ?? 0)} />
+        <Fact name="Trees found equal" value={formatCount(totals?.treesEqual ?? 0)} />
         <Fact
-          name="Keys copied"
+          name="Keys repaired"
           value={formatCount((totals?.keysSent ?? 0) + (totals?.keysReceived ?? 0))}
         />
         <Fact
-          name="Bytes moved"
+          name="Bytes transferred"
           value={formatBytes((totals?.bytesSent ?? 0) + (totals?.bytesReceived ?? 0))}
         />
       </dl>
@@ -84,7 +84,7 @@ function Strip({ cells }: { readonly cells: readonly Cell[] }) {
   const oldest = Math.max(-1, ...cells.map(({ ageMs }) => ageMs));
   const words =
     `${cells.length - never} of ${cells.length} ` +
-    `verified${oldest < 0 ? "" : `, the longest ago ${formatAge(oldest)}`}`;
+    `verified${oldest < 0 ? "" : `, the oldest ${sinceText(oldest)}`}`;
   return (
     <div class="strip" role="img" aria-label={words}>
       {cells.map((cell) => (
@@ -102,7 +102,7 @@ function Strip({ cells }: { readonly cells: readonly Cell[] }) {
 function titleOf({ from, to, ageMs, lastPeer, differed }: Cell): string {
   const name = from === to ? `Partition ${from}` : `Partitions ${from} to ${to}`;
   if (ageMs < 0) return `${name}: not compared by this node yet`;
-  return `${name}: ${sinceText(ageMs)}, with ${lastPeer}${differed ? "; something was copied" : ""}`;
+  return `${name}: ${sinceText(ageMs)}, with ${lastPeer}${differed ? "; keys were repaired" : ""}`;
 }
 
 interface CompareProps {

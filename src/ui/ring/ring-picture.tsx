@@ -144,7 +144,7 @@ function Middle({ partitions, chosen, copies }: RingPictureProps & { readonly co
       <>
         <text y="-0.2em">{counted(partitions.length, "partition")}</text>
         <text class="soft" y="1.5em">
-          {copies === 1 ? "one replica" : `${copies} replicas, the first outside`}
+          {copies === 1 ? "one replica" : `${copies} replicas, the first outermost`}
         </text>
       </>
     );

@@ -129,7 +129,7 @@ function NodeList({ nodes, colourOf, focused, onFocus }: NodeListProps) {
             <NodeState state={state} slow={slow} />
             <span />
             <small>
-              {counted(partitions, "copy", "copies")} of partitions,{" "}
+              {counted(partitions, "replica")},{" "}
               {formatPercent(copies === 0 ? 0 : partitions / copies)}
             </small>
           </button>

@@ -46,9 +46,9 @@ function Page({ view, place }: { readonly view: View | undefined; readonly place
   if (view !== undefined) return <view.Page place={place} />;
   return (
     <section class="empty">
-      <h1>Nothing here</h1>
+      <h1>Page not found</h1>
       <p>
-        The address names no view. <a href="#/">Back to the overview</a>
+        The dashboard has no page at this address. <a href="#/">Back to the overview</a>
       </p>
     </section>
   );
@@ -109,7 +109,7 @@ function ThemeButton() {
   const words = { system: "auto", light: "light", dark: "dark" }[theme];
   return (
     <Button kind="quiet" onClick={next}>
-      Colours: {words}
+      Theme: {words}
     </Button>
   );
 }
@@ -126,7 +126,7 @@ function GoneBanner() {
         <strong>
           {reason === NO_ANSWER
             ? `${sample?.node ?? "The node"} does not respond.`
-            : `No news from ${sample?.node ?? "the node"}.`}
+            : `No data from ${sample?.node ?? "the node"}.`}
         </strong>{" "}
         {reason !== NO_ANSWER && `${reason}. `}
         {sample === undefined
@@ -136,10 +136,10 @@ function GoneBanner() {
       <span class="banner-links">
         {others.map(({ id, address }) => (
           <a key={id} href={`${window.location.protocol}//${address}/ui${window.location.hash}`}>
-            Look at {id}
+            Open {id}
           </a>
         ))}
-        <Button onClick={() => live.retry()}>Try now</Button>
+        <Button onClick={() => live.retry()}>Retry now</Button>
       </span>
     </div>
   );

@@ -1,0 +1,38 @@
+/** The findings of `hutch doctor`, each with its remedy. Renders nothing if there are none. */
+
+import { Card } from "../parts/card.tsx";
+import { listed } from "../parts/format.ts";
+import { type Loaded, useAnswer } from "../parts/loaded.ts";
+import type { Finding } from "./health.ts";
+
+/** Each request makes the node query all other nodes. */
+const EVERY_MS = 60_000;
+
+type LoadedFindings = Loaded<{ readonly findings: readonly Finding[] }>;
+
+/** @param version a change triggers a reload, so that the findings do not contradict the live data */
+export function useFindings(version: string): LoadedFindings {
+  return useAnswer(version === "" ? "" : "/v1/cluster/findings", { everyMs: EVERY_MS, version });
+}
+
+export function Findings({ loaded: { value, error } }: { readonly loaded: LoadedFindings }) {
+  const findings = value?.findings ?? [];
+  if (findings.length === 0 && error === "") return null;
+  return (
+    <Card title="Findings" beside={<span>Checked once a minute</span>}>
+      {error !== "" && <p class="soft">The last check failed: {error}</p>}
+      <ul class="plain findings">
+        {findings.map(({ code, severity, nodes, message, remedy }) => (
+          <li key={`${code} ${message}`}>
+            <span class="tags">
+              <span class={severity === "problem" ? "is-bad" : "is-warn"}>{severity}</span>
+              {nodes.length > 0 && <span>{listed(nodes)}</span>}
+            </span>
+            <p>{message}</p>
+            <p class="soft">{remedy}</p>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
