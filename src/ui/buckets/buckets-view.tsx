@@ -39,13 +39,13 @@ const COLUMNS: readonly Column<BucketFacts>[] = [
       {propertiesOf(bucket).map((property) => (
         <span key={property}>{property}</span>
       ))}
-      {isOverQuota(bucket) && <span class="is-bad">quota reached</span>}
+      {isOverQuota(bucket) && <span class="is-bad">quota exceeded</span>}
     </span>
   )),
 ];
 
 const isOverQuota = ({ size, quotaBytes }: BucketFacts): boolean =>
-  !!quotaBytes && size !== undefined && size.bytes >= quotaBytes;
+  !!quotaBytes && size !== undefined && size.bytes > quotaBytes;
 
 export function BucketsView() {
   const { value, error, again } = useLoaded("buckets", bucketsThere, { everyMs: EVERY_MS });

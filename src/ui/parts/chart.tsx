@@ -129,9 +129,11 @@ function optionsOf(
   };
 }
 
-/** A canvas does not know custom properties. */
+/** A canvas resolves neither custom properties nor `light-dark()`, so an element resolves them. */
 function colourOf(colour: string): string {
-  const name = /^var\((--[\w-]+)\)$/.exec(colour)?.[1];
-  if (name === undefined) return colour;
-  return getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+  const probe = document.body.appendChild(document.createElement("span"));
+  probe.style.color = colour;
+  const { color } = getComputedStyle(probe);
+  probe.remove();
+  return color;
 }
