@@ -30,6 +30,7 @@ const FILES = {
   values: "values",
   cache: "cache",
   backup: "backup",
+  "prefix-delete": "prefix-delete",
 } as const;
 
 const words = process.argv.slice(2);

@@ -76,7 +76,7 @@ interface Group {
 /** In the order of the page. */
 const GROUPS: readonly Group[] = [
   { title: "One key", pattern: /^\/v1\/kv\/\{bucket\}\/\{key\}/ },
-  { title: "Many keys", pattern: /^\/v1\/(kv\/|batch|export|import|watch)/ },
+  { title: "Many keys", pattern: /^\/v1\/(kv\/|batch|export|import|watch|deletions)/ },
   { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
   { title: "Buckets", pattern: /^\/v1\/(buckets|caches)/ },
   {

@@ -994,6 +994,56 @@ function sleep(platform, ms, signal) {
   return unlessAborted(rung, signal).finally(cancel);
 }
 
+// src/client/prefix-deletion.ts
+var POLL_MS_MIN = 20;
+var POLL_MS_MAX = 1000;
+
+class PrefixDeletion {
+  id;
+  #calls;
+  #path;
+  constructor(calls, bucket, id) {
+    this.id = id;
+    this.#calls = calls;
+    this.#path = `${bucketPath("deletions", bucket)}/${encodeURIComponent(id)}`;
+  }
+  status(options = {}) {
+    return this.#ask("GET", options);
+  }
+  cancel(options = {}) {
+    return this.#ask("DELETE", options);
+  }
+  async done(options = {}) {
+    for (let pauseMs = POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      const status = await this.status(options);
+      if (status.state === "done")
+        return status;
+      if (status.state !== "running")
+        throw unfinished(status);
+      await sleep(this.#calls.platform, pauseMs, options.signal);
+    }
+  }
+  async #ask(method, options) {
+    const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
+    return status;
+  }
+}
+async function deleteByPrefix(calls, bucket, prefix, options) {
+  const isDryRun = options.dryRun === true;
+  const all = options.all === true ? 1 : undefined;
+  const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
+  const request = { method: "POST", path: bucketPath("deletions", bucket), query };
+  const answer = await calls.any(request, !isDryRun, options, readJson);
+  if (isDryRun)
+    return answer;
+  return new PrefixDeletion(calls, bucket, answer.id);
+}
+function unfinished(status) {
+  const { id, state, deleted, failed, problem } = status;
+  const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
+  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; want a new one`);
+}
+
 // src/client/upload.ts
 var UPLOAD_SILENT_MS = 60000;
 var PIECE_BYTES = 64 * 1024;
@@ -1178,6 +1228,9 @@ class Bucket {
   }
   delete(key, options = {}) {
     return this.#write("DELETE", key, options);
+  }
+  deletePrefix(prefix, options = {}) {
+    return deleteByPrefix(this.#calls, this.name, prefix, options);
   }
   async patch(key, change, options = {}) {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);

@@ -31,6 +31,7 @@ import { N_MAX } from "../../src/http/admin/bucket-routes.ts";
 import { BODY_BOUNDS } from "../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../src/http/exchange/key-path.ts";
 import { TRANSFERS_MAX, WATCHERS_MAX } from "../../src/http/exchange/services.ts";
+import * as deletion from "../../src/quorum/prefix-deletion.ts";
 import { PLACE_BYTES } from "../../src/http/exchange/streams.ts";
 import { FAILING_LINKS_MAX } from "../../src/http/findings/node-facts.ts";
 import * as admission from "../../src/http/gate/admission.ts";
@@ -132,6 +133,12 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
+    ["deletions by prefix at once", String(deletion.DELETIONS_RUNNING_MAX), OVERLOADED],
+    ["deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "The oldest job that has ended is forgotten."],
+    ["keys a second that deletions by prefix visit", String(deletion.DELETED_KEYS_PER_SECOND), "The jobs wait."],
+    ["attempts of a deletion by prefix for a key or a page", String(deletion.DELETION_ATTEMPTS_MAX), "The job ends as `failed`."],
+    ["failed keys of a deletion by prefix", String(deletion.DELETION_FAILED_KEYS_MAX), "The job gives up after its current page."],
+    ["keys that the dry run of a deletion counts", String(deletion.DELETION_COUNTED_KEYS_MAX), "The count is marked as not exact."],
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
     ["check of all nodes for findings", `${survey.SURVEY_REQUESTS_MAX} nodes at once, ${survey.SURVEY_MS_MAX / 1000} s in all`, "the finding `node-not-checked` names the rest"],
     ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],

@@ -37,6 +37,12 @@ import {
 } from "./readings.ts";
 import type { PatchOf } from "./patch-types.ts";
 import { sleep } from "./platform.ts";
+import {
+  type DeletePrefixOptions,
+  type DeletionPreview,
+  type PrefixDeletion,
+  deleteByPrefix,
+} from "./prefix-deletion.ts";
 import type {
   AbsentEntry,
   BatchOperation,
@@ -188,6 +194,25 @@ export class Bucket<Value, Input = Value> {
   /** Deletes a key. An absent key is no error. */
   delete(key: string, options: WriteOptions = {}): Promise<Written> {
     return this.#write("DELETE", key, options);
+  }
+
+  /**
+   * Begins a job on a node that deletes all keys with the prefix, except those that are written
+   * later. With `dryRun` it only counts them, up to a bound.
+   *
+   *   const job = await sessions.deletePrefix("tenant-7/");
+   *   const { deleted } = await job.done();
+   */
+  deletePrefix(
+    prefix: string,
+    options: DeletePrefixOptions & { readonly dryRun: true },
+  ): Promise<DeletionPreview>;
+  deletePrefix(prefix: string, options?: DeletePrefixOptions): Promise<PrefixDeletion>;
+  deletePrefix(
+    prefix: string,
+    options: DeletePrefixOptions = {},
+  ): Promise<PrefixDeletion | DeletionPreview> {
+    return deleteByPrefix(this.#calls, this.name, prefix, options);
   }
 
   /**

@@ -15,6 +15,12 @@ export { HutchClient } from "./hutch-client.ts";
 export type { HutchClientOptions } from "./hutch-client.ts";
 export type { PatchOf } from "./patch-types.ts";
 export type { Platform } from "./platform.ts";
+export type {
+  DeletePrefixOptions,
+  DeletionPreview,
+  DeletionStatus,
+  PrefixDeletion,
+} from "./prefix-deletion.ts";
 export type { StandardSchema } from "./standard-schema.ts";
 export type * from "./types.ts";
 export type { ByteStream, UploadSource } from "./upload.ts";

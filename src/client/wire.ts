@@ -69,7 +69,7 @@ export function wellFormed(text: string): string {
  * above.
  */
 export function bucketPath(
-  route: "buckets" | "kv" | "kv64" | "import" | "export" | "watch",
+  route: "buckets" | "kv" | "kv64" | "import" | "export" | "watch" | "deletions",
   bucket: string,
 ): string {
   const mistake = bucketNameMistake(bucket);

@@ -28,6 +28,7 @@ import {
   writeKey,
 } from "./keys/kv-routes.ts";
 import { CHANGE_BODY } from "./keys/change-body.ts";
+import { deletionRoutes } from "./keys/deletion-routes.ts";
 import { LIST_QUERY, listKeys } from "./keys/list-routes.ts";
 import { linkRoutes } from "./admin/link-routes.ts";
 import { openApiRoute } from "./openapi.ts";
@@ -198,6 +199,7 @@ const manyKeysRoutes: readonly Route[] = [
     handle: importBucket,
   },
   ...backupRoutes,
+  ...deletionRoutes,
   {
     method: "GET",
     path: "/v1/watch/{bucket}",

@@ -205,11 +205,25 @@ describe("a token for users/eu/*", () => {
     expect([repeated.status, await repeated.text()]).toEqual([204, ""]);
   });
 
+  test("deletes no prefix outside, and neither sees nor cancels such a job", async () => {
+    for (const query of ["users?prefix=eu", "users?all=1&dry-run=1", "other?prefix=eu/"])
+      await refused(`POST /v1/deletions/${query}`);
+    const begun = await closed.send("boss", `POST /v1/deletions/users?prefix=z-${KEY_MARK}`);
+    for (const method of ["GET", "DELETE"])
+      await refused(`${method} ${begun.headers.get("Location")}`);
+    expect((await attempt("GET /v1/deletions/users"))[0]).toBe(200);
+    expect((await attempt("POST /v1/deletions/users?prefix=eu/k4"))[0]).toBe(202);
+    expect((await closed.send("writer", "POST /v1/deletions/users?all=1&dry-run=1")).status).toBe(
+      403,
+    );
+  });
+
   test("and neither log, audit nor metrics have learnt a key, a value or a token of all that", async () => {
     const metrics = await (await closed.send("boss", "GET /metrics")).text();
     await closed.node.end("SIGTERM");
     const written = [metrics, await closed.node.log(), readFileSync(closed.audit, "utf8")];
     expect(written[2]).toContain("access_refused");
+    expect(written[2]).toContain("POST /v1/deletions/users");
     for (const text of written)
       for (const secret of [KEY_MARK, VALUE_MARK, tokenOf("eu"), tokenOf("boss"), "eu%2F", "eu/k"])
         expect([secret, text.includes(secret)]).toEqual([secret, false]);

@@ -6,6 +6,7 @@ import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts"
 import { restoreQuestion } from "../../src/cli/backup/restore.ts";
 import { parseCheckpoint } from "../../src/cli/backup/save-progress.ts";
 import { parseSavedLine } from "../../src/cli/backup/saved-line.ts";
+import { DELETION_ENTRY } from "../../src/cluster/deletion/deletion-table.ts";
 import { FLOOR_ENTRY } from "../../src/cluster/buckets/bucket-floors.ts";
 import { ALL_FLOORS, FLOOR_QUESTION, ONE_FLOOR } from "../../src/cluster/node/floor-exchange.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../src/quorum/operation.ts";
@@ -94,6 +95,23 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   ...(
     [
       ["buckets/bucket-floors.ts FLOOR_ENTRY", FLOOR_ENTRY, floors],
+      [
+        "deletion/deletion-table.ts DELETION_ENTRY",
+        DELETION_ENTRY,
+        fc.record({
+          id: fc.string(),
+          bucket,
+          prefix: fc.uint8Array(),
+          startHlc: fc.nat(),
+          state: fc.constantFrom("running", "done", "failed", "cancelled"),
+          cursor: fc.uint8Array(),
+          deletedCount: fc.nat(),
+          keptCount: fc.nat(),
+          failedCount: fc.nat(),
+          failedSample: fc.array(fc.uint8Array(), { maxLength: 3 }),
+          problem: fc.string(),
+        }),
+      ],
       ["node/floor-exchange.ts ONE_FLOOR", ONE_FLOOR, floors],
       [
         "node/floor-exchange.ts ALL_FLOORS",

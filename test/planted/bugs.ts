@@ -15,6 +15,7 @@ import { COPIES } from "./copy-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
+import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
@@ -64,6 +65,7 @@ export type OwnRun =
   | "cold disk"
   | "copies"
   | "restores"
+  | "prefix deletions"
   | "ingestion"
   | "shipping";
 
@@ -720,5 +722,6 @@ export const BUGS: readonly PlantedBug[] = [
   ...BUCKETS,
   ...COPIES,
   ...RESTORES,
+  ...PREFIX_DELETIONS,
   ...SHIPPING,
 ];

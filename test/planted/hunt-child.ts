@@ -30,6 +30,7 @@ import { MergingRun } from "../support/merging-run.ts";
 import { MerkleCrashRun } from "../support/merkle-crash-run.ts";
 import { MirrorRun } from "../support/mirror-run.ts";
 import { runQuotas } from "../support/quota-run.ts";
+import { runPrefixDeletions } from "../support/prefix-deletion-run.ts";
 import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
 import { runStrong, runStrongCommands } from "../support/strong-run.ts";
@@ -127,6 +128,7 @@ const OWN_RUNS = {
   "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
   copies: runCopies,
   restores: runRestores,
+  "prefix deletions": runPrefixDeletions,
   ingestion: runIngestion,
   shipping: runShipping,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;

@@ -60,12 +60,23 @@ export const KEY_COMMANDS: Commands = {
       .does(async () => (await import("../keys/keys.ts")).patchKey),
 
   delete: (program) =>
-    clientCommand(program, "delete <BUCKET/KEY>", "delete a key")
-      .description("Deletes a key. Deleting an absent key succeeds.")
+    clientCommand(program, "delete <BUCKET/KEY>", "delete a key, or all keys with a prefix")
+      .description(
+        "Deletes a key. Deleting an absent key succeeds. With BUCKET alone and --prefix or --all, " +
+          "asks first, and then follows a job on the node that deletes those keys. The job keeps " +
+          "keys that are written after its start, and goes on after Ctrl-C or a restart.",
+      )
+      .option("--prefix <TEXT>", "delete all keys of BUCKET with this prefix")
+      .option("--all", "delete all keys of BUCKET")
+      .option("--dry-run", "only count the keys, and show the first")
+      .option("--detach", "print the id of the job, and do not wait")
+      .option("--follow <ID>", "wait for the end of a job")
+      .option("--cancel <ID>", "end a job")
+      .option(...YES)
       .addOption(consistencyOption())
       .addOption(contextOption())
       .addOption(jsonOption())
-      .examples("hutch delete demo/hello")
+      .examples("hutch delete demo/hello", "hutch delete demo --prefix user/ --yes")
       .does(async () => (await import("../keys/keys.ts")).deleteKey),
 
   list: (program) =>

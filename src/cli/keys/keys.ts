@@ -16,6 +16,7 @@ import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { shellWord } from "../console/shell-word.ts";
 import type { WatchLine } from "../../client/watching.ts";
+import { deletePrefix, isAboutPrefix } from "./delete-prefix.ts";
 import { isWaitedFor, valueSource, writeValue } from "./value-files.ts";
 
 function textOption(options: Options, name: string): string | undefined {
@@ -129,8 +130,20 @@ export async function patchKey(address: string, change: string, options: Options
 }
 
 export async function deleteKey(address: string, options: Options): Promise<void> {
+  if (isAboutPrefix(options)) return deletePrefix(address, options);
+  if (options["dryRun"] === true || options["detach"] === true)
+    throw new HutchError("usage", "Cannot take --dry-run or --detach: want --prefix or --all");
   const { bucket, key } = splitAddress(address);
   showWritten(await connect(options).delete(bucket, key, writeOptions(options)), options);
+  if (key.includes("*")) tellNoWildcard(bucket, key);
+}
+
+/** A key may contain a star, so the deletion is valid and its exit code stays 0. */
+function tellNoWildcard(bucket: string, key: string): void {
+  const prefix = key.slice(0, key.indexOf("*"));
+  const option = prefix === "" ? "--all" : `--prefix ${shellWord(prefix)}`;
+  note(`hutch: "*" is no wildcard, so at most the one key "${visible(key)}" was deleted`);
+  note(`to delete many keys: ${asCalled(`hutch delete ${bucket} ${option}`)}`);
 }
 
 function writeOptions(options: Options): WriteOptions {

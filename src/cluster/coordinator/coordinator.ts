@@ -33,6 +33,7 @@ import type { LayoutManager } from "../layout/layout-manager.ts";
 import { BucketAdmin } from "./bucket-admin.ts";
 import { BucketInventory } from "../listing/bucket-inventory.ts";
 import { ChunkReads } from "../large/chunk-reads.ts";
+import { PrefixDeletions } from "../deletion/prefix-deletions.ts";
 import { Listing } from "../listing/listing.ts";
 import type { PauseGuard } from "../membership/pause-guard.ts";
 import type { BucketExchange } from "../node/bucket-exchange.ts";
@@ -73,6 +74,7 @@ export class Coordinator implements Mechanism {
   readonly backups: KeyRestore;
   readonly replicated: ReplicatedKeys;
   readonly sweep: ChunkSweep;
+  readonly deletions: PrefixDeletions;
   private readonly caches: CacheKeys;
   private readonly protocols: Readonly<Record<BucketKindName, KeyProtocol>>;
   /** The same protocols, to be started and stopped together. */
@@ -141,12 +143,14 @@ export class Coordinator implements Mechanism {
     const parts = { shared, protocols, gate, chunkWrites, bucketAdmin, quota };
     this.backups = new KeyRestore(parts);
     this.imports = new KeyImport(parts, this.backups, this);
+    this.deletions = new PrefixDeletions(node, this);
   }
 
   start(): void {
     this.kinds.start();
     this.voter.start();
     this.sweep.rounds.start();
+    this.deletions.start();
   }
 
   defineMetrics(metrics: Metrics): void {
@@ -287,6 +291,15 @@ export class Coordinator implements Mechanism {
     return this.listing.page(this.listable(bucketName, "list"), request);
   }
 
+  storedKeys(
+    bucketName: string,
+    prefix: Uint8Array,
+    start: Uint8Array,
+    limit: number,
+  ): Promise<readonly Uint8Array[]> {
+    return this.listing.storedKeys(this.listable(bucketName, "list"), prefix, start, limit);
+  }
+
   export(bucketName: string, after: Uint8Array, isWhole = false): AsyncIterable<ExportedKey> {
     return this.listing.export(this.listable(bucketName, "export"), after, isWhole);
   }
@@ -405,7 +418,7 @@ export class Coordinator implements Mechanism {
   /** Refuses new requests, and resolves when the writes in flight have ended. */
   async stop(): Promise<void> {
     this.gate.isClosed = true;
-    const stopping = this.kinds.stop();
+    const stopping = Promise.all([this.deletions.stop(), this.kinds.stop()]);
     this.voter.stop();
     this.chunkWrites.stop();
     this.sweep.rounds.stop();

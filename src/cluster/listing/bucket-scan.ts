@@ -65,6 +65,8 @@ class Run {
 }
 
 export class BucketScan implements KeyScan {
+  /** Opening yields after every seek, which is slower, but keeps no client request waiting. */
+  isBackground = false;
   private readonly snapshot: Snapshot;
   private readonly bucketPrefix: Uint8Array;
   /** Where the key starts inside an internal key. */
@@ -293,7 +295,7 @@ export class BucketScan implements KeyScan {
         if (reached !== partition) partition = reached - step;
       }
       const bytes = iterator.isValid ? iterator.valueEnd - iterator.valueStart : 0;
-      if (turn.add(bytes)) await this.clock.sleep(0);
+      if (turn.add(bytes) || this.isBackground) await this.clock.sleep(0);
       if (paused.size >= PAUSED_SEEKS_MAX) await this.addPausedRuns(paused);
     }
     await this.addPausedRuns(paused);

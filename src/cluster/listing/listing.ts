@@ -37,6 +37,8 @@ export const SCANNED_KEYS_MAX = 100_000;
 /** The same as the limit of a batch. A page has at least one key. */
 export const PAGE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
 const GROUPED_KEYS = 256;
+/** A scan for background work yields more often than one that a client waits for. */
+const BACKGROUND_TURN_KEYS = 8;
 
 export class Listing {
   private readonly node: LocalNode;
@@ -101,6 +103,31 @@ export class Listing {
         yield exported;
       }
       if (scan.gap !== undefined) throw scan.gap;
+    } catch (thrown) {
+      this.node.store.reportDamage(thrown);
+      throw thrown;
+    }
+  }
+
+  /** The first `limit` keys with the prefix from `start` on, including deleted ones. Throws if one may be missing. */
+  async storedKeys(
+    bucket: Bucket,
+    prefix: Uint8Array,
+    start: Uint8Array,
+    limit: number,
+  ): Promise<readonly Uint8Array[]> {
+    const upper = prefix.length === 0 ? undefined : prefixSuccessor(prefix);
+    using scan = this.scan(bucket, { lower: greater(prefix, start), upper }, false, limit);
+    if (scan instanceof BucketScan) scan.isBackground = true;
+    const keys: Uint8Array[] = [];
+    try {
+      for (; ; scan.next()) {
+        const settling = scan.settle();
+        if (settling !== undefined) await settling;
+        if (scan.gap !== undefined) throw scan.gap;
+        if (!scan.isValid || keys.push(scan.key.slice()) === limit) return keys;
+        if (keys.length % BACKGROUND_TURN_KEYS === 0) await this.node.clock.sleep(0);
+      }
     } catch (thrown) {
       this.node.store.reportDamage(thrown);
       throw thrown;

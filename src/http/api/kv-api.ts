@@ -16,6 +16,7 @@ import type {
   WriteRequest,
   WriteResult,
 } from "../../quorum/operation.ts";
+import type { PrefixDeletionApi } from "../../quorum/prefix-deletion.ts";
 import type { CommandStore } from "../../redis/bucket-commands.ts";
 import type { BackupApi } from "./backup-api.ts";
 
@@ -68,6 +69,7 @@ export interface KvApi extends CommandStore {
    */
   importWrite?(bucket: string, exported: ExportedKey): Promise<number>;
   readonly backups?: BackupApi;
+  readonly deletions?: PrefixDeletionApi;
   explain(bucket: string, key: Uint8Array): Promise<ExplainAnswer>;
 
   /** The usage and hit rates of the caches of all nodes. */

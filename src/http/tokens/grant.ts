@@ -70,9 +70,13 @@ export class Grant {
 
   /** For every key that starts with `prefix`; a key is the prefix of itself. @throws HutchError `forbidden` */
   requirePrefix(bucket: string, prefix: Uint8Array): void {
+    if (!this.allowsPrefix(bucket, prefix)) throw outside();
+  }
+
+  allowsPrefix(bucket: string, prefix: Uint8Array): boolean {
     const isInside = (scope: Scope): boolean =>
       scope.bucket === bucket && startsWith(prefix, scope.prefix);
-    if (this.isScoped && !this.#scopes.some(isInside)) throw outside();
+    return !this.isScoped || this.#scopes.some(isInside);
   }
 }
 

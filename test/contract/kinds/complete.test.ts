@@ -24,10 +24,10 @@ const SOURCE = {
   adapters: readdirSync(join(ROOT, "src/adapters")).map((name) => name.replace(".ts", "")),
 };
 
-/** Routes and exports that give no client access to keys. life.test.ts has buckets, backups and restores. */
+/** Routes and exports that give no client access to keys. life.test.ts has buckets, backups, restores and deletions by prefix. */
 const NOT_ON_KEYS = {
   routes:
-    /^\/(v1\/(buckets|caches|backup|restore|cluster|admin|links?|openapi\.json)|healthz|readyz|metrics|ui|)(\/|$)/,
+    /^\/(v1\/(buckets|caches|backup|restore|deletions|cluster|admin|links?|openapi\.json)|healthz|readyz|metrics|ui|)(\/|$)/,
   exports: [".", "./dev", "./package.json"],
   adapters: ["newest"],
 };

@@ -256,3 +256,15 @@ describe.each([1, 3])("%d nodes", (nodes) => {
     expect(await (await save(durable, ["key"], "overwrite"))(at)).toEqual(["bad-request"]);
   });
 });
+
+test.each(BUCKET_NAMES)("%s: a deletion of all keys removes every kind of value", async (kind) => {
+  const site = new Site("emptied", 1, kind);
+  using _ = site.asGlobalFetch();
+  const { at } = site;
+  const keys = await fill(at);
+  const outcome = await outcomeOf(call(at, "POST", `/v1/deletions/${at.bucket}?all=1`));
+  expect(outcome).toBe(kind === "follower" ? "read-only" : OK);
+  at.cluster.world.run(2000);
+  for (const stored of Object.values(await contents(at, keys)))
+    expect(stored === ABSENT).toBe(kind !== "follower");
+});

@@ -2,6 +2,7 @@ import type { Calls } from "./calls.js";
 import { type Codec } from "./codecs.js";
 import { Lease, type LeaseOptions } from "./lease.js";
 import type { PatchOf } from "./patch-types.js";
+import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./prefix-deletion.js";
 import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./types.js";
 import { type UploadSource } from "./upload.js";
 export declare const UPDATE_ATTEMPTS_MAX = 10;
@@ -52,6 +53,17 @@ export declare class Bucket<
 	download(key: string, options?: DownloadOptions): Promise<Download | undefined>;
 	/** Deletes a key. An absent key is no error. */
 	delete(key: string, options?: WriteOptions): Promise<Written>;
+	/**
+	* Begins a job on a node that deletes all keys with the prefix, except those that are written
+	* later. With `dryRun` it only counts them, up to a bound.
+	*
+	*   const job = await sessions.deletePrefix("tenant-7/");
+	*   const { deleted } = await job.done();
+	*/
+	deletePrefix(prefix: string, options: DeletePrefixOptions & {
+		readonly dryRun: true;
+	}): Promise<DeletionPreview>;
+	deletePrefix(prefix: string, options?: DeletePrefixOptions): Promise<PrefixDeletion>;
 	/**
 	* Updates a CRDT (a counter, set or map), which many clients can change concurrently without
 	* siblings. Returns the new value, or `undefined` if nothing is left. The compiler checks the

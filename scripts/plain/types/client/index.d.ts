@@ -14,6 +14,7 @@ export { HutchClient } from "./hutch-client.js";
 export type { HutchClientOptions } from "./hutch-client.js";
 export type { PatchOf } from "./patch-types.js";
 export type { Platform } from "./platform.js";
+export type { DeletePrefixOptions, DeletionPreview, DeletionStatus, PrefixDeletion } from "./prefix-deletion.js";
 export type { StandardSchema } from "./standard-schema.js";
 export type * from "./types.js";
 export type { ByteStream, UploadSource } from "./upload.js";

@@ -28,7 +28,7 @@ export declare function wellFormed(text: string): string;
 * The path of a bucket. An invalid name would address another path: `b/k` a key, `..` whatever lies
 * above.
 */
-export declare function bucketPath(route: "buckets" | "kv" | "kv64" | "import" | "export" | "watch", bucket: string): string;
+export declare function bucketPath(route: "buckets" | "kv" | "kv64" | "import" | "export" | "watch" | "deletions", bucket: string): string;
 /**
 * The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes; `.` and `..` as
 * segments would be resolved on the way).

@@ -1,0 +1,155 @@
+/**
+ * The deletions by prefix of this node: it accepts them, resumes them after a restart, and cancels them. A job belongs
+ * to the node that has accepted it, and waits while that node is down. `deletion-run.ts` does the work.
+ */
+import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
+import { HutchError, messageOf } from "../../base/errors.ts";
+import { DRIFT_REJECT_MS, wallMsOfHlc } from "../../causality/hlc.ts";
+import { FIRST_PAGE } from "../../quorum/operation.ts";
+import {
+  DELETIONS_RUNNING_MAX,
+  DELETION_COUNTED_KEYS_MAX,
+  DELETION_SAMPLE_KEYS,
+  type DeletionPreview,
+  type PrefixDeletion,
+  type PrefixDeletionApi,
+} from "../../quorum/prefix-deletion.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import type { Mechanism } from "../node/mechanism.ts";
+import { Pace } from "../pacing/pace.ts";
+import { isReadOnly } from "../request/impossible-write.ts";
+import { DeletionRun, type RunParts } from "./deletion-run.ts";
+import { DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import type { KeyOperations } from "./key-operations.ts";
+
+const ID_BYTES = 8;
+/** A job does not make up for lost time, because clients would wait behind the burst. */
+const BURST_MS = 1;
+
+export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
+  readonly #parts: RunParts;
+  readonly #runs = new Map<string, { readonly run: DeletionRun; readonly ended: Promise<void> }>();
+  /** Jobs that are accepted and not yet durable. */
+  #beginningCount = 0;
+  #isStopped = false;
+
+  constructor(node: LocalNode, keys: KeyOperations) {
+    this.#parts = { node, keys, table: new DeletionTable(node), pace: new Pace(BURST_MS) };
+  }
+
+  start(): void {
+    for (const job of this.all()) if (job.state === "running") this.#launch(job);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const runs = [...this.#runs.values()];
+    for (const { run } of runs) run.interrupt("stop");
+    await Promise.all(runs.map(({ ended }) => ended));
+  }
+
+  all(): readonly PrefixDeletion[] {
+    return this.#parts.table.all();
+  }
+
+  async preview(bucket: string, prefix: Uint8Array): Promise<DeletionPreview> {
+    if (this.#planFor(bucket, prefix) === "flush") return { count: 0, isExact: false, sample: [] };
+    const request = { ...FIRST_PAGE, prefix, limit: DELETION_COUNTED_KEYS_MAX };
+    const { keys, cursor, isPartial } = await this.#parts.keys.list(bucket, request);
+    const sample = keys.slice(0, DELETION_SAMPLE_KEYS).map(({ key }) => key);
+    return { count: keys.length, isExact: cursor === "" && !isPartial, sample };
+  }
+
+  async begin(bucket: string, prefix: Uint8Array): Promise<PrefixDeletion> {
+    const { node, keys, table } = this.#parts;
+    const plan = this.#planFor(bucket, prefix);
+    if (this.#runs.size + this.#beginningCount >= DELETIONS_RUNNING_MAX) throw tooMany();
+    const state = plan === "flush" ? "done" : "running";
+    const job: PrefixDeletion = { ...this.#newJob(bucket, prefix), state };
+    this.#beginningCount++;
+    try {
+      if (plan === "flush") await keys.flushCache(bucket);
+      await table.save(job);
+      // The hybrid clock may be ahead. A write that follows the response must be newer than the job on every node.
+      const aheadMs = wallMsOfHlc(job.startHlc) + 1 - node.nowMs();
+      if (aheadMs > 0) await node.clock.sleep(Math.min(aheadMs, DRIFT_REJECT_MS));
+    } finally {
+      this.#beginningCount--;
+    }
+    node.logger.info("prefix_deletion_began", { id: job.id, bucket });
+    if (state === "running" && !this.#isStopped) this.#launch(job);
+    return job;
+  }
+
+  async cancel(id: string): Promise<PrefixDeletion> {
+    const running = this.#runs.get(id);
+    running?.run.interrupt("cancel");
+    await running?.ended;
+    const job = this.#parts.table.get(id);
+    if (job !== undefined && job.state !== "running") return job;
+    throw new HutchError(
+      "unavailable",
+      `Cannot cancel the deletion "${id}": its node could not record that, want a retry`,
+    );
+  }
+
+  /** Throws for a bucket whose keys cannot be deleted this way. */
+  #planFor(bucketName: string, prefix: Uint8Array): "flush" | "delete" {
+    const { kind, properties } = this.#parts.node.bucket(bucketName);
+    if (properties.readOnly) throw isReadOnly();
+    if (kind.isListable) return "delete";
+    if (prefix.length === 0) return "flush";
+    throw new HutchError(
+      "bad-request",
+      `Cannot delete a prefix of bucket "${bucketName}": it is a cache, which has no list of its keys; ` +
+        "want the empty prefix, which flushes it, or the keys deleted one by one",
+    );
+  }
+
+  #newJob(bucket: string, prefix: Uint8Array): Omit<PrefixDeletion, "state"> {
+    const { node } = this.#parts;
+    return {
+      id: `${hex(node.random.bytes(ID_BYTES))}.${node.config.self.name}`,
+      bucket,
+      prefix: prefix.slice(),
+      startHlc: node.tick(),
+      cursor: EMPTY_BYTES,
+      deletedCount: 0,
+      keptCount: 0,
+      failedCount: 0,
+      failedSample: [],
+      problem: "",
+    };
+  }
+
+  #launch(job: PrefixDeletion): void {
+    const run = new DeletionRun(this.#parts, job);
+    this.#runs.set(job.id, { run, ended: this.#supervise(run, job.id) });
+  }
+
+  /** Never rejects. A job whose failure cannot be saved either goes on at the next start of the node. */
+  async #supervise(run: DeletionRun, id: string): Promise<void> {
+    const { node, table } = this.#parts;
+    try {
+      await run.run().catch((thrown: unknown) => {
+        const problem = messageOf(thrown).slice(0, PROBLEM_CHARACTERS_MAX);
+        return table.save({ ...table.get(id)!, state: "failed", problem });
+      });
+      const { bucket, state, deletedCount, keptCount, failedCount } = table.get(id)!;
+      const fields = { id, bucket, state, deletedCount, keptCount, failedCount };
+      if (state === "failed") node.logger.warn("prefix_deletion_failed", fields);
+      else if (state !== "running") node.logger.info("prefix_deletion_ended", fields);
+    } catch (thrown) {
+      node.logger.error("prefix_deletion_unsaved", { id, reason: messageOf(thrown) });
+    } finally {
+      this.#runs.delete(id);
+    }
+  }
+}
+
+function tooMany(): HutchError {
+  return new HutchError(
+    "overloaded",
+    `Cannot begin the deletion: this node runs ${DELETIONS_RUNNING_MAX} already, want one ended or cancelled`,
+  );
+}

@@ -1,0 +1,27 @@
+/** Mistakes in the deletion by prefix. */
+import type { PlantedBug } from "./bugs.ts";
+
+const file = "cluster/deletion/deletion-run.ts";
+
+export const PREFIX_DELETIONS: readonly PlantedBug[] = [
+  {
+    name: "deletion-cursor-saved-early",
+    what: "A deletion by prefix saves its cursor before the keys of the page are deleted.",
+    foundBy: "prefix deletions",
+    edits: [
+      {
+        file,
+        find: "    const failed = await this.#withRetries(page,",
+        replace:
+          "    await this.#parts.table.save({ ...job, cursor: page.at(-1) ?? job.cursor });\n" +
+          "    const failed = await this.#withRetries(page,",
+      },
+    ],
+  },
+  {
+    name: "deletion-takes-later-writes",
+    what: "A deletion by prefix also deletes the keys that were written after its start.",
+    foundBy: "prefix deletions",
+    edits: [{ file, find: "hlc > job.startHlc", replace: "hlc < 0" }],
+  },
+];
