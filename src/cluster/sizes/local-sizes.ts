@@ -17,6 +17,8 @@ export const SIZE_AGE_MS = 2000;
 export const COUNT_WAIT_MS = 500;
 /** The metrics show this many buckets, the largest first. */
 export const METERED_BUCKETS_MAX = 200;
+/** A list queues at most this many counts, the oldest first. Later requests queue the others. */
+const LIST_COUNTS_MAX = 100;
 /** Repeating one request keeps the node counting for at most 1/`REST` of the time. */
 const REST = 20;
 
@@ -88,10 +90,13 @@ export class LocalSizes {
     const nowMs = this.#node.clock.monoMs();
     const queue = names.length === 1 ? this.#urgent : this.#queued;
     const waits: Promise<void>[] = [];
-    for (const name of this.#isStopped ? [] : names) {
+    const queueMax = queue === this.#urgent ? SIZED_BUCKETS_MAX : LIST_COUNTS_MAX;
+    const countedAt = (name: string): number => this.#counts.get(name)?.atMs ?? -1;
+    const oldestFirst = names.toSorted((a, b) => countedAt(a) - countedAt(b));
+    for (const name of this.#isStopped ? [] : oldestFirst) {
       const { atMs = -Infinity, tookMs = 0 } = this.#counts.get(name) ?? {};
       if (nowMs - atMs < Math.max(SIZE_AGE_MS, tookMs * REST * names.length)) continue;
-      if (queue.size < SIZED_BUCKETS_MAX)
+      if (queue.size < queueMax || queue.has(name))
         waits.push(queue.getOrInsertComputed(name, () => Promise.withResolvers()).promise);
     }
     if (waits.length > 0) this.#working ??= this.#work();
