@@ -22,6 +22,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "adapters/workers/kv-namespace.ts": "metadata, by `JSON.parse`; what is no JSON stays a text",
   "adapters/workers/kv-service.ts": "metadata that `workerd` has made, by `JSON.parse`",
   "http/keys/redis-subscribe.ts": "asks `JSON.parse` whether a message is JSON",
+  "http/keys/deletion-routes.ts": "`JSON.parse` and a schema, on the response of another node",
   "base/byte-reader.ts": "every row reads through it",
   "base/line-reader.ts": "splits bytes at newlines; `test/base/line-reader.test.ts`",
   "cli/backup/manifest.ts readBackup": "a file, by `parseManifest`",
