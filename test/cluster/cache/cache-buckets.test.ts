@@ -140,7 +140,8 @@ describe("cache buckets", () => {
       n: 1,
       cache: { bytesMax: 1_048_576, policy: "lru" },
     });
-    expect(set(2, "c", JSON.parse(shown), "PUT").text).toBe(shown);
+    const properties = shown.replace(/,"size":\{[^}]*\}/, "");
+    expect(set(2, "c", JSON.parse(shown), "PUT").text).toBe(properties);
     expect(send(1, "k1").text).toBe("v");
     expect(cluster.request(1, "/v1/buckets/c", { method: "DELETE" }).status).toBe(204);
     expect(JSON.parse(cluster.request(2, "/v1/buckets/c").text)).toMatchObject({
