@@ -15,6 +15,10 @@ export function useFindings(version: string): LoadedFindings {
   return useAnswer(version === "" ? "" : "/v1/cluster/findings", { everyMs: EVERY_MS, version });
 }
 
+/** Remedies put commands between backticks. */
+const withCode = (text: string) =>
+  text.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>));
+
 export function Findings({ loaded: { value, error } }: { readonly loaded: LoadedFindings }) {
   const findings = value?.findings ?? [];
   if (findings.length === 0 && error === "") return null;
@@ -29,7 +33,7 @@ export function Findings({ loaded: { value, error } }: { readonly loaded: Loaded
               {nodes.length > 0 && <span>{listed(nodes)}</span>}
             </span>
             <p>{message}</p>
-            <p class="soft">{remedy}</p>
+            <p class="soft">{withCode(remedy)}</p>
           </li>
         ))}
       </ul>
