@@ -5,12 +5,13 @@
 import { z } from "zod";
 import { PROBLEM_KINDS } from "../base/errors.ts";
 import { ADMIN_SCHEMAS } from "./api/admin-schemas.ts";
-import type { Schema } from "./api/json-schema.ts";
+import { type Schema, list, named, object } from "./api/json-schema.ts";
 import { KEY_SCHEMAS } from "./api/key-schemas.ts";
 import { SIBLINGS_TYPE } from "./exchange/read-answer.ts";
 import { type ResponseHeader, WRITE_RESPONSE_HEADERS } from "./exchange/response-headers.ts";
 import { NDJSON_TYPE } from "./exchange/streams.ts";
 import { NODE_FACTS } from "./findings/node-facts.ts";
+import { DELETION, DELETION_PREVIEW } from "./keys/deletion-routes.ts";
 
 /** For the bodies that nodes parse from each other, which have a Zod schema already. */
 function fromZod(schema: z.ZodType): Schema {
@@ -18,7 +19,14 @@ function fromZod(schema: z.ZodType): Schema {
   return json;
 }
 
-export const SCHEMAS = { ...KEY_SCHEMAS, ...ADMIN_SCHEMAS, NodeFacts: fromZod(NODE_FACTS) };
+export const SCHEMAS = {
+  ...KEY_SCHEMAS,
+  ...ADMIN_SCHEMAS,
+  NodeFacts: fromZod(NODE_FACTS),
+  Deletion: fromZod(DELETION),
+  DeletionList: object({ deletions: list(named("Deletion")) }),
+  DeletionPreview: fromZod(DELETION_PREVIEW),
+};
 
 /** The schema of each media type. The schema of NDJSON describes one line. */
 export type Content = Readonly<Record<string, keyof typeof SCHEMAS>>;
@@ -80,6 +88,13 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   "POST /v1/kv/{bucket}": empty("createKey"),
   "GET /v1/kv/{bucket}": ok("listKeys", { [JSON_TYPE]: "Listing", [NDJSON_TYPE]: "ListingLine" }),
   "POST /v1/batch": json("runBatch", "BatchResults"),
+  "POST /v1/deletions/{bucket}": {
+    id: "deletePrefix",
+    bodies: { 200: { [JSON_TYPE]: "DeletionPreview" }, 202: { [JSON_TYPE]: "Deletion" } },
+  },
+  "GET /v1/deletions/{bucket}": json("listDeletions", "DeletionList"),
+  "GET /v1/deletions/{bucket}/{id}": json("getDeletion", "Deletion"),
+  "DELETE /v1/deletions/{bucket}/{id}": json("cancelDeletion", "Deletion"),
   "GET /v1/export/{bucket}": ok("exportBucket", { [NDJSON_TYPE]: "ExportLine" }),
   "POST /v1/import/{bucket}": {
     ...json("importBucket", "ImportReport"),

@@ -8,7 +8,7 @@ export const DELETIONS_RUNNING_MAX = 4;
 /** Jobs that one node remembers. A further one replaces the oldest that has ended. */
 export const DELETIONS_KEPT_MAX = 64;
 /** The rate that the jobs of one node share. */
-export const DELETED_KEYS_PER_SECOND = 5000;
+export const DELETED_KEYS_PER_SECOND = 2000;
 /** Attempts for one key or one page of keys, with pauses that double. After the last, the failure is reported. */
 export const DELETION_ATTEMPTS_MAX = 10;
 /** A job gives up once so many keys have failed. */

@@ -162,6 +162,15 @@ test("the responses about many keys", async () => {
   await listen("/v1/watch/b?since=0", "event: ready");
 });
 
+test("the responses about deletions by prefix", async () => {
+  await call(204, "PUT /v1/kv/d/old/1", "x");
+  expect((await call(200, "POST /v1/deletions/d?prefix=old/&dry-run=1")).json.count).toBe(1);
+  const { id } = (await call(202, "POST /v1/deletions/d?prefix=old/")).json;
+  await get(`/v1/deletions/d/${id}`);
+  await call(200, `DELETE /v1/deletions/d/${id}`);
+  expect((await get("/v1/deletions/d")).json.deletions).toHaveLength(1);
+});
+
 test("the responses for Redis and unstorage clients", async () => {
   await call(200, "POST /redis/r", ["SET", "a", "b"]);
   await call(200, "POST /redis/r/pipeline", [

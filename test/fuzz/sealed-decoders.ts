@@ -13,6 +13,7 @@ import {
 } from "../../src/cluster/peers/sealed/sealed-datagrams.ts";
 import { SealedLink } from "../../src/cluster/peers/sealed/sealed-link.ts";
 import { SealedTransport } from "../../src/cluster/peers/sealed/sealed-transport.ts";
+import { type Machine, parseMachines, showMachine } from "../../src/cli/init/machines.ts";
 import {
   parseTokenFile,
   showTokenFile,
@@ -314,6 +315,16 @@ const files: readonly Decoder[] = [
       });
     },
     encode: (parsed: Uint8Array[]) => utf8(formatKeyFile(parsed)),
+    refusals: ["bad-config"],
+  }),
+  decoder({
+    name: "list of machines",
+    covers: ["cli/init/machines.ts parseMachines"],
+    valid: fc
+      .constantFrom("a=10.0.0.1,b=db.example.com,c=fd00::3", "only=10.0.0.1")
+      .map((text) => utf8(text)),
+    decode: (input) => parseMachines(textOf(input)),
+    encode: (parsed: Machine[]) => utf8(parsed.map(showMachine).join()),
     refusals: ["bad-config"],
   }),
   decoder({

@@ -27,7 +27,7 @@ const PATH = "/v1/deletions/";
 const JOB_ID = /^[0-9a-f]{16}\.(.+)$/;
 const KEYS = z.array(z.object({ key: z.string().optional(), keyB64: z.string().optional() }));
 
-const DELETION = z.object({
+export const DELETION = z.object({
   id: z.string(),
   bucket: z.string(),
   prefix: z.string().optional(),
@@ -41,6 +41,12 @@ const DELETION = z.object({
   problem: z.string().describe("why the job has failed, or empty"),
 });
 type DeletionJson = z.infer<typeof DELETION>;
+
+export const DELETION_PREVIEW = z.object({
+  count: z.number().int(),
+  exact: z.boolean().describe("false if there are more keys than were counted"),
+  sample: KEYS,
+});
 
 export const deletionRoutes: readonly Route[] = [
   {
