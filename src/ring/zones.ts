@@ -41,20 +41,36 @@ export class ZoneCover {
   private readonly groupings: readonly Grouping[];
   /** For each level and group, the round in which the group was covered. */
   private readonly metIn: readonly Uint32Array[];
+  /** For each level, the number of covered groups. */
+  private readonly metCounts: Uint16Array;
   private round = 1;
 
   constructor(levels: readonly Grouping[]) {
     this.groupings = levels.slice(DC_LEVEL, HOST_LEVEL + 1);
     this.metIn = this.groupings.map(({ count }) => new Uint32Array(count));
+    this.metCounts = new Uint16Array(this.groupings.length);
   }
 
   clear(): void {
     this.round++;
+    this.metCounts.fill(0);
   }
 
   add(member: number): void {
-    for (const [at, { groupOf }] of this.groupings.entries())
-      this.metIn[at]![groupOf[member]!] = this.round;
+    const { groupings, metCounts, metIn, round } = this;
+    for (let at = 0; at < groupings.length; at++) {
+      const group = groupings[at]!.groupOf[member]!;
+      if (metIn[at]![group] !== round) metCounts[at]!++;
+      metIn[at]![group] = round;
+    }
+  }
+
+  /** The greatest `gain` of any member. */
+  get bestGain(): number {
+    const { groupings, metCounts } = this;
+    for (let at = 0; at < groupings.length; at++)
+      if (metCounts[at]! < groupings[at]!.count) return groupings.length - at;
+    return 0;
   }
 
   /** 3 for a member of a new dc, 2 for a new rack, 1 for a new host, 0 for none of them. */

@@ -1,8 +1,14 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { assignLayout } from "../../src/ring/assignment.ts";
-import { REPLICAS_MAX, ownersOf, type Layout } from "../../src/ring/layout.ts";
-import { preferenceList } from "../../src/ring/preference-list.ts";
+import { COPIES_MAX, REPLICAS_MAX, ownersOf, type Layout } from "../../src/ring/layout.ts";
+import {
+  firstPreferred,
+  preferenceList,
+  preferredAt,
+  replicaRank,
+} from "../../src/ring/preference-list.ts";
+import { ZoneCover, zoneLevels } from "../../src/ring/zones.ts";
 import {
   arbitraryMembers,
   arbitraryN,
@@ -25,6 +31,68 @@ function plainWalk(layout: Layout, partition: number): string[] {
 const arbitraryLayout = fc
   .record({ q: arbitraryQ, n: arbitraryN, members: arbitraryMembers() })
   .map((cluster) => assignLayout({ version: 1, ...cluster }));
+
+/** The algorithm of the released versions, which sorts the whole list. All versions must agree on the order. */
+function releasedList(layout: Layout, partition: number): string[] {
+  const ids = layout.members.map(({ id }) => id);
+  const order = plainWalk(layout, partition).map((id) => ids.indexOf(id));
+  const cover = new ZoneCover(zoneLevels(layout.members));
+  for (let at = 0; at < Math.min(order.length, REPLICAS_MAX); at++) {
+    if (at >= layout.n)
+      order.splice(at, 0, ...order.splice(cover.widest(order, at, order.length), 1));
+    cover.add(order[at]!);
+  }
+  return order.map((index) => ids[index]!);
+}
+
+test("a list has the order of the released versions, however far and in whatever order it is read", () => {
+  const zone = fc.record({
+    dc: fc.constantFrom("a", "a", "a", "b"),
+    rack: fc.nat(4).map(String),
+    host: fc.nat(3).map(String),
+  });
+  const largeLayout = fc
+    .record({
+      q: fc.constantFrom(16, 64),
+      n: arbitraryN,
+      zones: fc.array(zone, { minLength: 17, maxLength: 90, size: "max" }),
+    })
+    .map(({ q, n, zones }) =>
+      assignLayout({ version: 1, q, n, members: zones.map((one, at) => memberOf(at, one)) }),
+    );
+  const reads = fc.array(fc.tuple(fc.integer({ min: -2, max: 1 }), fc.nat(95)), { minLength: 4 });
+  fc.assert(
+    fc.property(fc.oneof(arbitraryLayout, largeLayout), reads, (layout, wanted) => {
+      for (const [offset, rank] of wanted) {
+        const partition = (layout.q + offset) % layout.q;
+        const list = releasedList(layout, partition);
+        const at = rank % list.length;
+        expect(replicaRank(layout, partition, list[at]!)).toBe(at < COPIES_MAX ? at : -1);
+        expect(preferredAt(layout, partition, rank)).toBe(list[rank]);
+        expect(firstPreferred(layout, partition, rank)).toEqual(list.slice(0, rank));
+      }
+      expect(preferenceList(layout, 0)).toEqual(releasedList(layout, 0));
+    }),
+    { numRuns: 150 },
+  );
+});
+
+test("the first fallback node among 1,000 members is found without walking the ring", () => {
+  const members = membersInRacks(1000, 10);
+  const slots = Uint16Array.from({ length: 4096 * 3 }, (_, at) => at % 1000);
+  let readCount = 0;
+  const owners = new Proxy(slots, {
+    get(target, name): unknown {
+      readCount++;
+      return name === Symbol.iterator ? () => target.values() : Reflect.get(target, name);
+    },
+  });
+  const layout: Layout = { version: 1, q: 4096, n: 3, members, owners };
+  expect(firstPreferred(layout, 9, 3)).toHaveLength(3);
+  expect(readCount).toBe(3);
+  expect(preferredAt(layout, 9, 3)).toBeDefined();
+  expect(readCount).toBeLessThan(10 * COPIES_MAX);
+});
 
 test("a preference list is every member once, the owners first, at the ring's end too", () => {
   fc.assert(

@@ -16,7 +16,7 @@ import type { Member, NodeId } from "../../gossip/member.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs, wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Layout } from "../../ring/layout.ts";
-import { preferenceList } from "../../ring/preference-list.ts";
+import { firstPreferred, replicaRank } from "../../ring/preference-list.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
 /** An update reaches a few nodes at once, and all others within a few more gossip intervals. */
@@ -47,8 +47,10 @@ export class CachePrimary {
   /** The primary of the partition; `undefined` while no node is serving. */
   of(partition: number): NodeId | undefined {
     const { view } = this.node;
-    for (const node of view.walk(partition)) if (view.isServing(node)) return node;
-    return undefined;
+    for (let rank = 0; ; rank++) {
+      const node = view.preferredAt(partition, rank);
+      if (node === undefined || view.isServing(node)) return node;
+    }
   }
 
   /** True if certainly no node has a later value than the one with this dot. This node must be the primary. */
@@ -72,11 +74,11 @@ export class CachePrimary {
   private sinceOf(partition: number): number {
     const { view } = this.node;
     let since = Math.max(this.lastBreak, this.moved.get(partition) ?? 0);
-    for (const node of view.walk(partition)) {
-      if (node === view.self) break;
+    for (let rank = 0; ; rank++) {
+      const node = view.preferredAt(partition, rank);
+      if (node === undefined || node === view.self) return since;
       since = Math.max(since, this.breaks.get(node) ?? 0);
     }
-    return since;
   }
 
   /** Invalidates all entries, because other nodes may have written any key. */
@@ -104,13 +106,15 @@ export class CachePrimary {
     if (layout.version > before.version + 1) return this.begin();
     const now = (this.newest = this.node.tick());
     for (let partition = 0; partition < layout.q; partition++)
-      if (this.placeIn(before, partition) !== this.placeIn(layout, partition))
-        this.moved.set(partition, now);
+      if (!this.keepsPlace(before, layout, partition)) this.moved.set(partition, now);
   }
 
-  private placeIn(layout: Layout, partition: number): string {
-    const walk = preferenceList(layout, partition);
-    return walk.slice(0, walk.indexOf(this.node.id) + 1).join();
+  /** A place far down the list counts as changed. That only invalidates entries, and saves computing whole lists. */
+  private keepsPlace(before: Layout, after: Layout, partition: number): boolean {
+    const rank = replicaRank(after, partition, this.node.id);
+    if (rank < 0) return false;
+    const placeIn = (layout: Layout): string => firstPreferred(layout, partition, rank + 1).join();
+    return placeIn(before) === placeIn(after);
   }
 }
 

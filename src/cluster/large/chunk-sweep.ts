@@ -45,7 +45,7 @@ export class ChunkSweep {
     this.counters.sweeps++;
     for (let partition = 0; partition < identity.q && !this.rounds.isStopped; partition++) {
       const { view, id, store } = this.node;
-      if (view.walk(partition)[0] !== id || !view.isServing(id)) continue;
+      if (view.preferredAt(partition, 0) !== id || !view.isServing(id)) continue;
       const startMs = clock.monoMs();
       try {
         const tickets = await ticketsIn(store, partition);

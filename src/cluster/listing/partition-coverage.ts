@@ -72,9 +72,9 @@ class CoverSearch {
     const isServing = new Map<NodeId, boolean>();
     for (const id of view.planned.keys()) isServing.set(id, view.isServing(id));
     for (const partition of partitions) {
-      const owners = ownersOf(view, n, partition).filter(
-        (owner) => isServing.get(owner) === true && mayAsk(owner, partition),
-      );
+      const owners = view
+        .owners(partition, n)
+        .filter((owner) => isServing.get(owner) === true && mayAsk(owner, partition));
       this.owners.set(partition, owners);
       this.shortOf.set(partition, copies);
       for (const owner of owners) this.helps.set(owner, (this.helps.get(owner) ?? 0) + 1);
@@ -122,17 +122,4 @@ class CoverSearch {
       (short === this.copies ? missing : partial).add(partition);
     return { partial, missing };
   }
-}
-
-/**
- * Reads the replicas directly from the layout if it has enough for the bucket. A longer list continues along the ring.
- */
-function ownersOf(view: ClusterView, n: ReplicaCount, partition: number): readonly NodeId[] {
-  const layout = view.readLayout;
-  const count = view.effectiveN(n);
-  if (count > layout.n) return view.walk(partition).slice(0, count);
-  const owners: NodeId[] = [];
-  for (let i = 0; i < count; i++)
-    owners.push(layout.members[layout.owners[partition * layout.n + i]!]!.id);
-  return owners;
 }

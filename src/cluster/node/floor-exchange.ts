@@ -17,7 +17,7 @@ import {
 } from "../../base/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
-import { preferenceList } from "../../ring/preference-list.ts";
+import { firstPreferred } from "../../ring/preference-list.ts";
 import {
   FLOORS_MAX,
   FLOOR_FIELDS,
@@ -100,7 +100,7 @@ export class FloorExchange {
       const { view } = this.#node;
       const othersOf = (partition: number): readonly NodeId[] =>
         view.layouts
-          .flatMap((layout) => preferenceList(layout, partition).slice(0, layout.n))
+          .flatMap((layout) => firstPreferred(layout, partition, layout.n))
           .filter((other) => other !== id && view.isUp(other));
       const others = new Set(wanted.flatMap(([partition]) => othersOf(partition)));
       const answers = await survey([...others], (other) =>

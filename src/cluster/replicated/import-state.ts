@@ -105,7 +105,7 @@ export async function spreadState(
   const set = new ReplicaSet(view, peers, place);
   const request = requestFor(set.owners.length, isStrict);
   // A local hint is not an acknowledgement here. Only hints on other nodes are.
-  const standing = set.fallbacks().filter((node) => node !== view.self).length;
+  const standing = set.fallbacks(set.owners.length + 1).filter((node) => node !== view.self).length;
   const { primary } = set.countPossible(true);
   const possible = Math.min(set.owners.length, isStrict ? primary : primary + standing);
   if (possible < request.consistency.w) throw unavailable("write", possible, request.consistency.w);

@@ -36,12 +36,7 @@ export async function explainKey(node: LocalNode, place: KeyPlace): Promise<Expl
   const set = new ReplicaSet(view, peers, place);
   const [owners, fallbacks] = await Promise.all([
     Promise.all(set.owners.map((id) => explainNode(node, place, id, "primary"))),
-    Promise.all(
-      set
-        .fallbacks()
-        .slice(0, FALLBACKS_MAX)
-        .map((id) => explainNode(node, place, id, "fallback")),
-    ),
+    Promise.all(set.fallbacks(FALLBACKS_MAX).map((id) => explainNode(node, place, id, "fallback"))),
   ]);
   return {
     partition: place.partition,

@@ -117,7 +117,7 @@ export class TombstoneCollector {
   /** Only the first replica in the read layout collects. */
   private isDue(partition: number): boolean {
     const { id, view } = this.node;
-    const isFirst = view.walk(partition)[0] === id;
+    const isFirst = view.preferredAt(partition, 0) === id;
     return this.due.at(partition) <= this.node.nowMs() && view.isServing(id) && isFirst;
   }
 

@@ -7,8 +7,7 @@ import type { Mechanism } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import { unattended } from "../../ports/logger.ts";
-import { COPIES_MAX } from "../../ring/layout.ts";
-import { preferenceList } from "../../ring/preference-list.ts";
+import { replicaRank } from "../../ring/preference-list.ts";
 import { NO_PEERS } from "../view/alone.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CollectAnswers } from "./collect-answers.ts";
@@ -99,8 +98,8 @@ export class Tombstones implements Mechanism {
   ownershipChanged(): Promise<void> {
     const { layouts, self } = this.node.view;
     return this.facts.setRanks((partition) => {
-      const ranks = layouts.map((layout) => preferenceList(layout, partition).indexOf(self));
-      const held = ranks.filter((rank) => rank >= 0 && rank < COPIES_MAX);
+      const ranks = layouts.map((layout) => replicaRank(layout, partition, self));
+      const held = ranks.filter((rank) => rank >= 0);
       return Math.min(NO_RANK, ...held);
     });
   }

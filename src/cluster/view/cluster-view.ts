@@ -13,7 +13,7 @@
 import { type Member, NO_ADDRESS, type NodeId } from "../../gossip/member.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Layout, LayoutMember } from "../../ring/layout.ts";
-import { preferenceList } from "../../ring/preference-list.ts";
+import { firstPreferred, preferenceList, preferredAt } from "../../ring/preference-list.ts";
 import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import {
   type ReplicaCount,
@@ -96,14 +96,19 @@ export class ClusterView {
     return this.copiesNow.get(name)?.n ?? properties.n;
   }
 
-  /** The preference list in the read layout: the replicas first, then the fallback nodes, each once. */
+  /** The whole preference list in the read layout, for reports. Requests and loops use `preferredAt` or `owners`. */
   walk(partition: number): readonly NodeId[] {
     return preferenceList(this.readLayout, partition);
   }
 
+  /** One node of the preference list in the read layout; `undefined` beyond its end. */
+  preferredAt(partition: number, rank: number): NodeId | undefined {
+    return preferredAt(this.readLayout, partition, rank);
+  }
+
   /** The replicas that serve reads and coordinate writes. */
   owners(partition: number, copies: ReplicaCount): readonly NodeId[] {
-    return firstOf(this.walk(partition), copiesIn(this.readLayout, copies));
+    return ownersIn(this.readLayout, partition, copies);
   }
 
   /** `owners` of a key. */
@@ -212,11 +217,7 @@ export function ownersIn(
   partition: number,
   copies: ReplicaCount,
 ): readonly NodeId[] {
-  return firstOf(preferenceList(layout, partition), copiesIn(layout, copies));
-}
-
-function firstOf(list: readonly NodeId[], n: number): readonly NodeId[] {
-  return n >= list.length ? list : list.slice(0, n);
+  return firstPreferred(layout, partition, copiesIn(layout, copies));
 }
 
 function isSameSet(a: readonly NodeId[], b: readonly NodeId[]): boolean {

@@ -12,6 +12,7 @@
  */
 import type { NodeId } from "../../gossip/member.ts";
 import type { ReplicaRole } from "../../quorum/read-quorum.ts";
+import { COPIES_MAX } from "../../ring/layout.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Peers } from "../peers/peer-messages.ts";
@@ -32,7 +33,7 @@ export class ReplicaSet {
   /** The union of the replica sets. */
   readonly holders: readonly NodeId[];
   private readonly peers: Peers;
-  private readonly walk: readonly NodeId[];
+  private readonly partition: number;
   /** The position at which the search for the next fallback node continues. */
   private nextOnWalk: number;
 
@@ -40,7 +41,7 @@ export class ReplicaSet {
     const copies = view.copiesOf(bucket);
     this.view = view;
     this.peers = peers;
-    this.walk = view.walk(partition);
+    this.partition = partition;
     this.ownerSets = view.ownerSets(partition, copies);
     this.owners = this.ownerSets[0]!;
     this.holders = view.holders(partition, copies);
@@ -90,16 +91,21 @@ export class ReplicaSet {
 
   /** The next healthy node in the preference list that has not been used as a fallback yet. */
   takeFallback(): NodeId | undefined {
-    while (this.nextOnWalk < this.walk.length) {
-      const node = this.walk[this.nextOnWalk++]!;
-      if (this.mayBeFallback(node)) return node;
+    for (;;) {
+      const node = this.view.preferredAt(this.partition, this.nextOnWalk++);
+      if (node === undefined || this.mayBeFallback(node)) return node;
     }
-    return undefined;
   }
 
-  /** The healthy nodes after the replicas, in the order of the preference list. */
-  fallbacks(): NodeId[] {
-    return this.walk.slice(this.owners.length).filter((node) => this.mayBeFallback(node));
+  /** The first `countMax` healthy nodes after the replicas, in the order of the preference list. */
+  fallbacks(countMax: number = COPIES_MAX): NodeId[] {
+    const found: NodeId[] = [];
+    for (let rank = this.owners.length; found.length < countMax; rank++) {
+      const node = this.view.preferredAt(this.partition, rank);
+      if (node === undefined) break;
+      if (this.mayBeFallback(node)) found.push(node);
+    }
+    return found;
   }
 
   /** A replica in another active layout cannot also be a fallback node, because one disk would count twice. */
@@ -110,12 +116,12 @@ export class ReplicaSet {
   /** The replicas that are not down and, for a sloppy quorum, a fallback node for each of the others. */
   acting(isSloppy: boolean): ActingReplica[] {
     const acting: ActingReplica[] = [];
-    let next = this.owners.length;
+    let fallbacks: NodeId[] | undefined;
     for (const owner of this.owners)
       if (!this.isDown(owner)) acting.push({ node: owner, owner, role: "primary" });
       else if (isSloppy) {
-        while (next < this.walk.length && !this.mayBeFallback(this.walk[next]!)) next++;
-        const node = this.walk[next++];
+        fallbacks ??= this.fallbacks(this.owners.filter((node) => this.isDown(node)).length);
+        const node = fallbacks.shift();
         if (node !== undefined) acting.push({ node, owner, role: "fallback" });
       }
     return acting;
@@ -129,7 +135,7 @@ export class ReplicaSet {
     let primary = 0;
     for (const owner of owners) if (!this.isDown(owner)) primary++;
     const missing = owners.length - primary;
-    const standing = isSloppy && missing > 0 ? Math.min(missing, this.fallbacks().length) : 0;
+    const standing = isSloppy && missing > 0 ? this.fallbacks(missing).length : 0;
     return { all: primary + standing, primary };
   }
 }
