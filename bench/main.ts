@@ -20,6 +20,7 @@ const FILES = {
   distance: "distance",
   ycsb: "ycsb",
   kill: "cluster-kill",
+  nodes: "nodes",
   gossip: "gossip",
   exchange: "exchange",
   ring: "ring",

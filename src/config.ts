@@ -54,6 +54,9 @@ function setting<Value>(
   return { group, kind, default: defaultValue, about, ...(name === undefined ? {} : { name }) };
 }
 
+/** A larger cluster is founded by its seeds, and the other nodes join it. */
+export const SEEDS_MAX = 64;
+
 const ms = (duration: string): number => parseDurationMs(duration)!;
 const bytes = (size: string): number => parseSizeBytes(size)!;
 const label = (placeholder: string) =>
@@ -125,7 +128,7 @@ export const SETTINGS = {
   cores: setting("node", coreCount, 1,
     "Nodes to run on this machine. Each uses one core. All accept clients at listen, and each has its own ports " +
     "above those of listen and peer. With auto, there is one node for each core."),
-  seeds: setting("node", addresses(64), [],
+  seeds: setting("node", addresses(SEEDS_MAX), [],
     "Peer addresses of the cluster. Give all nodes the same list. The first seed creates a new cluster once all " +
     "seeds have responded. Empty means a single-node cluster."),
   dc: setting("node", label("NAME"), "dc1",

@@ -2,9 +2,10 @@
  * The configuration of simulated nodes. Sizes are small, so that flushes, compactions and other slow events happen
  * within seconds.
  */
-import type { Config, SettingKey } from "../config.ts";
+import { type Config, SEEDS_MAX, type SettingKey } from "../config.ts";
 import { loadConfig } from "../config/load-config.ts";
 import type { NodePorts } from "../node-ports.ts";
+import type { PeerPorts } from "../ports/transport.ts";
 import type { SimClockOptions } from "../simulated-world/clock.ts";
 import type { SimNode, SimWorld } from "../simulated-world/world.ts";
 import type { Tap } from "./wiretap.ts";
@@ -38,6 +39,8 @@ export interface SimClusterOptions {
   ) => Pick<NodePorts, "access" | "tracer" | "outbound" | "memory" | "auditSink">;
   /** Receives every record in a message between nodes as it arrives. */
   readonly tap?: Tap;
+  /** Wraps each node's unencrypted peer ports, for example to count its traffic. */
+  readonly wrapPeers?: (ports: PeerPorts) => PeerPorts;
   /** Set if the SSTables do not fit into the memory of the machines. */
   readonly cold?: ColdDisk;
   /** The number of log lines included in an error. */
@@ -66,7 +69,7 @@ export function configOf(
     nodeId: name,
     peer: `127.0.0.1:${basePort + index}`,
     listen: `127.0.0.1:${basePort - 100 + index}`,
-    seeds: seeds.join(),
+    seeds: seeds.slice(0, SEEDS_MAX).join(),
     rack: `rack${(index % racks) + 1}`,
     host: nodesPerHost === 1 ? name : `host${Math.floor(index / nodesPerHost) + 1}`,
     ...common,
@@ -78,5 +81,5 @@ export function configOf(
 /** If none of a node's seeds exists any more, replaces them with the current nodes, as an operator would. */
 export function withLivingSeeds(config: Config, others: readonly Config["peer"][]): Config {
   const isThere = others.some(({ port }) => config.seeds.some((seed) => seed.port === port));
-  return isThere ? config : { ...config, seeds: others };
+  return isThere ? config : { ...config, seeds: others.slice(0, SEEDS_MAX) };
 }

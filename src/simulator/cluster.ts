@@ -458,12 +458,12 @@ async function readAnswer(response: Response): Promise<Answer> {
 export function peerPortsOf(
   machine: SimNode,
   address: PeerAddress,
-  { key, tap = () => {} }: Pick<SimClusterOptions, "key" | "tap">,
+  { key, tap = () => {}, wrapPeers }: Pick<SimClusterOptions, "key" | "tap" | "wrapPeers">,
   onMessage: OnMessage,
 ): PeerPorts {
   const plain = machine.peerPorts(address);
   const ports = key === undefined ? plain : sealed(plain, machine, address, key);
-  return tapped(ports, tap, onMessage);
+  return tapped(wrapPeers?.(ports) ?? ports, tap, onMessage);
 }
 
 function sealed(
