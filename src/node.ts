@@ -183,7 +183,7 @@ const SCRUB_SHARE_MIN = 0.5;
  */
 const MEMTABLES_IN_MEMORY = 16;
 
-/** The store's knobs have the names of its options, and the type checker ensures that none is missing. */
+/** The store's settings have the names of its options, and the type checker ensures that none is missing. */
 function storeOptionsOf(
   config: Config,
   memory: MemoryPressure | undefined,
@@ -287,9 +287,9 @@ async function assemble(
 
 /** The core of a single node: only the mechanisms that one replica needs. */
 function coreAlone(parts: NodeParts): Core {
-  const { config: knobs, ports, directory, store } = parts;
+  const { config: settings, ports, directory, store } = parts;
   const { nodeId, q } = directory.identity;
-  const config = nodeConfigOf(knobs, nodeId);
+  const config = nodeConfigOf(settings, nodeId);
   const views = new ViewHolder(viewOfOne(config.self, config.clientAddress, q));
   const local = new LocalNode({ ...ports, store, config, directory, views, peers: NO_PEERS });
   const tombstones = new Tombstones(local);

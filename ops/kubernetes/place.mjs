@@ -28,11 +28,11 @@ async function labelsOfNode() {
   return (await response.json()).metadata.labels ?? {};
 }
 
-/** What a knob takes: 63 letters, digits, dots, dashes, underscores. */
+/** What a setting takes: 63 letters, digits, dots, dashes, underscores. */
 const word = (text) => text.replaceAll(/[^A-Za-z0-9._-]/g, "-").slice(0, 63);
 
 const labels = await labelsOfNode();
-const knobs = {
+const settings = {
   "node-id": word(POD_NAME),
   dc: word(labels["topology.kubernetes.io/region"] ?? "dc1"),
   rack: word(labels["topology.kubernetes.io/zone"] ?? "rack1"),
@@ -44,6 +44,6 @@ for (const name of readdirSync(SECRETS).filter((each) => !each.startsWith(".")))
   writeFileSync(copy, readFileSync(join(SECRETS, name)), { mode: 0o600 });
   chmodSync(copy, 0o600);
 }
-const lines = Object.entries(knobs).map(([name, value]) => `${name} = "${value}"\n`);
+const lines = Object.entries(settings).map(([name, value]) => `${name} = "${value}"\n`);
 writeFileSync(join(TARGET, "hutch.toml"), lines.join(""));
 process.stdout.write(lines.join(""));

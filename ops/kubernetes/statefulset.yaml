@@ -17,7 +17,7 @@ spec:
     spec:
       serviceAccountName: hutch
       automountServiceAccountToken: false
-      # Variables such as HUTCH_PORT of the services would look like knobs.
+      # Variables such as HUTCH_PORT of the services would look like settings.
       enableServiceLinks: false
       # preStop, then shutdown-timeout, then closing the store.
       terminationGracePeriodSeconds: 60

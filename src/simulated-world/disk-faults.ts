@@ -1,5 +1,5 @@
 /**
- * The faults of a simulated disk: the knobs that a test or a fault schedule sets.
+ * The faults of a simulated disk: the settings that a test or a fault schedule sets.
  *
  * All are off at first. They belong to the machine, not to the process, so a restart does not heal a disk. Only a
  * scheduled crash and scheduled failures end with the process that they were meant for.

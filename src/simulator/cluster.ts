@@ -98,7 +98,7 @@ export class SimCluster {
     return Array.from({ length: nodes }, (_, i) => `127.0.0.1:${basePort + i}`);
   }
 
-  /** The configuration of the first node. Cluster-wide knobs are the same on all nodes. */
+  /** The configuration of the first node. Cluster-wide settings are the same on all nodes. */
   get config(): Config {
     return this.configs[0]!;
   }

@@ -43,8 +43,8 @@ const CHANGING_CHANCE = 0.5;
 const GRAY_CHANCE = 0.15;
 /** The longest fault, as a share of the run. */
 const LONG_SHARE = 0.3;
-/** The least that the relations of the knobs allow. */
-const CHANGING_KNOBS: Flags = {
+/** The least that the relations of the settings allow. */
+const CHANGING_SETTINGS: Flags = {
   requestTimeoutMaxMs: "2s",
   hintTtlMs: "3s",
   driftMaxMs: "1s",
@@ -52,7 +52,7 @@ const CHANGING_KNOBS: Flags = {
   scrubIntervalMs: "3s",
   hintBytesMax: "64KiB",
 };
-const FIXED_KNOBS: Flags = { hintBytesMax: "64KiB" };
+const FIXED_SETTINGS: Flags = { hintBytesMax: "64KiB" };
 /**
  * By design, a node that was down for longer than max-absence, here 7 s, is refused. A disk that accepts no writes also
  * blocks the liveness mark, and a crash may follow.
@@ -84,7 +84,7 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
     nodes,
     racks: options.racks ?? (options.nodes === undefined ? size.racks : 1),
     downAtOnceMax: prng.fork("down").pick([1, 1, 2]),
-    knobs: { ...drawKnobs(prng.fork("knobs"), isChanging), ...options.knobs },
+    knobs: { ...drawSettings(prng.fork("knobs"), isChanging), ...options.knobs },
     buckets: workload.buckets,
     clients: Array.from({ length: clients }, (_, i) =>
       drawClient(prng.fork(`client/${i}`), `c${i + 1}`, workload, durationMs),
@@ -123,10 +123,10 @@ function drawSize(prng: Prng, isChanging: boolean): { nodes: number; racks: numb
  * Repair also hides what went wrong with replicas, so some runs have less of it: rare anti-entropy, no hints, or keys
  * that are not read for a while.
  */
-function drawKnobs(prng: Prng, isChanging: boolean): Flags {
+function drawSettings(prng: Prng, isChanging: boolean): Flags {
   const repairIntervalMs = prng.pick(["1s", "1s", "4s", "15s"]);
-  if (!isChanging) return { ...FIXED_KNOBS, repairIntervalMs };
-  return { ...CHANGING_KNOBS, repairIntervalMs, hintWindowMs: prng.pick(["3s", "3s", "0"]) };
+  if (!isChanging) return { ...FIXED_SETTINGS, repairIntervalMs };
+  return { ...CHANGING_SETTINGS, repairIntervalMs, hintWindowMs: prng.pick(["3s", "3s", "0"]) };
 }
 
 function workloadOf(prng: Prng, options: DrawOptions, isChanging: boolean): Workload {

@@ -1,5 +1,5 @@
 /**
- * Plans with fewer faults, changes, clients, steps, nodes, buckets, keys or knobs. The remaining items keep their
+ * Plans with fewer faults, changes, clients, steps, nodes, buckets, keys or settings. The remaining items keep their
  * position and, as far as it is known in advance, their time. Each function takes the plan and the items to keep, in
  * order.
  */

@@ -4,7 +4,7 @@
  *   1  the end of the run, so that all that follows is quicker
  *   2  faults, changes, clients, steps: lists, by delta debugging (`minimize.ts`); the pause of a step that goes is
  *      given to the next one, which stays in time
- *   3  nodes (5 to 3), buckets and keys that become one, knobs back to their defaults
+ *   3  nodes (5 to 3), buckets and keys that become one, settings back to their defaults
  *   4  details back to what is plain; numbers halved; the time in which nothing happens (`shrink-details.ts`,
  *      `shrink-time.ts`)
  *
@@ -214,7 +214,7 @@ class Search {
     return isKept;
   }
 
-  /** Returns `undefined` if the plan's configuration is invalid, because its knobs depend on some that were removed. */
+  /** Returns `undefined` if the plan's configuration is invalid, because its settings depend on some that were removed. */
   private verdictOf(plan: Plan): Verdict | undefined {
     try {
       return this.run(plan);

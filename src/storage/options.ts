@@ -1,7 +1,7 @@
 import { BLOBS_FROM_FORMAT } from "./levels/manifest-edit.ts";
 import type { DueOf } from "./table/block-summary.ts";
 
-/** Knobs of one store. Every field is required here; `config.ts` has the defaults that users meet. */
+/** Settings of one store. Every field is required here; `config.ts` has the defaults that users meet. */
 export interface StoreOptions {
   /**
    * When a write is acknowledged. `group`: one fdatasync covers all that arrived before it started (default). `always`:

@@ -7,7 +7,7 @@ import { messageOf } from "../../src/base/errors.ts";
 import { newToken } from "../../src/cli/admin/token.ts";
 import { readTokenEntries } from "../../src/cli/console/client-security.ts";
 import { readKeyFile, readSecretFile } from "../../src/cli/console/key-file.ts";
-import { configFrom } from "../../src/cli/console/knob-options.ts";
+import { configFrom } from "../../src/cli/console/setting-options.ts";
 import { readLinkTokens } from "../../src/cli/console/link-tokens.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-"));

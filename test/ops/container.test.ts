@@ -7,7 +7,7 @@ import { YAML } from "bun";
 import manifest from "../../package.json" with { type: "json" };
 import { EXIT } from "../../src/cli/console/exit-codes.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
-import { knobValues } from "../support/serve-arguments.ts";
+import { settingValues } from "../support/serve-arguments.ts";
 
 setDefaultTimeout(30_000);
 
@@ -52,7 +52,7 @@ describe("the Dockerfile", () => {
     expect(valueOf("USER")).toBe("10001:10001");
     expect(valueOf("HEALTHCHECK")).toEndWith('CMD ["/usr/local/bin/hutch", "health"]');
     expect(valueOf("ENTRYPOINT")).toBe('["/usr/local/bin/hutch"]');
-    const config = knobValues(JSON.parse(valueOf("CMD")));
+    const config = settingValues(JSON.parse(valueOf("CMD")));
     expect(config.dataDir).toStartWith(JSON.parse(valueOf("VOLUME"))[0]);
     const exposed = last
       .filter(([name]) => name === "EXPOSE")
@@ -110,7 +110,7 @@ describe("the systemd unit", () => {
     const [program, ...args] = settings.get("ExecStart")!.split(" ");
     expect(program).toBe("/usr/local/bin/hutch");
     const flags = args.filter((arg, index) => arg !== "--config" && args[index - 1] !== "--config");
-    const config = knobValues(flags);
+    const config = settingValues(flags);
     expect(config.dataDir).toStartWith(`/var/lib/${settings.get("StateDirectory")}/`);
     expect(Number(settings.get("TimeoutStopSec")!.replace("s", "")) * 1000).toBeGreaterThanOrEqual(
       2 * config.shutdownTimeoutMs,

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { YAML } from "bun";
 import { buildProgram } from "../../src/cli/program.ts";
-import { knobValues } from "../support/serve-arguments.ts";
+import { settingValues } from "../support/serve-arguments.ts";
 
 /** The type checker and a child process run here, on a machine that may be busy. */
 setDefaultTimeout(60_000);
@@ -201,7 +201,7 @@ describe("the Kubernetes manifests", () => {
       arg.replaceAll(/\$\((\w+)\)/g, (_, name: keyof typeof own) => own[name]),
     );
     expect(args.join(" ")).not.toContain("$(");
-    const config = knobValues(args);
+    const config = settingValues(args);
     const seeds = config.seeds.map(({ host, port }) => `${host}:${port}`);
     expect(seeds).toHaveLength(one("StatefulSet").spec.replicas);
     expect(seeds[1]).toBe(config.advertise);
@@ -263,7 +263,7 @@ describe("the Kubernetes manifests", () => {
       expect([await child.exited, await child.stderr.text()]).toEqual([0, ""]);
       expect(asked).toEqual(["/api/v1/nodes/worker-7.example Bearer t0ken"]);
       expect(statSync(join(directory, "run", "tokens")).mode & 0o777).toBe(0o600);
-      const config = knobValues(["serve", "--config", join(directory, "run", "hutch.toml")]);
+      const config = settingValues(["serve", "--config", join(directory, "run", "hutch.toml")]);
       expect(config).toMatchObject({
         nodeId: "hutch-2",
         dc: "eu-west",

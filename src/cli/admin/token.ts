@@ -20,7 +20,7 @@ import {
 import { readTokenEntries } from "../console/client-security.ts";
 import { checkBucket } from "../console/connect.ts";
 import { writeSecretFile } from "../console/key-file.ts";
-import { configFrom } from "../console/knob-options.ts";
+import { configFrom } from "../console/setting-options.ts";
 import { printAnswer } from "../console/screen.ts";
 import { type Cell, type Column, tableLines } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";

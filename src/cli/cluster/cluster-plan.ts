@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import type { ClusterSecurity } from "./cluster-security.ts";
-import { CLUSTER_KNOBS, knobArguments, knobText } from "../console/knob-options.ts";
+import { CLUSTER_SETTINGS, settingArguments, settingText } from "../console/setting-options.ts";
 import { type Options, wholeNumber } from "../console/option-values.ts";
 
 /** More nodes are useless on one machine, and exceed the limit on seeds. */
@@ -75,11 +75,11 @@ export function planCluster(
     ...(typeof options["config"] === "string" ? ["--config", options["config"]] : []),
     ...Object.entries(defaults).flatMap(([name, value]) => [`--${name}`, value]),
     // "0" is passed on: the environment or the file may name a port.
-    ...knobArguments(options, redis.length === 0 ? CLUSTER_KNOBS : [...CLUSTER_KNOBS, "redisPort"]),
+    ...settingArguments(options, redis.length === 0 ? CLUSTER_SETTINGS : [...CLUSTER_SETTINGS, "redisPort"]),
   ];
-  const scheme = security || knobText(options, "tlsCert") !== "" ? "https" : "http";
+  const scheme = security || settingText(options, "tlsCert") !== "" ? "https" : "http";
   const credentials = security?.credentials;
-  const wantsToken = security !== undefined || knobText(options, "authTokens") !== "";
+  const wantsToken = security !== undefined || settingText(options, "authTokens") !== "";
   return listens.map((listen, index) => {
     const id = `n${index + 1}`;
     const place = { listen, peer: peers[index]!, rack: `rack${(index % rackCount) + 1}` };

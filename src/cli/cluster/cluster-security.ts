@@ -70,7 +70,7 @@ export function secureCluster(dataDir: string, nowMs: number): ClusterSecurity {
         "peer-key": `${id}-key.pem`,
         "peer-ca": "ca.pem",
       };
-      return Object.entries(files).flatMap(([knob, name]) => [`--${knob}`, at(name)]);
+      return Object.entries(files).flatMap(([flag, name]) => [`--${flag}`, at(name)]);
     },
     credentials: {
       tokenFile: at("admin.token"),

@@ -18,7 +18,7 @@ import { BunDisk } from "../../bun/disk.ts";
 import { variableName } from "../../config.ts";
 import { type DiskLock, LockedError } from "../../ports/disk.ts";
 import { LOCK_FILE } from "../../storage/file-names.ts";
-import { knobText } from "../console/knob-options.ts";
+import { settingText } from "../console/setting-options.ts";
 import { type Options, wholeNumber } from "../console/option-values.ts";
 import { TypingMistake, note } from "../console/terminal.ts";
 import { autoscale, autoscaleFrom, nodesWithin } from "./autoscale.ts";
@@ -45,11 +45,11 @@ export async function runCluster(options: Options): Promise<void> {
   // Nodes know each other by these ports. A new cluster derives them from the client ports, so that
   // one flag moves both for a second cluster. A fork is a new cluster too, and the ports of its
   // original may be in use.
-  const keptPort = knobText(options, "forkCluster") === "" ? known.peerBasePort : undefined;
+  const keptPort = settingText(options, "forkCluster") === "" ? known.peerBasePort : undefined;
   const peerBasePort =
     options["peerBasePort"] ?? String(keptPort ?? Number(options["basePort"]) + PEER_PORTS_ABOVE);
   // Each node needs its own port, but would use the one from the environment or the file unchanged.
-  const redisPort = knobText(options, "redisPort") || undefined;
+  const redisPort = settingText(options, "redisPort") || undefined;
   const asked = { ...options, peerBasePort, redisPort };
   const defaults = defaultsFor(options);
   // Rejects invalid options before anything is created.

@@ -3,7 +3,7 @@ import { Argument } from "commander";
 import { VERSION } from "../../base/version.ts";
 import type { Shell } from "../completions/completions.ts";
 import { briefHelp } from "../console/brief-help.ts";
-import { addKnobOptions } from "../console/knob-options.ts";
+import { addSettingOptions } from "../console/setting-options.ts";
 import { print } from "../console/terminal.ts";
 import { type Commands, CONFIG_OPTION, clientCommand } from "./command-parts.ts";
 
@@ -49,7 +49,7 @@ export const OTHER_COMMANDS: Commands = {
       .option("--config <FILE>", CONFIG_OPTION)
       .examples("hutch config print --origin", "hutch config print --config hutch.toml --json")
       .does(async () => (await import("../serve/config-print.ts")).printConfig);
-    addKnobOptions(print);
+    addSettingOptions(print);
     briefHelp(print, { only: "origin json config" });
   },
 

@@ -1,7 +1,7 @@
 /** The commands that run nodes. */
 import { Option } from "commander";
 import { briefHelp } from "../console/brief-help.ts";
-import { CLUSTER_KNOBS, addKnobOptions, configFrom } from "../console/knob-options.ts";
+import { CLUSTER_SETTINGS, addSettingOptions, configFrom } from "../console/setting-options.ts";
 import { applyRuntimeSettings } from "../serve/runtime-settings.ts";
 import { type Commands, CONFIG_OPTION, PER_NODE_OPTION, WINDOW_OPTION } from "./command-parts.ts";
 
@@ -25,7 +25,7 @@ export const RUN_COMMANDS: Commands = {
           await (await import("../serve/serve.ts")).serve(options);
         else await (await import("../cores/cores.ts")).serveCores(options);
       });
-    addKnobOptions(serve);
+    addSettingOptions(serve);
     briefHelp(serve, {
       only: "listen data-dir cores seeds peer node-id auth-tokens config",
     });
@@ -74,7 +74,7 @@ export const RUN_COMMANDS: Commands = {
           await (await import("../links/local-clusters.ts")).runClusters(options);
         else await (await import("../cluster/cluster.ts")).runCluster(options);
       });
-    addKnobOptions(cluster, CLUSTER_KNOBS);
+    addSettingOptions(cluster, CLUSTER_SETTINGS);
     briefHelp(cluster, {
       only: "nodes scale autoscale kill start base-port data-dir fresh secure restart",
     });

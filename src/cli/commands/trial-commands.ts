@@ -74,7 +74,7 @@ export const TRIAL_COMMANDS: Commands = {
       .option("--clients <NUMBER>", "concurrent clients (default: 5)")
       .option("--faults <KINDS>", "all, none, or some of --list-faults, with commas")
       .option("--changes <KINDS>", "layout changes: all, none, or some")
-      .option("--set <KNOB=VALUE>", "a setting of the nodes; may be repeated", oneMore)
+      .option("--set <SETTING=VALUE>", "a setting of the nodes; may be repeated", oneMore)
       .option("--workload <FILE>", "buckets and client operations (docs/simulator.md)")
       .optionsGroup("Output:")
       .option("--shrink", "find the smallest plan with the same failure")

@@ -10,7 +10,7 @@ import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
 import { ask } from "./answers.ts";
 import { sendAs } from "./credentials.ts";
-import { configFrom, ownVariable } from "./knob-options.ts";
+import { configFrom, ownVariable } from "./setting-options.ts";
 import { TypingMistake } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
 

@@ -15,7 +15,7 @@ import { readSecretFile } from "./key-file.ts";
 import { noAnswer } from "./no-answer.ts";
 import { readCertificates } from "./pem-file.ts";
 import { note } from "./terminal.ts";
-import { ownVariable } from "./knob-options.ts";
+import { ownVariable } from "./setting-options.ts";
 import type { Options } from "./option-values.ts";
 
 /**

@@ -14,7 +14,7 @@ import { type Address, formatAddress } from "../../config/setting-kinds.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { type NodePlan, PORT_MAX, SERVE_ONE } from "../cluster/cluster-plan.ts";
 import { urlOf } from "../console/connect.ts";
-import { knobArguments } from "../console/knob-options.ts";
+import { settingArguments } from "../console/setting-options.ts";
 import { coreFolder } from "../serve/core-folders.ts";
 import type { Options } from "../console/option-values.ts";
 
@@ -57,7 +57,7 @@ export function planCores(request: CorePlanRequest): readonly NodePlan[] {
     ...["--memory-limit", `${Math.floor(request.memoryBytes / cores.length)}`],
     ...(typeof options["config"] === "string" ? ["--config", options["config"]] : []),
     ...(config.logFormat === "auto" && process.stderr.isTTY ? ["--log-format", "human"] : []),
-    ...knobArguments(options, PLANNED),
+    ...settingArguments(options, PLANNED),
   ];
   return cores.map((core, index) => {
     const id = nameOf(config.nodeId, core);

@@ -21,7 +21,7 @@ import type { NodePlan } from "../cluster/cluster-plan.ts";
 import { type ChildNode, Crew, type NodeEnd, setAside } from "../cluster/crew.ts";
 import { ClientSecurity } from "../console/client-security.ts";
 import { EXIT, exitCodeOf } from "../console/exit-codes.ts";
-import { configFrom } from "../console/knob-options.ts";
+import { configFrom } from "../console/setting-options.ts";
 import { LEFT_MARK, SHARING_MARK, note } from "../console/terminal.ts";
 import { announce } from "../serve/announcement.ts";
 import {

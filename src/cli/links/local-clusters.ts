@@ -14,7 +14,7 @@ import { clusterCommand } from "../cluster/cluster-screen.ts";
 import { type ChildNode, type ChildPlan, Crew, type NodeEnd } from "../cluster/crew.ts";
 import { ask } from "../console/answers.ts";
 import { connect } from "../console/connect.ts";
-import { knobText } from "../console/knob-options.ts";
+import { settingText } from "../console/setting-options.ts";
 import { type Options, numberIfGiven, optionValue, wholeNumber } from "../console/option-values.ts";
 import { asCalled, note, print, styled } from "../console/terminal.ts";
 import { FarLine } from "./far-line.ts";
@@ -74,7 +74,7 @@ function sidesFrom(options: Options): readonly Side[] {
   const basePort = wholeNumber(options, "basePort", PORT_MAX);
   const peerBasePort = numberIfGiven(options, "peerBasePort", PORT_MAX) ?? basePort + PEERS_ABOVE;
   const isWatched = process.stderr.isTTY === true;
-  const redisPort = Number(knobText(options, "redisPort"));
+  const redisPort = Number(settingText(options, "redisPort"));
   return names.map((id, at) => {
     const dataDir = join(String(options["dataDir"]), id);
     const ports = Array.from({ length: count }, (_, index) => basePort + count * at + index);

@@ -8,7 +8,7 @@ import {
   SETTINGS,
   showValue,
 } from "../../config.ts";
-import { configFrom } from "../console/knob-options.ts";
+import { configFrom } from "../console/setting-options.ts";
 import { note, print, styled } from "../console/terminal.ts";
 import type { Options } from "../console/option-values.ts";
 

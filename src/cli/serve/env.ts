@@ -3,7 +3,7 @@ import { fstatSync } from "node:fs";
 import { urlsFrom } from "../console/connect.ts";
 import { note, print } from "../console/terminal.ts";
 import { requireHealth } from "./health.ts";
-import { ownVariable } from "../console/knob-options.ts";
+import { ownVariable } from "../console/setting-options.ts";
 import type { Options } from "../console/option-values.ts";
 
 /** Detects `>> .env` on a file that is not empty. */

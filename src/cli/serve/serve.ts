@@ -18,7 +18,7 @@ import type { PeerPorts } from "../../ports/transport.ts";
 import { type BunPortsOptions, createBunPorts } from "./bun-ports.ts";
 import { ClientSecurity } from "../console/client-security.ts";
 import { EXIT, exitCodeOf } from "../console/exit-codes.ts";
-import { configFrom } from "../console/knob-options.ts";
+import { configFrom } from "../console/setting-options.ts";
 import { announceOnceReady } from "./announcement.ts";
 import { ClientPort } from "./client-port.ts";
 import { dataDirOf, loneFolder, makeParent } from "./core-folders.ts";

@@ -13,7 +13,7 @@ import {
   type PlannedBucket,
 } from "../../simulator/plan.ts";
 import { type Workload, workloadSchema } from "../../simulator/workload.ts";
-import { CLUSTER_KNOBS } from "../console/knob-options.ts";
+import { CLUSTER_SETTINGS } from "../console/setting-options.ts";
 import { type Options, durationIfGiven, numberIfGiven } from "../console/option-values.ts";
 import { kindOption } from "./sim-words.ts";
 import { BUCKET_BODY } from "../../http/admin/bucket-routes.ts";
@@ -108,13 +108,13 @@ function drawOf(options: Options, machine: SimMachine): DrawOptions {
     durationMs: durationIfGiven(options, "length", LENGTH_MS_MIN, LENGTH_MS_MAX),
     faults: kindsOf(options, "faults", FAULT_KINDS),
     changes: kindsOf(options, "changes", CHANGE_KINDS),
-    knobs: knobsOf(options["set"]),
+    knobs: settingsOf(options["set"]),
     workload: workloadOf(options["workload"], machine),
   };
   const given = Object.entries(all).filter(([, value]) => value !== undefined);
   // Each has the type that `all` says; only the omitted options are missing.
   const draw = Object.fromEntries(given) as DrawOptions;
-  checkKnobs(draw);
+  checkSettings(draw);
   return draw;
 }
 
@@ -141,23 +141,23 @@ function unknownKind(name: string, word: string, known: readonly string[]): Hutc
   );
 }
 
-function knobsOf(settings: unknown): Partial<Record<SettingKey, string>> | undefined {
+function settingsOf(settings: unknown): Partial<Record<SettingKey, string>> | undefined {
   if (!Array.isArray(settings)) return undefined;
-  const knobs: Partial<Record<SettingKey, string>> = {};
+  const values: Partial<Record<SettingKey, string>> = {};
   for (const setting of settings as readonly string[]) {
     const [name, ...value] = setting.split("=");
     if (name === undefined || value.length === 0)
-      throw new HutchError("usage", `--set: "${setting}" is not KNOB=VALUE`);
-    knobs[knobOf(name)] = value.join("=");
+      throw new HutchError("usage", `--set: "${setting}" is not SETTING=VALUE`);
+    values[settingKeyOf(name)] = value.join("=");
   }
-  return knobs;
+  return values;
 }
 
 /**
  * Validates each setting and their combination as a node would, both with and without layout
  * changes.
  */
-function checkKnobs(draw: DrawOptions): void {
+function checkSettings(draw: DrawOptions): void {
   if (draw.knobs === undefined) return;
   const kinds = draw.changes === undefined ? [[], CHANGE_KINDS] : [draw.changes];
   for (const changes of kinds) {
@@ -166,8 +166,8 @@ function checkKnobs(draw: DrawOptions): void {
   }
 }
 
-function knobOf(name: string): SettingKey {
-  const open = SETTING_KEYS.filter((key) => !CLUSTER_KNOBS.includes(key));
+function settingKeyOf(name: string): SettingKey {
+  const open = SETTING_KEYS.filter((key) => !CLUSTER_SETTINGS.includes(key));
   const key = open.find((own) => settingName(own) === name);
   if (key !== undefined) return key;
   const question = guess(name, open.map(settingName));

@@ -5,7 +5,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readConfigFile } from "../../../src/cli/console/config-file.ts";
-import { configFrom } from "../../../src/cli/console/knob-options.ts";
+import { configFrom } from "../../../src/cli/console/setting-options.ts";
 import type { Options } from "../../../src/cli/console/option-values.ts";
 import { withSecretPaths } from "../../../src/cli/console/secret-paths.ts";
 import { init } from "../../../src/cli/init/init.ts";

@@ -170,7 +170,7 @@ describe("options", () => {
     [{ faults: "" }, "usage", 'there is no ""'],
     [{ set: ["hint-windw=2s"] }, "usage", 'did you mean "hint-window"?'],
     [{ set: ["seeds=127.0.0.1:1"] }, "usage", 'there is no setting "seeds"'],
-    [{ set: ["hint-window"] }, "usage", "is not KNOB=VALUE"],
+    [{ set: ["hint-window"] }, "usage", "is not SETTING=VALUE"],
     [{ plan: "broken.json" }, "usage", "it is not JSON"],
     [{ plan: "shop.json" }, "usage", "Cannot read the plan"],
     [{ workload: "broken.json" }, "usage", '"broken.json": it is not JSON'],

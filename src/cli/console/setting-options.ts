@@ -21,7 +21,7 @@ import { parseVariable } from "../../base/spellings.ts";
 import type { Options } from "./option-values.ts";
 
 /** Gives `command` a flag for every setting but those of `except`, under the headings of the table. */
-export function addKnobOptions(command: Command, except: readonly SettingKey[] = []): Command {
+export function addSettingOptions(command: Command, except: readonly SettingKey[] = []): Command {
   for (const key of SETTING_KEYS) {
     if (except.includes(key)) continue;
     const { about, group, kind, default: defaultValue }: AnySetting = SETTINGS[key];
@@ -35,7 +35,7 @@ export function addKnobOptions(command: Command, except: readonly SettingKey[] =
 }
 
 /** The settings among parsed options, by property name, still as strings. */
-export function knobFlags(options: Options): Partial<Record<SettingKey, unknown>> {
+export function settingFlags(options: Options): Partial<Record<SettingKey, unknown>> {
   const flags: Partial<Record<SettingKey, unknown>> = {};
   for (const key of SETTING_KEYS) {
     const value = options[new Option(`--${settingName(key)}`).attributeName()];
@@ -45,8 +45,8 @@ export function knobFlags(options: Options): Partial<Record<SettingKey, unknown>
 }
 
 /** The settings among parsed options as arguments for another process, without those of `except`. */
-export function knobArguments(options: Options, except: readonly SettingKey[]): string[] {
-  const flags = Object.entries(knobFlags(options)) as [SettingKey, unknown][];
+export function settingArguments(options: Options, except: readonly SettingKey[]): string[] {
+  const flags = Object.entries(settingFlags(options)) as [SettingKey, unknown][];
   return flags
     .filter(([key]) => !except.includes(key))
     .flatMap(([key, value]) => {
@@ -56,7 +56,7 @@ export function knobArguments(options: Options, except: readonly SettingKey[]): 
 }
 
 /** The settings that `hutch cluster` chooses for each of its nodes. */
-export const CLUSTER_KNOBS: readonly SettingKey[] = [
+export const CLUSTER_SETTINGS: readonly SettingKey[] = [
   "nodeId",
   "cores",
   "listen",
@@ -69,7 +69,7 @@ export const CLUSTER_KNOBS: readonly SettingKey[] = [
 /** The configuration of this process. `options` are those of the command, `--config` among them. */
 export function configFrom(options: Options): LoadedConfig {
   return loadConfig({
-    flags: knobFlags(options),
+    flags: settingFlags(options),
     environment: process.env,
     file: configFileOf(options),
     home: homedir(),
@@ -77,8 +77,8 @@ export function configFrom(options: Options): LoadedConfig {
 }
 
 /** Returns the raw value of a setting from its flag, variable or file; "" if it is not set. */
-export function knobText(options: Options, key: SettingKey): string {
-  const said = knobFlags(options)[key] ?? (ownVariable(variableName(key)) || undefined);
+export function settingText(options: Options, key: SettingKey): string {
+  const said = settingFlags(options)[key] ?? (ownVariable(variableName(key)) || undefined);
   return String(said ?? configFileOf(options)?.content[settingName(key)] ?? "");
 }
 
