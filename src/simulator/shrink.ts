@@ -214,7 +214,7 @@ class Search {
     return isKept;
   }
 
-  /** Returns `undefined` if the plan's configuration is invalid, because its settings depend on some that were removed. */
+  /** Returns `undefined` if the configuration is invalid, because its settings depend on some that were removed. */
   private verdictOf(plan: Plan): Verdict | undefined {
     try {
       return this.run(plan);
