@@ -75,7 +75,10 @@ export function planCluster(
     ...(typeof options["config"] === "string" ? ["--config", options["config"]] : []),
     ...Object.entries(defaults).flatMap(([name, value]) => [`--${name}`, value]),
     // "0" is passed on: the environment or the file may name a port.
-    ...settingArguments(options, redis.length === 0 ? CLUSTER_SETTINGS : [...CLUSTER_SETTINGS, "redisPort"]),
+    ...settingArguments(
+      options,
+      redis.length === 0 ? CLUSTER_SETTINGS : [...CLUSTER_SETTINGS, "redisPort"],
+    ),
   ];
   const scheme = security || settingText(options, "tlsCert") !== "" ? "https" : "http";
   const credentials = security?.credentials;
