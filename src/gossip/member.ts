@@ -34,7 +34,7 @@ export interface MemberRecord {
   readonly weight: number;
   /** Grows with every start and refutation: generation x 2^16 + refutations, exact. Only the node itself raises it. */
   readonly incarnation: number;
-  /** Grows with every change of the following fields, within one incarnation. */
+  /** Grows with every change of the following fields, within one incarnation. See `firstRecordVersion`. */
   readonly version: number;
   readonly phase: Phase;
   readonly layoutVersion: number;
@@ -61,6 +61,22 @@ export function generationOf(incarnation: number): number {
 }
 
 export const REFUTATIONS = 65_536;
+
+/**
+ * A process announces its newest protocol version in the bits of `MemberRecord.version` above these. Releases that
+ * announce nothing count from 1, and pass the records of other nodes on unchanged.
+ */
+const RECORD_CHANGES = 2 ** 32;
+
+/** The `version` of the first record of a process. */
+export function firstRecordVersion(protocolVersion: number): number {
+  return protocolVersion * RECORD_CHANGES + 1;
+}
+
+/** The newest protocol version of the record's process; `undefined` if the record does not announce it. */
+export function announcedIn({ version }: MemberRecord): number | undefined {
+  return Math.floor(version / RECORD_CHANGES) || undefined;
+}
 
 /** The order of a node's records: the later record wins. */
 export function isLater(record: MemberRecord, than: MemberRecord): boolean {

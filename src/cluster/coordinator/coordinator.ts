@@ -166,8 +166,7 @@ export class Coordinator implements Mechanism {
   }
 
   get knowsSteps(): boolean {
-    const { view, peers } = this.node;
-    return view.others.every((id) => (peers.versionsOf(id)?.max ?? 0) >= STEP_VERSION);
+    return this.node.versions.allSpeak(STEP_VERSION);
   }
 
   get counters(): Readonly<Replica["counters"]> {

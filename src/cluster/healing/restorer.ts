@@ -19,6 +19,7 @@ import type { LayoutManager } from "../layout/layout-manager.ts";
 import { LAYOUT, saveLayouts } from "../layout/layout-store.ts";
 import { PROMISE } from "../layout/layout-vote.ts";
 import { LIVES } from "../membership/member-lives.ts";
+import { ANNOUNCED } from "../node/announced-versions.ts";
 import type { BucketExchange } from "../node/bucket-exchange.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CEILING } from "../replica/clock-ceiling.ts";
@@ -77,6 +78,7 @@ export class Restorer {
       { table: MARKS, keepsOld: true },
       { table: VOTES, keepsOld: true },
       { table: LIVES, keepsOld: true },
+      { table: ANNOUNCED },
       { table: SUSPECTS, keepsOld: true },
     ];
   }

@@ -10,7 +10,12 @@
 import { messageOf } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
 import type { Doubt, Effects, MemberChange } from "../../gossip/effects.ts";
-import { NO_ADDRESS, type NamedMember, type NodeId } from "../../gossip/member.ts";
+import {
+  NO_ADDRESS,
+  type NamedMember,
+  type NodeId,
+  firstRecordVersion,
+} from "../../gossip/member.ts";
 import { Membership, type SelfChanges } from "../../gossip/membership.ts";
 import { MEMBERS } from "../../gossip/update.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -19,6 +24,7 @@ import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Layout } from "../../ring/layout.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
+import { VERSIONS } from "../peers/peer-protocol.ts";
 import { ask, isExpected } from "../peers/topics.ts";
 import { ClusterView } from "../view/cluster-view.ts";
 import type { PauseGuard } from "./pause-guard.ts";
@@ -52,7 +58,8 @@ export class GossipService {
   constructor(node: LocalNode, peers: PeerClient, datagrams: Datagrams, guard: PauseGuard) {
     const { id, identity, config, clock, random, view, events } = node;
     const { state } = view;
-    const self = view.members.get(id)!.record; // the first view has this node in it
+    const { record } = view.members.get(id)!; // the first view has this node in it
+    const self = { ...record, version: firstRecordVersion(VERSIONS.max) };
     const { clusterId } = identity;
     const { gossipIntervalMs: intervalMs } = config;
     const times = { nowMs: clock.monoMs(), wallMs: clock.wallMs() };

@@ -47,6 +47,7 @@ import { BucketCopies } from "../view/bucket-copies.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { Amnesia } from "./amnesia.ts";
+import { AnnouncedVersions } from "./announced-versions.ts";
 import { LeftOver } from "./left-over.ts";
 import { OperationEpochs } from "./operation-epochs.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
@@ -85,6 +86,8 @@ export class LocalNode {
   readonly views: ViewHolder;
   /** `NO_PEERS` for a standalone node. */
   readonly peers: Peers;
+  /** The protocol versions of the members. */
+  readonly versions: AnnouncedVersions;
   /** The port to other clusters; `undefined` if there is none. */
   readonly outbound: Outbound | undefined;
   /** The wall clock, guarded against jumps. TTLs and timestamps come from here. */
@@ -132,6 +135,7 @@ export class LocalNode {
     this.logger = logger;
     this.views = views;
     this.peers = peers;
+    this.versions = new AnnouncedVersions(this);
     this.outbound = parts.outbound;
     this.partitionBits = partitionBitsOf(q);
     this.trusted = new TrustedClock(clock, logger, () => this.clockStepped());

@@ -13,12 +13,14 @@ import type { LocalNode } from "./local-node.ts";
  * @param what the requested action, for the message: "make the bucket strong"
  */
 export async function expectMembers(node: LocalNode, version: number, what: string): Promise<void> {
+  if (node.versions.allSpeak(version)) return;
   const { peers, view } = node;
   const others = [...view.state.members.keys()].filter((other) => other !== node.id);
   await Promise.all(others.map((other) => meet(node, other, version)));
   const versions = others.map((other) => ({
     name: view.nameOf(other),
-    ...peers.versionsOf(other),
+    min: peers.versionsOf(other)?.min,
+    max: node.versions.of(other),
   }));
   // A member whose minimum is this version already holds such values, and admits no older node.
   if (versions.some(({ min = 0 }) => min >= version)) return;
@@ -36,9 +38,10 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
     );
 }
 
-/** A node announces its versions in the handshake. An old node may have been upgraded since the last one. */
-async function meet({ peers, config }: LocalNode, other: NodeId, version: number): Promise<void> {
-  if ((peers.versionsOf(other)?.max ?? 0) >= version) return;
+/** An old release announces its versions only in the handshake. The node may have been upgraded since. */
+async function meet(node: LocalNode, other: NodeId, version: number): Promise<void> {
+  const { peers, config, versions } = node;
+  if ((versions.of(other) ?? 0) >= version) return;
   const { replicaTimeoutMs } = config;
   await peers.call(other, { kind: "status" }, replicaTimeoutMs, "client").catch(() => undefined);
 }

@@ -131,12 +131,10 @@ export async function spreadState(
 }
 
 /** An older version would close the connection, and such a node may have returned since the bucket was linked. */
-function knowLinks({ peers, view }: LocalNode, owners: readonly NodeId[]): boolean {
+function knowLinks({ versions, view }: LocalNode, owners: readonly NodeId[]): boolean {
   return owners.every(
     (owner) =>
-      owner === view.self ||
-      !view.isUp(owner) ||
-      (peers.versionsOf(owner)?.max ?? 0) >= LINK_VERSION,
+      owner === view.self || !view.isUp(owner) || (versions.of(owner) ?? 0) >= LINK_VERSION,
   );
 }
 

@@ -76,16 +76,16 @@ export class WriteForwarding {
   private kindFor(write: PendingWrite, node: NodeId): CoordinateMessage["kind"] {
     if (write.isLastResort === true) return "insist";
     if (write.request.isFirstAttempt !== true) return "coordinate";
-    const version = this.node.peers.versionsOf(node)?.max ?? 0;
+    const version = this.node.versions.of(node) ?? 0;
     return version >= FIRST_ATTEMPT_VERSION ? "first" : "coordinate";
   }
 
-  /** A node announces its versions in the handshake, before any response. */
+  /** An old release announces its versions in the handshake, before any response. */
   private async expectCommands(node: NodeId): Promise<void> {
-    const { peers, config, view } = this.node;
-    if (peers.versionsOf(node) === undefined)
+    const { peers, config, view, versions } = this.node;
+    if (versions.of(node) === undefined)
       await peers.call(node, { kind: "status" }, config.replicaTimeoutMs, "client");
-    if ((peers.versionsOf(node)?.max ?? 0) >= COMMAND_VERSION) return;
+    if ((versions.of(node) ?? 0) >= COMMAND_VERSION) return;
     throw new HutchError(
       "not-implemented",
       `Cannot run the command yet: node "${view.nameOf(node)}" runs an older program, want it upgraded`,

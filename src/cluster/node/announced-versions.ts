@@ -1,0 +1,94 @@
+/**
+ * The newest protocol version of each member, including members that are down or have no link to this node.
+ *
+ *   the member's gossip record    announces the version of its latest process (`announcedIn`)
+ *   the link's handshake          for a release that announces nothing
+ *   the store                     the last announcement, for a member that was down when all other nodes restarted
+ *
+ * Invariant: a version is known for one member at a time, and the record of a later process replaces it. A downgrade or
+ * the join of an older node therefore makes `allSpeak` false again, as soon as gossip or the layout shows it.
+ */
+import { attempt, CorruptionError } from "../../base/errors.ts";
+import { type Message, message, u8 } from "../../base/message-table.ts";
+import { type Member, type NodeId, announcedIn } from "../../gossip/member.ts";
+import { type Logger, unattended } from "../../ports/logger.ts";
+import { type Store, WriteBatch } from "../../storage/store.ts";
+import { OwnTable } from "../keyspace/own-table.ts";
+import { ownEntry } from "../keyspace/replica-store.ts";
+import type { Peers } from "../peers/peer-messages.ts";
+import { VERSIONS } from "../peers/peer-protocol.ts";
+import type { ViewHolder } from "../view/view-holder.ts";
+import type { NodeEvents } from "./node-events.ts";
+
+/** By node id. A lost entry only makes a version unknown. */
+export const ANNOUNCED = new OwnTable("announced/");
+const ENTRY: Message<number> = message(u8, 1);
+/** The entry of a member that announced a version once, and has since gone back to a release that does not. */
+const DOWNGRADED = 0;
+/** The newest protocol version of the releases that announce nothing. */
+const UNANNOUNCED_VERSION_MAX = 5;
+
+interface Parts {
+  readonly store: Store;
+  readonly logger: Logger;
+  readonly events: Pick<NodeEvents, "viewChanged">;
+  readonly views: Pick<ViewHolder, "view">;
+  readonly peers: Pick<Peers, "versionsOf">;
+}
+
+export class AnnouncedVersions {
+  readonly #parts: Parts;
+  /** The entries that have been read or written, at most one for each member. */
+  readonly #entries = new Map<NodeId, number | undefined>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    parts.events.viewChanged.on((changes) => {
+      for (const { id, after } of changes) this.#changed(id, after);
+    });
+  }
+
+  /** True if every member of the active layouts, up or down, is known to support `version`. Sends no message. */
+  allSpeak(version: number): boolean {
+    for (const member of this.#parts.views.view.state.members.keys())
+      if ((this.of(member) ?? 0) < version) return false;
+    return true;
+  }
+
+  /** The newest protocol version that the member supports; `undefined` if that is not known. */
+  of(member: NodeId): number | undefined {
+    const { views, peers } = this.#parts;
+    const { view } = views;
+    if (member === view.self) return VERSIONS.max;
+    const record = view.members.get(member)?.record;
+    const announced = record && announcedIn(record);
+    if (announced !== undefined) return announced;
+    const linked = peers.versionsOf(member)?.max;
+    const entry = this.#entryOf(member);
+    // The handshake may be that of the process before the downgrade.
+    if (entry === DOWNGRADED) return linked && Math.min(linked, UNANNOUNCED_VERSION_MAX);
+    // A node that is still starting has not yet heard what the others know about the member.
+    return linked ?? (view.isServing(view.self) ? entry : undefined);
+  }
+
+  #changed(id: NodeId, member: Member | undefined): void {
+    if (id === this.#parts.views.view.self || member?.record.version === 0) return;
+    const before = this.#entryOf(id);
+    const unannounced = before === undefined ? undefined : DOWNGRADED;
+    const entry = member && (announcedIn(member.record) ?? unannounced);
+    if (member === undefined) this.#entries.delete(id);
+    else this.#entries.set(id, entry);
+    if (entry === before) return;
+    const [key, batch] = [ANNOUNCED.key(id), new WriteBatch()];
+    if (entry === undefined) batch.delete(key);
+    else batch.put(key, ENTRY.encode(entry));
+    const { logger, store } = this.#parts;
+    void unattended(logger, "member_version_not_saved", () => store.apply(batch));
+  }
+
+  #entryOf(id: NodeId): number | undefined {
+    return this.#entries.getOrInsertComputed(id, () =>
+      attempt(CorruptionError, () => ownEntry(this.#parts.store, ANNOUNCED.key(id), ENTRY)),
+    );
+  }
+}
