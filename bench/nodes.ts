@@ -1,20 +1,26 @@
 /**
  * Many nodes: bun bench/nodes.ts [--sizes 10,30,100] [--only PART,...] [--partitions N] [--kinds]
+ *                                [--nodes 100] [--down 0] [--seed 1]
  *
  *   idle, requests, join, restart   the cost of each in simulated clusters of whole nodes (`nodes/costs.ts`)
+ *   scenario                        `--nodes` form, grow while `--down` are down, and restart (`nodes/scenario.ts`)
  *
  * `--kinds` also prints the requests between nodes by kind.
  */
 import { parseArgs } from "node:util";
 import { COST_PARTS, printCosts } from "./nodes/costs.ts";
+import { printScenario } from "./nodes/scenario.ts";
 
-const PARTS: readonly string[] = [...COST_PARTS];
+const PARTS: readonly string[] = [...COST_PARTS, "scenario"];
 
 const { values: options } = parseArgs({
   options: {
     sizes: { type: "string", default: "10,30,100" },
     only: { type: "string", default: PARTS.join() },
     partitions: { type: "string" },
+    nodes: { type: "string", default: "100" },
+    down: { type: "string", default: "0" },
+    seed: { type: "string", default: "1" },
     kinds: { type: "boolean", default: false },
   },
 });
@@ -32,9 +38,16 @@ function countOf(option: string, text: string, least: number): number {
 const sizes = options.sizes.split(",").map((text) => countOf("sizes", text, 3));
 const partitions =
   options.partitions === undefined ? undefined : countOf("partitions", options.partitions, 16);
+const scenario = {
+  nodes: countOf("nodes", options.nodes, 3),
+  down: countOf("down", options.down, 0),
+  seed: countOf("seed", options.seed, 0),
+};
+if (2 * scenario.down >= scenario.nodes) refuse("--down takes fewer than half of --nodes");
 const parts = new Set(options.only.split(","));
 for (const part of parts)
   if (!PARTS.includes(part)) refuse(`No part "${part}": there are ${PARTS.join(", ")}`);
 
 if (COST_PARTS.some((part) => parts.has(part)))
   printCosts({ sizes, parts, partitions, showsKinds: options.kinds });
+if (parts.has("scenario")) printScenario(scenario);

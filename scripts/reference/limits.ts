@@ -24,6 +24,7 @@ import { CACHES_MAX } from "../../src/cluster/cache/cache-counts.ts";
 import { QUEUE_BYTES_MAX } from "../../src/cluster/coordinator/shared-channels.ts";
 import { HINTS_BYTES_MAX } from "../../src/cluster/hints/hint-store.ts";
 import * as listing from "../../src/cluster/listing/listing.ts";
+import { LINK_IDLE_MS, LINKS_KEPT } from "../../src/cluster/peers/peer-client.ts";
 import * as keyRing from "../../src/cluster/peers/sealed/key-ring.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../src/cluster/replica/idempotency.ts";
 import { SETTINGS } from "../../src/config.ts";
@@ -139,6 +140,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["attempts of a deletion by prefix for a key or a page", String(deletion.DELETION_ATTEMPTS_MAX), "The job ends as `failed`."],
     ["failed keys of a deletion by prefix", String(deletion.DELETION_FAILED_KEYS_MAX), "The job gives up after its current page."],
     ["keys that the dry run of a deletion counts", String(deletion.DELETION_COUNTED_KEYS_MAX), "The count is marked as not exact."],
+    ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `The others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand.`],
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
     ["check of all nodes for findings", `${survey.SURVEY_REQUESTS_MAX} nodes at once, ${survey.SURVEY_MS_MAX / 1000} s in all`, "the finding `node-not-checked` names the rest"],
     ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],

@@ -89,6 +89,8 @@ export interface ClientRunOptions {
   readonly buckets: readonly BucketKind[];
   /** When the client stops, even if steps remain. */
   readonly untilMs: number;
+  /** Ends the client before `untilMs`. */
+  readonly isOver?: () => boolean;
   readonly waits: Waited[];
   /** The nodes that requests go to. If omitted or empty, all nodes of the cluster. */
   targets?(): readonly number[];
@@ -119,11 +121,11 @@ export class ClientRun {
   }
 
   async run(): Promise<void> {
-    const { world, untilMs, plan } = this.options;
+    const { world, untilMs, isOver, plan } = this.options;
     if (plan.usesSessions) this.newSession();
     for (const step of plan.steps) {
       await world.sleep(step.afterMs);
-      if (world.nowMs >= untilMs) return;
+      if (world.nowMs >= untilMs || isOver?.() === true) return;
       if (plan.usesSessions && step.startsSession) this.newSession();
       await this.take(step);
     }

@@ -35,6 +35,8 @@ export interface Evidence {
   readonly looks: readonly Holdings[];
   /** A read of every key at ALL, after everything has healed. */
   readonly finals: readonly Operation[];
+  /** A script has caused faults that the plan does not list. */
+  readonly isScripted: boolean;
 }
 
 export function judge(evidence: Evidence): { violations: Violation[]; burnt: number } {
@@ -69,7 +71,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkWhole(cluster, changes),
     ...checkGone(cluster),
     ...checkAvailable(evidence),
-    ...(isGray(evidence.plan) ? checkProgress(history) : []),
+    ...(isGray(evidence.plan) && !evidence.isScripted ? checkProgress(history) : []),
   ];
   return { violations, burnt };
 }
@@ -122,8 +124,8 @@ const needsAllReplicas = (level: string): boolean => level === "ALL" || level.in
 /**
  * Without faults no request is refused. A layout change alone fails no request either, unless disks are lost with it.
  */
-function checkAvailable({ plan, history, changes }: Evidence): Violation[] {
-  if (plan.faults.length > 0 || changes.losses.length > 0) return [];
+function checkAvailable({ plan, history, changes, isScripted }: Evidence): Violation[] {
+  if (plan.faults.length > 0 || isScripted || changes.losses.length > 0) return [];
   const refused = changes.refused.map((message) => ({
     invariant: "availability",
     message,

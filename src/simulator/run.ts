@@ -23,6 +23,7 @@ import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
 import { checkRecovered } from "./recovery.ts";
 import { makeBuckets, readAll, storyOf } from "./run-parts.ts";
+import type { Troubles } from "./troubles.ts";
 import type { Figures, Verdict } from "./verdict.ts";
 import type { Holdings } from "../checkers/acknowledged.ts";
 import { drawColdDisks } from "./disks.ts";
@@ -32,6 +33,11 @@ export interface RunOptions {
   readonly words?: number;
   /** The cluster key that encrypts traffic between nodes. A plan is valid with and without one. */
   readonly key?: Uint8Array;
+  /**
+   * Acts on the cluster beside the plan's changes, and records its faults in `troubles`. The clients stop when it ends,
+   * and the plan's duration is its time limit.
+   */
+  readonly script?: (cluster: SimCluster, troubles: Troubles) => Promise<void>;
 }
 
 const LOOK_AT_HINTS_EVERY_MS = 500;
@@ -39,6 +45,11 @@ const LOOK_AT_HINTS_EVERY_MS = 500;
 const CLIENTS_END_MS = 10_000;
 const CHANGES_END_MS = 120_000;
 const EQUAL_MS_MAX = 60_000;
+/** An inspection of hints or disks visits every node, so a cluster with more nodes gets fewer of them. */
+const INSPECTED_NODES = 10;
+
+const spaced = (everyMs: number, nodes: number): number =>
+  everyMs * Math.max(1, nodes / INSPECTED_NODES);
 
 export function runPlan(plan: Plan, options: RunOptions = {}): Verdict {
   return new Run(plan, options).run();
@@ -55,9 +66,12 @@ class Run {
   private readonly counting: Counting;
   private readonly watch: DisksWatch;
   private readonly violations: Violation[] = [];
+  private readonly script: RunOptions["script"];
+  private isOver = false;
   private burnt = 0;
 
-  constructor(plan: Plan, { words, key }: RunOptions) {
+  constructor(plan: Plan, { words, key, script }: RunOptions) {
+    this.script = script;
     this.plan = plan;
     this.cluster = new SimCluster(plan.chance, {
       nodes: plan.nodes,
@@ -100,11 +114,17 @@ class Run {
     const changed = changes.run(plan.changes);
     this.watchHints();
     this.watch.begin();
-    cluster.world.run(plan.durationMs);
+    if (this.script === undefined) cluster.world.run(plan.durationMs);
+    else cluster.world.runUntil(this.script(cluster, nemesis.troubles), plan.durationMs);
+    this.isOver = true;
     changes.end();
     nemesis.end();
     cluster.world.runUntil(clients, CLIENTS_END_MS);
     this.comeToRest(changed);
+  }
+
+  private get isCalm(): boolean {
+    return this.plan.faults.length === 0 && this.script === undefined;
   }
 
   private startClients(): Promise<unknown> {
@@ -112,7 +132,7 @@ class Run {
     const { troubles } = this.nemesis;
     const untilMs = cluster.nowMs + plan.durationMs;
     // Without faults, clients use only nodes that report ready, and no request may fail.
-    const isCalm = plan.faults.length === 0;
+    const { isCalm } = this;
     const targets = (): readonly number[] =>
       cluster.present.filter(
         (i) =>
@@ -120,7 +140,8 @@ class Run {
       );
     const wasDisturbed = (node: number, sinceMs: number): boolean =>
       troubles.wasDisturbed(node, sinceMs);
-    const common = { world: cluster, history, buckets: plan.buckets, untilMs, waits };
+    const isOver = (): boolean => this.isOver;
+    const common = { world: cluster, history, buckets: plan.buckets, untilMs, isOver, waits };
     return Promise.all([
       ...plan.clients.map((own) =>
         new ClientRun({ ...common, plan: own, targets, wasDisturbed }).run(),
@@ -133,8 +154,8 @@ class Run {
     const { cluster, plan } = this;
     const endMs = cluster.nowMs + plan.durationMs;
     const look = async (): Promise<void> => {
-      for (let round = 0; cluster.nowMs < endMs; round++) {
-        await cluster.sleep(LOOK_AT_HINTS_EVERY_MS);
+      for (let round = 0; cluster.nowMs < endMs && !this.isOver; round++) {
+        await cluster.sleep(spaced(LOOK_AT_HINTS_EVERY_MS, plan.nodes));
         const index = cluster.present[round % cluster.present.length]!;
         const heard = await cluster.send(index, "/v1/admin/hints");
         if (typeof heard === "string" || heard.status !== 200) continue;
@@ -193,6 +214,7 @@ class Run {
       waits,
       looks: watch.looks,
       finals,
+      isScripted: this.script !== undefined,
     });
     this.burnt = found.burnt;
     this.violations.push(...found.violations, ...cluster.world.runUntil(this.counting.check()));
@@ -270,7 +292,7 @@ class DisksWatch {
     const hasRestart = [...started].some((index) => !this.started.has(index));
     this.started = started;
     if (!hasRestart && cluster.nowMs < this.nextMs) return;
-    this.nextMs = cluster.nowMs + LOOK_EVERY_MS;
+    this.nextMs = cluster.nowMs + spaced(LOOK_EVERY_MS, cluster.present.length);
     this.looks.push(holdingsOf(cluster));
   }
 }

@@ -23,7 +23,13 @@ import { ExchangeCalls, type ExchangeOptions, type ExchangeResult } from "./exch
 import { ROOTS, ROOTS_MAX, type TreeId, rootVerdicts } from "./exchange-codec.ts";
 import { ExchangeAnswers } from "./exchange-answers.ts";
 import { ExchangeSide } from "./exchange-side.ts";
-import { isBeingFilled, isSharedWith, partitionsHeld, treesSharedWith } from "./held-trees.ts";
+import {
+  isBeingFilled,
+  isSharedWith,
+  partitionsHeld,
+  replicaPeers,
+  treesSharedWith,
+} from "./held-trees.ts";
 import { MerkleIndex } from "./merkle-index.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Tombstones } from "../tombstones/tombstones.ts";
@@ -139,7 +145,7 @@ export class AntiEntropy implements Mechanism {
     this.current = round;
     const isScheduled = this.isNextScheduled;
     try {
-      const peers = shuffled(this.node.view.others, () => this.chance());
+      const peers = shuffled(replicaPeers(this.node), () => this.chance());
       for (const peer of peers)
         if (this.node.view.isUp(peer)) await this.withPeer(peer, round, isScheduled);
       this.log.roundEnded();
@@ -291,7 +297,7 @@ export class AntiEntropy implements Mechanism {
   /** The trees of these partitions, each with its other replicas, whether up or down. */
   private otherOwners(partitions: ReadonlySet<number>): SharedTree[] {
     const byName = new Map<string, SharedTree>();
-    for (const peer of this.node.view.others)
+    for (const peer of replicaPeers(this.node))
       for (const tree of treesSharedWith(this.node, peer)) {
         if (!partitions.has(tree.partition)) continue;
         const name = `${tree.partition}/${tree.n}`;

@@ -13,9 +13,22 @@ export function holdsPartition({ view, copies, id }: LocalNode, partition: numbe
   return copies.all().some((n) => view.holders(partition, n).includes(id));
 }
 
-export function partitionsHeld(node: LocalNode): number[] {
-  const all = Array.from({ length: node.identity.q }, (_, partition) => partition);
-  return all.filter((partition) => holdsPartition(node, partition));
+/** In ascending order. */
+export function partitionsHeld({ view, copies }: LocalNode): number[] {
+  return [...new Set(copies.all().flatMap((n) => view.held(n)))].sort((a, b) => a - b);
+}
+
+function treesHeld({ view, copies }: LocalNode): TreeId[] {
+  return copies.all().flatMap((n) => view.held(n).map((partition) => ({ partition, n })));
+}
+
+/** The other members that share a tree with this node, whether up or down, by id. */
+export function replicaPeers(node: LocalNode): NodeId[] {
+  const { view, id } = node;
+  const holders = new Set(
+    treesHeld(node).flatMap(({ partition, n }) => view.holders(partition, n)),
+  );
+  return [...holders].filter((peer) => peer !== id && view.planned.has(peer)).sort();
 }
 
 export function isSharedWith({ view, id }: LocalNode, peer: NodeId, tree: TreeId): boolean {
@@ -31,9 +44,5 @@ export function isBeingFilled({ view, id }: LocalNode, peer: NodeId, tree: TreeI
 }
 
 export function treesSharedWith(node: LocalNode, peer: NodeId): TreeId[] {
-  const trees: TreeId[] = [];
-  for (const n of node.copies.all())
-    for (let partition = 0; partition < node.identity.q; partition++)
-      if (isSharedWith(node, peer, { partition, n })) trees.push({ partition, n });
-  return trees;
+  return treesHeld(node).filter((tree) => isSharedWith(node, peer, tree));
 }

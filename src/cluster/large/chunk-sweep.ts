@@ -41,9 +41,10 @@ export class ChunkSweep {
 
   /** Never rejects. */
   private async sweep(): Promise<void> {
-    const { clock, pace, identity } = this.node;
+    const { clock, pace } = this.node;
     this.counters.sweeps++;
-    for (let partition = 0; partition < identity.q && !this.rounds.isStopped; partition++) {
+    for (const partition of this.node.view.held(1)) {
+      if (this.rounds.isStopped) return;
       const { view, id, store } = this.node;
       if (view.preferredAt(partition, 0) !== id || !view.isServing(id)) continue;
       const startMs = clock.monoMs();

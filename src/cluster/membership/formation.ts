@@ -1,7 +1,7 @@
 /**
  * Cluster bootstrap: how nodes that know only seed addresses form a cluster.
  *
- *   fresh node     asks every seed (`peer-knock.ts`) until one reports an existing cluster, adopts the cluster's id,
+ *   fresh node     asks the seeds (`peer-knock.ts`) until one reports an existing cluster, adopts the cluster's id,
  *                  secret and layouts, and asks to join (`layout-join.ts`)
  *   first seed     asks too. When every seed has responded and all are fresh, it founds the cluster, with a layout of
  *                  all seeds and all other nodes that have asked by then
@@ -43,6 +43,8 @@ const ASK_EVERY_MS = 200;
 const ASK_TIMEOUT_MS = 1000;
 /** How often a waiting node logs that it waits. */
 const LOG_EVERY_ROUNDS = 50;
+/** A node other than the first seed asks at most this many seeds in a round: the first, and the others in turn. */
+export const SEEDS_ASKED_MAX = 8;
 const VERSION = 1;
 const ID_BYTES = 16;
 const FORK_NAME_BYTES_MAX = 63;
@@ -145,14 +147,19 @@ export class Formation {
   async find(): Promise<FormedCluster> {
     const { clock, logger } = this.peers.options;
     const { seeds, self } = this.config;
+    let isFirstSeed = seeds[0] === self.peerAddress;
     for (let round = 0; ; round++) {
-      const answers = await Promise.all(seeds.map((seed) => this.ask(seed)));
+      const asked = isFirstSeed ? seeds : seedsInRound(seeds, self.id, round);
+      const answers = await Promise.all(asked.map((seed) => this.ask(seed)));
       const heard = answers.filter((answer) => typeof answer !== "string");
       const formed = heard.find((answer) => answer.kind !== "fresh");
       if (formed !== undefined) return formed;
       const fresh = heard.flatMap((answer) => (answer.kind === "fresh" ? [answer.member] : []));
       let reason = answers.find((answer) => typeof answer === "string");
-      if (reason === undefined && fresh[0]?.id === self.id) {
+      const [first] = answers;
+      if (typeof first === "object")
+        isFirstSeed = first.kind === "fresh" && first.member.id === self.id;
+      if (reason === undefined && isFirstSeed && asked.length === seeds.length) {
         if (await this.isOnlyMine(seeds[0]!)) return this.found(fresh);
         reason =
           `${seeds[0]}: this address reaches this node here, and may reach another one elsewhere; want the first ` +
@@ -238,6 +245,19 @@ export class Formation {
       return undefined;
     }
   }
+}
+
+/** Each seed responds with the whole layout, so a node asks only some of many. Its id decides where it begins. */
+function seedsInRound(
+  seeds: readonly PeerAddress[],
+  id: string,
+  round: number,
+): readonly PeerAddress[] {
+  if (seeds.length <= SEEDS_ASKED_MAX) return seeds;
+  const [first, ...rest] = seeds;
+  const count = SEEDS_ASKED_MAX - 1;
+  const start = Number.parseInt(id.slice(0, 4), 16) + round * count;
+  return [first!, ...Array.from({ length: count }, (_, i) => rest[(start + i) % rest.length]!)];
 }
 
 function reasonOf(thrown: unknown): string {

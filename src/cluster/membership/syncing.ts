@@ -114,10 +114,8 @@ export class Syncing {
    * A node that saw at most half of the nodes was on the minority side, and the others may have continued without it.
    */
   private viewChanged(): void {
-    const { view } = this.node;
-    const members = [...view.planned.keys()];
-    const upCount = members.filter((id) => view.isUp(id)).length;
-    const isAlone = upCount * 2 <= members.length && members.length > 1;
+    const { planned, down } = this.node.view;
+    const isAlone = down.length * 2 >= planned.size && planned.size > 1;
     const isBack = this.wasAlone && !isAlone;
     // Before `enter`, which changes the view and comes back here.
     this.wasAlone = isAlone;

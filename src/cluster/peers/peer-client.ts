@@ -5,6 +5,9 @@
  * This layer never retries, because retries belong to one layer above it. Every call ends with a reply, or with a
  * `PeerError` that says whether the peer may have received it. While calls are pending, one timer checks all deadlines
  * every `EXPIRE_EVERY_MS`.
+ *
+ * In a large cluster, a link that has been idle for `LINK_IDLE_MS` is closed, unless it is among the `LINKS_KEPT` most
+ * recently used. The peer sees an ordinary end of the link, and what this node has learned about the peer is kept.
  */
 import { defineCounters } from "../../base/counters.ts";
 import { definePeerTimes } from "./peer-times.ts";
@@ -35,6 +38,10 @@ const EXPIRE_EVERY_MS = 10;
  * idle link may be older than the peer's process. Under traffic, the next attempt follows within 2 s.
  */
 const REFUSAL_MS_MAX = 4000;
+/** The check runs at the same interval, so a link closes after at most twice this time without a request. */
+export const LINK_IDLE_MS = 60_000;
+/** So a request in a small cluster never waits for a handshake because of an idle period. */
+export const LINKS_KEPT = 16;
 
 export interface PeerClientOptions extends ConnectionPorts {
   /** See `FlushTurn`. */
@@ -53,7 +60,10 @@ export class PeerClient implements Peers {
   private readonly context: LinkContext;
   /** Bounded by the nodes that have an address. */
   private readonly links = new Map<NodeId, PeerLink>();
+  /** Contains every link that has a pending call. */
+  private readonly busy = new Set<PeerLink>();
   private timer: Timer | undefined;
+  private idleTimer: Timer | undefined;
   private isClosed = false;
 
   constructor(options: PeerClientOptions) {
@@ -95,30 +105,48 @@ export class PeerClient implements Peers {
       return Promise.reject(new PeerError("not-sent", "unreachable", node));
     }
     this.timer ??= this.options.clock.after(EXPIRE_EVERY_MS, () => this.expire());
+    this.busy.add(link);
+    if (this.links.size > LINKS_KEPT) this.watchIdle();
     return link.call(request, timeoutMs, priority);
   }
 
   private addLink(node: NodeId): PeerLink | undefined {
-    const { addressOf } = this.options;
-    if (addressOf(node) === undefined) return undefined;
-    // Drops the links of nodes that have left, once their last requests are done.
-    for (const [id, { isBusy }] of this.links)
-      if (!isBusy && addressOf(id) === undefined) this.forget(id);
+    if (this.options.addressOf(node) === undefined) return undefined;
+    // With more links, `closeIdle` does this, so that connecting to all members takes linear time.
+    if (this.links.size <= LINKS_KEPT) this.forgetDeparted();
     const link = new PeerLink(node, this.context);
     this.links.set(node, link);
     return link;
   }
 
+  /** Drops the links of nodes that have left, once their last requests are done. */
+  private forgetDeparted(): void {
+    for (const [id, { isBusy }] of this.links)
+      if (!isBusy && this.options.addressOf(id) === undefined) this.forget(id);
+  }
+
+  private watchIdle(): void {
+    this.idleTimer ??= this.options.clock.after(LINK_IDLE_MS, () => this.closeIdle());
+  }
+
+  private closeIdle(): void {
+    this.idleTimer = undefined;
+    this.forgetDeparted();
+    const idleSinceMs = this.options.clock.monoMs() - LINK_IDLE_MS;
+    const open = [...this.links.values()].filter(({ connection }) => connection.isOpen);
+    for (const link of open.sort((a, b) => b.lastCallMs - a.lastCallMs).slice(LINKS_KEPT))
+      if (link.isBusy || link.lastCallMs > idleSinceMs) this.watchIdle();
+      else link.connection.drop("idle");
+  }
+
   private expire(): void {
     this.timer = undefined;
     const nowMs = this.options.clock.monoMs();
-    let isBusy = false;
-    for (const link of this.links.values()) {
-      if (!link.isBusy) continue;
-      link.expire(nowMs);
-      isBusy ||= link.isBusy;
+    for (const link of [...this.busy]) {
+      if (link.isBusy) link.expire(nowMs);
+      if (!link.isBusy) this.busy.delete(link);
     }
-    if (isBusy && !this.isClosed)
+    if (this.busy.size > 0 && !this.isClosed)
       this.timer ??= this.options.clock.after(EXPIRE_EVERY_MS, () => this.expire());
   }
 
@@ -201,6 +229,7 @@ export class PeerClient implements Peers {
     this.isClosed = true;
     this.timer?.cancel();
     this.timer = undefined;
+    this.idleTimer?.cancel();
     this.context.turn.close();
     for (const link of this.links.values()) link.close();
   }

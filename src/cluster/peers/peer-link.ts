@@ -115,6 +115,8 @@ interface Call {
 
 export class PeerLink implements ConnectionEvents, Flushable {
   isDirty = false;
+  /** The time of the latest call. */
+  lastCallMs = 0;
   readonly latency = new PeerLatency();
   readonly breaker = new Breaker();
   readonly connection: PeerConnection;
@@ -155,6 +157,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
 
   call(request: PeerRequest, timeoutMs: number, priority: PeerPriority): Promise<PeerReply> {
     const nowMs = this.context.clock.monoMs();
+    this.lastCallMs = nowMs;
     if (timeoutMs <= 0) return Promise.reject(this.notSent("timeout"));
     if (this.isFull(SHARES[priority])) return this.refuse("overloaded");
     if (!this.breaker.allows(nowMs) || !this.connection.poke(nowMs))

@@ -150,10 +150,11 @@ export class LocalSizes {
   #partitionsOf(bucket: Bucket): readonly number[] {
     const { view, id, identity } = this.#node;
     const copies = view.copiesOf(bucket);
-    const first = Number.parseInt(id.slice(0, 4), 16);
-    return Array.from({ length: identity.q }, (_, index) => (first + index) % identity.q).filter(
-      (partition) => view.owners(partition, copies).includes(id),
-    );
+    const first = Number.parseInt(id.slice(0, 4), 16) % identity.q;
+    const owned = view
+      .held(copies)
+      .filter((partition) => view.owners(partition, copies).includes(id));
+    return [...owned.filter((each) => each >= first), ...owned.filter((each) => each < first)];
   }
 
   async #pause(): Promise<void> {

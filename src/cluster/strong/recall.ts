@@ -85,15 +85,12 @@ export class Recall {
 
   /** The other replicas of this node's groups of keys, each with the groups that it shares. */
   private groupsByOwner(): ReadonlyMap<NodeId, readonly number[]> {
-    const { view, id, identity } = this.node;
+    const { view, id } = this.node;
     const byOwner = new Map<NodeId, number[]>();
     for (const n of strongCopies(this.node))
-      for (let partition = 0; partition < identity.q; partition++) {
-        const holders = view.holders(partition, n);
-        if (!holders.includes(id)) continue;
-        for (const other of holders)
+      for (const partition of view.held(n))
+        for (const other of view.holders(partition, n))
           if (other !== id) byOwner.getOrInsert(other, []).push(groupOf(partition, n));
-      }
     return byOwner;
   }
 

@@ -110,8 +110,10 @@ export class TombstoneCollector {
   }
 
   private async sweepDue(isTime: (partition: number) => boolean): Promise<void> {
-    for (let partition = 0; partition < this.notBefore.length && !this.looks.isStopped; partition++)
+    for (const partition of this.node.view.held(1)) {
+      if (this.looks.isStopped) return;
       if (this.isDue(partition) && isTime(partition)) await this.trySweep(partition);
+    }
   }
 
   /** Only the first replica in the read layout collects. */

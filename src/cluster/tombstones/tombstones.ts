@@ -7,8 +7,10 @@ import type { Mechanism } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import { unattended } from "../../ports/logger.ts";
+import type { Layout } from "../../ring/layout.ts";
 import { replicaRank } from "../../ring/preference-list.ts";
 import { NO_PEERS } from "../view/alone.ts";
+import { areSameLayouts } from "../view/ownerships.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CollectAnswers } from "./collect-answers.ts";
 import { CollectionDue } from "./collection-due.ts";
@@ -24,6 +26,8 @@ export class Tombstones implements Mechanism {
   readonly topics: Topics;
   private readonly node: LocalNode;
   private copiesVersion: number;
+  /** The layouts for which `facts` has this node's ranks. */
+  private ranked: readonly Layout[] = [];
 
   constructor(node: LocalNode) {
     const { identity, config, replica, events, amnesia } = node;
@@ -97,6 +101,8 @@ export class Tombstones implements Mechanism {
   /** Records which partitions this node holds, and since when. Resolves when that is durable. */
   ownershipChanged(): Promise<void> {
     const { layouts, self } = this.node.view;
+    if (areSameLayouts(layouts, this.ranked)) return this.facts.saved();
+    this.ranked = layouts;
     return this.facts.setRanks((partition) => {
       const ranks = layouts.map((layout) => replicaRank(layout, partition, self));
       const held = ranks.filter((rank) => rank >= 0);

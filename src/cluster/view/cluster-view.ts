@@ -13,7 +13,7 @@
 import { type Member, NO_ADDRESS, type NodeId } from "../../gossip/member.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Layout, LayoutMember } from "../../ring/layout.ts";
-import { firstPreferred, preferenceList, preferredAt } from "../../ring/preference-list.ts";
+import { preferenceList, preferredAt } from "../../ring/preference-list.ts";
 import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import {
   type ReplicaCount,
@@ -21,6 +21,9 @@ import {
   copiesByBucket,
   copiesIn,
 } from "../buckets/replica-count.ts";
+import { Ownerships, ownersIn } from "./ownerships.ts";
+
+export { ownersIn };
 
 export class ClusterView {
   readonly state: LayoutState;
@@ -35,6 +38,9 @@ export class ClusterView {
   readonly planned: ReadonlyMap<NodeId, LayoutMember>;
   /** The buckets whose replication factor the active layouts determine. */
   private readonly copiesNow: ReadonlyMap<string, CopiesNow>;
+  private readonly ownerships: Ownerships;
+  private knownOthers: readonly NodeId[] | undefined;
+  private knownDown: readonly NodeId[] | undefined;
 
   constructor(state: LayoutState, self: NodeId, members: ReadonlyMap<NodeId, Member>) {
     this.state = state;
@@ -45,11 +51,17 @@ export class ClusterView {
     this.members = members;
     this.planned = state.members;
     this.copiesNow = copiesByBucket(state.layouts);
+    this.ownerships = Ownerships.under(this.layouts, this.readLayout);
   }
 
   /** All other nodes that may hold data, including those that are down. */
   get others(): readonly NodeId[] {
-    return [...this.planned.keys()].filter((id) => id !== this.self);
+    return (this.knownOthers ??= [...this.planned.keys()].filter((id) => id !== this.self));
+  }
+
+  /** Those of `others` that are not up. */
+  get down(): readonly NodeId[] {
+    return (this.knownDown ??= this.others.filter((id) => !this.isUp(id)));
   }
 
   /**
@@ -78,7 +90,7 @@ export class ClusterView {
 
   /** True if the newest layout contains the node. */
   isStaying(node: NodeId): boolean {
-    return this.layout.members.some(({ id }) => id === node);
+    return idsOfLayouts.getOrInsertComputed(this.layout, idsIn).has(node);
   }
 
   /** The number of replicas over which quorums are currently counted. */
@@ -131,32 +143,17 @@ export class ClusterView {
    * a replica that is down.
    */
   ownerSets(partition: number, copies: ReplicaCount): readonly (readonly NodeId[])[] {
-    return this.ownership(partition, copies).sets;
+    return this.ownerships.of(partition, copies).sets;
   }
 
   /** The replicas in all active layouts, which are all nodes that may hold the partition's keys. */
   holders(partition: number, copies: ReplicaCount): readonly NodeId[] {
-    return this.ownership(partition, copies).holders;
+    return this.ownerships.of(partition, copies).holders;
   }
 
-  private ownership(partition: number, copies: ReplicaCount): Ownership {
-    const known = ownershipsOf(this.state, copies);
-    return (known[partition] ??= this.findOwnership(partition, copies));
-  }
-
-  private findOwnership(partition: number, copies: ReplicaCount): Ownership {
-    const sets = this.distinctSets(partition, copies);
-    return { sets, holders: sets.length === 1 ? sets[0]! : [...new Set(sets.flat())] };
-  }
-
-  private distinctSets(partition: number, copies: ReplicaCount): readonly (readonly NodeId[])[] {
-    const sets = [this.owners(partition, copies)];
-    if (!this.isChanging) return sets;
-    for (const layout of this.layouts) {
-      const set = ownersIn(layout, partition, copies);
-      if (!sets.some((known) => isSameSet(known, set))) sets.push(set);
-    }
-    return sets;
+  /** The partitions among whose `holders` this node is, in ascending order. Periodic work loops over these. */
+  held(copies: ReplicaCount): readonly number[] {
+    return this.ownerships.heldBy(this.self, copies);
   }
 
   isUp(node: NodeId): boolean {
@@ -187,39 +184,8 @@ export class ClusterView {
   }
 }
 
-/** The replicas of one partition, for one replication factor. */
-interface Ownership {
-  readonly sets: readonly (readonly NodeId[])[];
-  readonly holders: readonly NodeId[];
-}
+const idsOfLayouts = new WeakMap<Layout, ReadonlySet<NodeId>>();
 
-/**
- * Every operation needs the replica sets, so they are cached with the layout state, by replication factor and
- * partition. Beyond this many factors, the most recently requested ones are kept.
- */
-const COPIES_KEPT_MAX = 16;
-const ownershipsOfStates = new WeakMap<LayoutState, Map<ReplicaCount, Ownership[]>>();
-
-function ownershipsOf(state: LayoutState, copies: ReplicaCount): Ownership[] {
-  let kept = ownershipsOfStates.get(state);
-  if (kept === undefined) ownershipsOfStates.set(state, (kept = new Map()));
-  let known = kept.get(copies);
-  if (known !== undefined) return known;
-  if (kept.size >= COPIES_KEPT_MAX) kept.clear();
-  known = new Array<Ownership>(state.newest.q);
-  kept.set(copies, known);
-  return known;
-}
-
-/** The replicas in one layout. */
-export function ownersIn(
-  layout: Layout,
-  partition: number,
-  copies: ReplicaCount,
-): readonly NodeId[] {
-  return firstPreferred(layout, partition, copiesIn(layout, copies));
-}
-
-function isSameSet(a: readonly NodeId[], b: readonly NodeId[]): boolean {
-  return a.length === b.length && a.every((node) => b.includes(node));
+function idsIn({ members }: Layout): ReadonlySet<NodeId> {
+  return new Set(members.map(({ id }) => id));
 }

@@ -12,8 +12,8 @@ export function awaitsQuorum(view: ClusterView): boolean {
 function hasAwaitingPartition(view: ClusterView): boolean {
   const { readLayout, self } = view;
   const isSyncing = (id: string): boolean => view.isUp(id) && !view.isServing(id);
-  if (view.isWhole || !readLayout.members.some(({ id }) => isSyncing(id))) return false;
-  for (let partition = 0; partition < readLayout.q; partition++) {
+  if (view.isWhole) return false;
+  for (const partition of view.held(readLayout.n)) {
     const owners = ownersOf(readLayout, partition);
     if (!owners.includes(self) || !owners.some(isSyncing)) continue;
     if (2 * owners.filter((id) => view.isServing(id)).length <= owners.length) return true;

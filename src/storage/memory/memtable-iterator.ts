@@ -13,9 +13,10 @@ import {
   type EntryKind,
   PUT_ENTRY,
 } from "../iterators/entry-iterator.ts";
-import { ENTRY_HEADER_WORDS, groupOf, type Memtable, sequenceAt } from "./memtable.ts";
+import { ENTRY_HEADER_WORDS, groupOf, type Memtable, SPAN_BITS, sequenceAt } from "./memtable.ts";
 
 const GROUP_LAST = 65_535;
+const SPAN_MASK = (1 << SPAN_BITS) - 1;
 const NO_KEYS = new Int32Array(0);
 
 export class MemtableIterator extends EntryIterator {
@@ -82,9 +83,11 @@ export class MemtableIterator extends EntryIterator {
   }
 
   private nextGroup(step: 1 | -1): number {
-    const counts = this.table.groupCounts;
+    const { groupCounts, usedSpans } = this.table;
     for (let group = this.group + step; group >= 0 && group <= GROUP_LAST; group += step)
-      if (counts[group] !== 0) return group;
+      if (usedSpans[group >> SPAN_BITS] === 0)
+        group = step === 1 ? group | SPAN_MASK : group & ~SPAN_MASK;
+      else if (groupCounts[group] !== 0) return group;
     this.group = step === 1 ? GROUP_LAST : 0;
     return -1;
   }

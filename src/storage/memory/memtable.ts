@@ -26,6 +26,8 @@ import type { StoreOptions } from "../options.ts";
 export const ENTRY_HEADER_WORDS = 7;
 const ROLLED_BACK = -1;
 const GROUPS = 65_536;
+/** A span is 256 consecutive groups. */
+export const SPAN_BITS = 8;
 /** Average entry that the index is first sized for; smaller entries make it grow once or twice. */
 const EXPECTED_ENTRY_BYTES = 128;
 const SLACK_BYTES = 64 * 1024;
@@ -63,6 +65,8 @@ export class Memtable {
   readonly groupLinks = new Int32Array(GROUPS);
   /** Group -> number of keys ever added. */
   readonly groupCounts = new Int32Array(GROUPS);
+  /** Span of groups -> 1 if any of them has a key. A scan skips an empty span in one step. */
+  readonly usedSpans = new Uint8Array(GROUPS >> SPAN_BITS);
   private readonly sortedGroups = new Map<number, Int32Array>();
   private slots: Int32Array;
   /** The hash of the key in each slot; its low bits are the slot where the search starts. */
@@ -259,6 +263,7 @@ export class Memtable {
     this.words[offset + 2] = this.groupLinks[group]!;
     this.groupLinks[group] = offset;
     this.groupCounts[group]!++;
+    this.usedSpans[group >> SPAN_BITS] = 1;
   }
 
   private growIndex(): void {
