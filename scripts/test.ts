@@ -4,12 +4,15 @@
  * Every step runs even when an earlier one failed, so that one run shows all errors. Each failed check counts as one
  * failure in the closing line. The output of `bun test` passes through as it comes, and the counts are read from its
  * summary. A run that ends without a summary, or whose exit code contradicts its summary, counts one failure more.
+ *
+ * On a small machine the files of `WAITING_FILES` run in a second `bun test`, whose output follows that of the first.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildExecutable } from "./build-executable.ts";
+import { WAITING_FILES } from "./waiting-files.ts";
 
 export const ROOT: string = join(import.meta.dir, "..");
 
@@ -68,6 +71,8 @@ export interface TestRun {
   /** Paths or name filters for `bun test`; an empty list selects every file. */
   readonly filters: readonly string[];
   readonly isParallel: boolean;
+  /** Paths of files that run one after another in an additional lane, and in no other lane. */
+  readonly waitingFiles?: readonly string[];
   /** Builds the executable that tests start. Without it they start the program from its source. */
   readonly buildProgram?: () => Promise<string>;
 }
@@ -103,17 +108,57 @@ function runChecks(directory: string): string[] {
 }
 
 async function runTests(run: TestRun): Promise<Summary> {
+  const { directory, waitingFiles = [] } = run;
   const program = await run.buildProgram?.();
   const lanes = laneCount(availableParallelism());
+  // Parallel workers are numbered from 1, which leaves the ports of lane 0 to the waiting files.
+  const environment = { BUN_BE_BUN: "1", TESTED_PROGRAM: program, TEST_LANES: `${lanes + 1}` };
+  const options = { cwd: directory, env: { ...process.env, ...environment } };
   const parallel = run.isParallel ? [`--parallel=${lanes}`] : [];
-  const words = ["test", `--timeout=${TIMEOUT_MS}`, ...parallel, ...run.filters];
-  const child = Bun.spawn([process.execPath, ...words], {
-    cwd: run.directory,
-    env: { ...process.env, BUN_BE_BUN: "1", TESTED_PROGRAM: program, TEST_LANES: `${lanes}` },
-    stdio: ["ignore", "inherit", "pipe"],
-  });
+  const ignored = waitingFiles.map((path) => `--path-ignore-patterns=${path}`);
+  const main = runStreamed([...parallel, ...ignored, ...run.filters], options);
+  if (waitingFiles.length === 0) return main;
+  const paths = waitingFiles.map((path) => `./${path}`);
+  const [first, second] = await Promise.all([
+    main,
+    runBeside(main, ["--isolate", ...paths], options),
+  ]);
+  return {
+    passed: first.passed + second.passed,
+    failed: first.failed + second.failed,
+    skipped: first.skipped + second.skipped,
+  };
+}
+
+interface SpawnOptions {
+  readonly cwd: string;
+  readonly env: Record<string, string | undefined>;
+}
+
+function testCommand(args: readonly string[]): string[] {
+  return [process.execPath, "test", `--timeout=${TIMEOUT_MS}`, ...args];
+}
+
+/** Runs `bun test` and prints its output as it comes. */
+async function runStreamed(args: readonly string[], options: SpawnOptions): Promise<Summary> {
+  const child = Bun.spawn(testCommand(args), { ...options, stdio: ["ignore", "inherit", "pipe"] });
   const tail = await passThrough(child.stderr);
   return closing(readSummary(tail), await child.exited);
+}
+
+/** Starts `bun test` at once, and prints its output when `other` has ended, so that the two outputs do not mix. */
+async function runBeside(
+  other: Promise<unknown>,
+  args: readonly string[],
+  options: SpawnOptions,
+): Promise<Summary> {
+  const child = Bun.spawn(testCommand(args), { ...options, stdio: ["ignore", "pipe", "pipe"] });
+  const texts = Promise.all([child.stdout.text(), child.stderr.text()]);
+  await Promise.allSettled([other]);
+  const [stdout, stderr] = await texts;
+  process.stdout.write(stdout);
+  process.stderr.write(stderr);
+  return closing(readSummary(stderr), await child.exited);
 }
 
 /** Copies `source` to standard error as it comes and returns the end of its text. */
@@ -138,7 +183,11 @@ if (import.meta.main) {
   };
   try {
     const isParallel = filters.length === 0;
-    process.exitCode = await checkAndTest({ directory: ROOT, filters, isParallel, buildProgram });
+    // With more lanes the other files would end long before a single lane of waiting files.
+    const isSmallMachine = laneCount(availableParallelism()) === LANES_MIN;
+    const waitingFiles = isParallel && isSmallMachine ? WAITING_FILES : [];
+    const run = { directory: ROOT, filters, isParallel, waitingFiles, buildProgram };
+    process.exitCode = await checkAndTest(run);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { quickFiles, SLOW } from "../../scripts/quick.ts";
 import { laneCount, ROOT } from "../../scripts/test.ts";
+import { WAITING_FILES } from "../../scripts/waiting-files.ts";
 import { withDirectory } from "./node-process.ts";
 
 type Files = Readonly<Record<string, string>>;
@@ -37,12 +38,14 @@ async function endOfRun(files: Files, build = "undefined"): Promise<(string | nu
       ...files,
     });
     symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
+    // A test file with "waits" in its name runs in the lane of the waiting files.
+    const waitingFiles = Object.keys(files).filter((path) => path.includes("waits"));
     const program = `import { checkAndTest } from ${JSON.stringify(join(ROOT, "scripts/test.ts"))};
       const run = { directory: ".", filters: [], isParallel: true, buildProgram: ${build} };
-      process.exitCode = await checkAndTest(run);`;
+      process.exitCode = await checkAndTest({ ...run, waitingFiles: ${JSON.stringify(waitingFiles)} });`;
     const { exitCode, stdout } = Bun.spawnSync([process.execPath, "-e", program], {
       cwd: directory,
-      env: { ...process.env, BUN_BE_BUN: "1" },
+      env: { ...process.env, BUN_BE_BUN: "1", BUN_TEST_WORKER_ID: undefined },
     });
     const lines = stdout.toString().trim().split("\n");
     end = [...lines.filter((line) => line.startsWith("The check")), ...lines.slice(-2), exitCode];
@@ -71,6 +74,37 @@ describe("the test command", () => {
   test("counts a failed build as a failure", async () => {
     const build = '() => Promise.reject(new Error("no executable"))';
     expect(await endOfRun({}, build)).toEqual(["0 skipped", "0 passed, 1 failed", 1]);
+  });
+
+  test("runs each waiting file once, beside the other files and with ports of its own", async () => {
+    // Each of the two files ends only after the other one has started.
+    const meeting = (own: string, other: string, isLaneZero: boolean): string =>
+      `import { expect, test } from "bun:test";
+test("meets the other file", async () => {
+  await Bun.write("${own}", "");
+  while (!(await Bun.file("${other}").exists())) await Bun.sleep(10);
+  const { BUN_TEST_WORKER_ID = 0, TEST_LANES } = process.env;
+  expect(BUN_TEST_WORKER_ID % TEST_LANES === 0).toBe(${isLaneZero});
+});
+`;
+    const files = {
+      "test/two.test.ts": meeting("two", "waits", false),
+      "test/waits.test.ts": meeting("waits", "two", true),
+      "test/waits-too.test.ts": TESTS,
+    };
+    expect(await endOfRun(files)).toEqual(["2 skipped", "4 passed, 0 failed", 0]);
+  });
+
+  test.each([
+    ["fails", 'throw new Error("broken");\n'],
+    ["ends the process without a summary", "process.exit(0);\n"],
+  ])("fails when a waiting file %s", async (_, source) => {
+    const end = await endOfRun({ "test/waits.test.ts": source });
+    expect(end).toEqual(["1 skipped", "1 passed, 1 failed", 1]);
+  });
+
+  test("lists only files that exist as waiting", () => {
+    expect(WAITING_FILES.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
   });
 
   test("uses half of the cores, at least two and at most eight", () => {
