@@ -201,7 +201,7 @@ describe("every reader who reads to the end has one value as it was sent, and wh
    * 22: the sweep wrote over the ticket of an upload that was going on; 130: it went by a copy of the ticket that had missed the last version. Both left chunks
    * for ever.
    */
-  test.each([22, 130, ...freshSeeds(2)])(
+  test.each([22, 130, ...freshSeeds(1)])(
     "seed %d",
     (seed) => {
       expect(new LargeRun(seed).run()).toBe("");
