@@ -4,14 +4,20 @@
  *
  *   idle, requests, join, restart   the cost of each in simulated clusters of whole nodes (`nodes/costs.ts`)
  *   scenario                        `--nodes` form, grow while `--down` are down, and restart (`nodes/scenario.ts`)
+ *   view-up, view-down              one real node among 1,000 members, idle for `--seconds`; `--profile DIRECTORY`
+ *                                   writes its CPU profile (`nodes/real-view.ts`)
+ *   real                            20 real nodes, one killed and one joining; `--restart-killed` restarts the killed
+ *                                   node before the join (`nodes/real-cluster.ts`)
  *
  * `--kinds` also prints the requests between nodes by kind.
  */
 import { parseArgs } from "node:util";
 import { COST_PARTS, printCosts } from "./nodes/costs.ts";
+import { printRealCluster } from "./nodes/real-cluster.ts";
+import { printLargeView } from "./nodes/real-view.ts";
 import { printScenario } from "./nodes/scenario.ts";
 
-const PARTS: readonly string[] = [...COST_PARTS, "scenario"];
+const PARTS: readonly string[] = [...COST_PARTS, "scenario", "view-up", "view-down", "real"];
 
 const { values: options } = parseArgs({
   options: {
@@ -21,6 +27,9 @@ const { values: options } = parseArgs({
     nodes: { type: "string", default: "100" },
     down: { type: "string", default: "0" },
     seed: { type: "string", default: "1" },
+    seconds: { type: "string", default: "120" },
+    profile: { type: "string" },
+    "restart-killed": { type: "boolean", default: false },
     kinds: { type: "boolean", default: false },
   },
 });
@@ -44,6 +53,7 @@ const scenario = {
   seed: countOf("seed", options.seed, 0),
 };
 if (2 * scenario.down >= scenario.nodes) refuse("--down takes fewer than half of --nodes");
+const seconds = countOf("seconds", options.seconds, 2);
 const parts = new Set(options.only.split(","));
 for (const part of parts)
   if (!PARTS.includes(part)) refuse(`No part "${part}": there are ${PARTS.join(", ")}`);
@@ -51,3 +61,6 @@ for (const part of parts)
 if (COST_PARTS.some((part) => parts.has(part)))
   printCosts({ sizes, parts, partitions, showsKinds: options.kinds });
 if (parts.has("scenario")) printScenario(scenario);
+for (const others of ["up", "down"] as const)
+  if (parts.has(`view-${others}`)) await printLargeView({ others, seconds, profile: options.profile });
+if (parts.has("real") && !(await printRealCluster(options["restart-killed"]))) process.exitCode = 1;

@@ -33,13 +33,13 @@ export interface Cluster {
   stop(): Promise<void>;
 }
 
-interface Ports {
+export interface Ports {
   readonly client: number;
   readonly peer: number;
 }
 
 /** Free for TCP, and the peer port for UDP too. All are held until the last is found, so that none comes twice. */
-async function freePorts(nodeCount: number): Promise<Ports[]> {
+export async function freePorts(nodeCount: number): Promise<Ports[]> {
   const held: { stop(): void }[] = [];
   const free = async (needsUdp: boolean): Promise<number> => {
     const listener = Bun.listen({ hostname: HOST, port: 0, socket: { data: () => undefined } });
@@ -119,7 +119,7 @@ class Processes {
   }
 }
 
-async function asks(url: string, init: RequestInit = {}): Promise<Response | undefined> {
+export async function asks(url: string, init: RequestInit = {}): Promise<Response | undefined> {
   try {
     return await fetch(url, { ...init, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
   } catch {

@@ -1,0 +1,76 @@
+/** One `hutch serve` on loopback with the default settings, as a child process. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { spawnServer } from "../support/cleanup.ts";
+import { type Ports, asks } from "../support/clusters.ts";
+
+export const HOST = "127.0.0.1";
+export const CLUSTER = "bench";
+const MAIN = join(import.meta.dir, "..", "..", "src", "cli", "main.ts");
+const POLL_MS = 250;
+const WAIT_MS_MAX = 90_000;
+const LOG_CHARS_SHOWN = 2000;
+
+export interface RealNodeOptions {
+  readonly name: string;
+  readonly directory: string;
+  readonly ports: Ports;
+  readonly seeds: readonly string[];
+  /** Arguments for Bun itself. */
+  readonly runtime?: readonly string[];
+}
+
+export class RealNode {
+  readonly name: string;
+  readonly url: string;
+  readonly dataDir: string;
+  readonly #command: readonly string[];
+  #child: Bun.Subprocess;
+
+  constructor({ name, directory, ports, seeds, runtime = [] }: RealNodeOptions) {
+    this.name = name;
+    this.url = `http://${HOST}:${ports.client}`;
+    this.dataDir = join(directory, name);
+    this.#command = [
+      ...[process.execPath, ...runtime, MAIN, "serve", "--node-id", name, "--cluster", CLUSTER],
+      ...["--listen", `${HOST}:${ports.client}`, "--peer", `${HOST}:${ports.peer}`],
+      ...["--data-dir", this.dataDir, "--seeds", seeds.join(), "--host", name],
+    ];
+    this.#child = this.#spawn();
+  }
+
+  #spawn(): Bun.Subprocess {
+    return spawnServer(this.#command, `${this.dataDir}.log`);
+  }
+
+  restart(): void {
+    this.#child = this.#spawn();
+  }
+
+  async kill(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<void> {
+    this.#child.kill(signal);
+    await this.#child.exited;
+  }
+
+  /** The JSON of a route; `undefined` unless the node responds with HTTP 200. */
+  async get<Body>(path: string): Promise<Body | undefined> {
+    const response = await asks(this.url + path);
+    return response?.ok === true ? ((await response.json()) as Body) : undefined;
+  }
+
+  untilReady(): Promise<void> {
+    return this.until("be ready", async () => (await asks(`${this.url}/readyz`))?.ok === true);
+  }
+
+  /** Throws with the end of the node's log if the node exits or the wait is too long. */
+  async until(what: string, isDone: () => Promise<boolean>): Promise<void> {
+    const deadlineMs = performance.now() + WAIT_MS_MAX;
+    while (!(await isDone())) {
+      if (this.#child.exitCode !== null || performance.now() > deadlineMs) {
+        const log = readFileSync(`${this.dataDir}.log`, "utf8").slice(-LOG_CHARS_SHOWN);
+        throw new Error(`Node ${this.name} did not ${what}. Its log ends with:\n${log}`);
+      }
+      await Bun.sleep(POLL_MS);
+    }
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * One real node with a view of 1,000 members and 16,384 partitions: its longest turn of the event loop while it is
+ * idle, and its memory. The other members are mocks in this process. For `down`, the node restarts after all mocks have
+ * stopped responding.
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ClusterSummary } from "../../src/quorum/administration.ts";
+import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
+import { freePorts } from "../support/clusters.ts";
+import { inMs, printTable, rangeText } from "../support/figures.ts";
+import { MockMembers } from "./real-mocks.ts";
+import type { ProbedSecond } from "./real-probe.ts";
+import { RealNode } from "./real-process.ts";
+
+const MEMBERS = 1000;
+const PARTITIONS = 16_384;
+const TURN_GOAL_MS = 20;
+const SETTLE_MS = 3000;
+const MIB = 2 ** 20;
+
+export interface ViewOptions {
+  readonly others: "up" | "down";
+  readonly seconds: number;
+  /** The directory for a CPU profile of the node. */
+  readonly profile: string | undefined;
+}
+
+export async function printLargeView({ others, seconds, profile }: ViewOptions): Promise<void> {
+  const directory = temporaryDirectory("view");
+  const mocks = await MockMembers.start(MEMBERS - 1, PARTITIONS);
+  const [ports] = await freePorts(1);
+  const runtime = ["--preload", join(import.meta.dir, "real-probe.ts")];
+  if (profile !== undefined) runtime.push("--cpu-prof", `--cpu-prof-dir=${profile}`);
+  let startMs = Date.now();
+  const node = new RealNode({ name: "real", directory, ports: ports!, seeds: [mocks.seed], runtime });
+  await node.untilReady();
+  if (others === "down") {
+    await node.kill();
+    mocks.isDown = true;
+    startMs = Date.now();
+    node.restart();
+  }
+  const upCount = others === "up" ? MEMBERS : 1;
+  const countUp = async (): Promise<number | undefined> =>
+    (await node.get<ClusterSummary>("/v1/cluster"))?.nodes.up;
+  await node.until(`see ${upCount} members up`, async () => (await countUp()) === upCount);
+  await Bun.sleep(SETTLE_MS);
+  const fromMs = Date.now();
+  await Bun.sleep(seconds * 1000);
+  const lines = readFileSync(`${node.dataDir}.turns`, "utf8").split("\n").slice(0, -1);
+  const probed = lines.map((line) => JSON.parse(line) as ProbedSecond);
+  const idle = probed.filter((second) => second.startMs >= fromMs);
+  printTable(`one real node among ${MEMBERS} members, the others ${others}, ${PARTITIONS} partitions`, [
+    rowOf("start", probed.filter((second) => second.startMs >= startMs && second.startMs < fromMs)),
+    rowOf("idle", idle),
+  ]);
+  const isReached = idle.every(({ longestMs }) => longestMs <= TURN_GOAL_MS);
+  console.log(`goal, no idle turn above ${TURN_GOAL_MS} ms: ${isReached ? "reached" : "missed"}`);
+  console.log(`members up at the end: ${await countUp()}`);
+  console.log(`requests that the mocks refused: ${JSON.stringify(Object.fromEntries(mocks.refused))}`);
+  await node.kill(profile === undefined ? "SIGKILL" : "SIGTERM");
+  await mocks.close();
+  removeDirectory(directory);
+}
+
+function rowOf(phase: string, seconds: readonly ProbedSecond[]): object {
+  const turns = seconds.map(({ longestMs }) => longestMs);
+  return {
+    phase,
+    seconds: seconds.length,
+    "longest turn of each second, ms": rangeText(turns, inMs),
+    "its CPU time, ms": rangeText(seconds.map(({ longestCpuMs }) => longestCpuMs), inMs),
+    [`seconds with more than ${TURN_GOAL_MS} ms`]: turns.filter((ms) => ms > TURN_GOAL_MS).length,
+    "resident MiB": rangeText(seconds.map(({ residentBytes }) => residentBytes / MIB), (mib) => mib.toFixed(0)),
+  };
+}
