@@ -120,7 +120,10 @@ export class LinkConnection {
 
   private listen(): void {
     const { session, stream } = this;
-    session.on("connect", () => session.setLocalWindowSize(WINDOW_BYTES));
+    session.on("connect", () => {
+      // The runtime also reports a socket that connects after its session was destroyed, and the call would throw.
+      if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
+    });
     session.on("error", (error) => this.end(error.message));
     session.on("close", () => this.end("the connection is closed"));
     session.on("goaway", () => this.end("the peer is closing the connection"));
