@@ -37,6 +37,8 @@ import { ShipSender } from "./ship-sender.ts";
 const PUSHES_MAX = 12;
 /** Concurrent pushes that ship. Each keeps a scan and the connection busy, and a receiver accepts no more. */
 const SHIPMENTS_MAX = 3;
+/** The partitions that a drop checks in one turn of the event loop. */
+const DROP_PARTITIONS = 256;
 const DROP_KEYS = 256;
 const DROP_BYTES = 1024 * 1024;
 const EVERYTHING: KeyRange = { lower: EMPTY_BYTES, upper: undefined };
@@ -190,11 +192,13 @@ export class Handover {
   }
 
   private async dropAll(isForeign: (partition: number, n: ReplicaCount) => boolean): Promise<void> {
-    const { copies, identity, replica, store } = this.node;
+    const { clock, copies, identity, replica, store } = this.node;
     // A shipped SSTable that became visible after the drop would survive it.
     const installing = store.ingestion.whenVisible(store.lastSequence);
     if (installing !== undefined) await installing;
     for (let partition = 0; partition < identity.q && !this.isStopped; partition++) {
+      // An empty partition never waits for the disk. Its work is not charged, so clients do not delay a layout change.
+      if (partition > 0 && partition % DROP_PARTITIONS === 0) await clock.sleep(0);
       const foreign = copies.all().filter((n) => isForeign(partition, n));
       if (foreign.length === 0) continue;
       if (foreign.length === copies.all().length) await this.dropPartition(partition);

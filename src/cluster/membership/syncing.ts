@@ -18,10 +18,16 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import type { LocalNode } from "../node/local-node.ts";
+import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import type { HintsHeldMessage, HintsHeldReply } from "../peers/peer-messages.ts";
 import type { GossipService } from "./gossip-service.ts";
 
 const ASK_TIMEOUT_MS = 1000;
+/**
+ * Further nodes wait their turn. Opening a thousand connections in one turn of the event loop would count as a pause,
+ * which starts syncing over.
+ */
+const ASKED_AT_ONCE_MAX = 64;
 /** The pause between the first two rounds. Each further pause doubles, up to `intervalMs`. */
 const FIRST_PAUSE_MS = 25;
 const LONGEST_PAUSE_MS = 500;
@@ -146,9 +152,12 @@ export class Syncing {
 
   private async round(session: SyncSession): Promise<void> {
     const open = this.node.view.others.filter((id) => !session.done.has(id));
-    const outcomes = await Promise.all(open.map((id) => this.ask(id, session)));
+    let areAllDone = true;
+    await forEachConcurrently(ASKED_AT_ONCE_MAX, open, async (id) => {
+      if (!session.isOver && !(await this.ask(id, session))) areAllDone = false;
+    });
     if (session.isOver) return;
-    const isThrough = outcomes.every((isDone) => isDone) && (await this.pullIfNeeded(session));
+    const isThrough = areAllDone && (await this.pullIfNeeded(session));
     if (!isThrough) this.askAgain(session);
     else if (!session.isOver) this.leave(session.lastGeneration);
   }
