@@ -62,5 +62,6 @@ if (COST_PARTS.some((part) => parts.has(part)))
   printCosts({ sizes, parts, partitions, showsKinds: options.kinds });
 if (parts.has("scenario")) printScenario(scenario);
 for (const others of ["up", "down"] as const)
-  if (parts.has(`view-${others}`)) await printLargeView({ others, seconds, profile: options.profile });
+  if (parts.has(`view-${others}`))
+    await printLargeView({ others, seconds, profile: options.profile });
 if (parts.has("real") && !(await printRealCluster(options["restart-killed"]))) process.exitCode = 1;

@@ -65,8 +65,13 @@ class Writers {
   async #write(): Promise<void> {
     const [key, startMs] = [this.#nextKey++, performance.now()];
     const { url } = this.nodes[key % this.nodes.length]!;
-    const response = await asks(url + pathOf(key), { method: "PUT", body: valueOf(key), headers: QUORUM });
-    if (response?.status !== 204) return this.#tally.problem(`${response?.status ?? "no response"}`);
+    const response = await asks(url + pathOf(key), {
+      method: "PUT",
+      body: valueOf(key),
+      headers: QUORUM,
+    });
+    if (response?.status !== 204)
+      return this.#tally.problem(`${response?.status ?? "no response"}`);
     this.acknowledged.push(key);
     this.#tally.latencies.write.record(performance.now() - startMs);
   }
@@ -82,14 +87,19 @@ export async function printRealCluster(restartsKilled: boolean): Promise<boolean
   const startMs = performance.now();
   const nodes = Array.from({ length: NODES }, (_, index) => start(index));
   await untilSettled(nodes, NODES);
-  console.log(`\n${NODES} nodes formed a cluster in ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+  console.log(
+    `\n${NODES} nodes formed a cluster in ${((performance.now() - startMs) / 1000).toFixed(1)} s`,
+  );
   const writers = new Writers(nodes);
   await writers.during("all up", () => Bun.sleep(STEADY_MS));
   const [first, killed] = [nodes[0]!, nodes.at(-1)!];
   await writers.during(`kill -9, until ${first.name} reports it down`, async () => {
     writers.nodes = nodes.slice(0, -1);
     await killed.kill();
-    await first.until("see a node down", async () => (await first.get<ClusterSummary>("/v1/cluster"))?.nodes.down === 1);
+    await first.until(
+      "see a node down",
+      async () => (await first.get<ClusterSummary>("/v1/cluster"))?.nodes.down === 1,
+    );
   });
   if (restartsKilled)
     await writers.during("the killed node restarts", async () => {
@@ -118,7 +128,10 @@ async function untilSettled(nodes: readonly RealNode[], count: number): Promise<
   for (const node of nodes.toReversed()) {
     await node.until(`complete a layout of ${count} nodes`, async () => {
       const layout = await node.get<LayoutSummary>("/v1/cluster/layout");
-      return layout?.change === null && layout.nodes.filter(({ partitions }) => partitions > 0).length === count;
+      return (
+        layout?.change === null &&
+        layout.nodes.filter(({ partitions }) => partitions > 0).length === count
+      );
     });
     await node.untilReady();
   }
@@ -129,8 +142,14 @@ async function unreadable(nodes: readonly RealNode[], keys: readonly number[]): 
   const complaints: string[] = [];
   await forEachConcurrently(READERS, keys, async (key) => {
     let response: Response | undefined;
-    for (let attempt = 1; attempt <= READ_ATTEMPTS_MAX && (response?.status ?? 500) >= 500; attempt++)
-      response = await asks(nodes[(key + attempt) % nodes.length]!.url + pathOf(key), { headers: QUORUM });
+    for (
+      let attempt = 1;
+      attempt <= READ_ATTEMPTS_MAX && (response?.status ?? 500) >= 500;
+      attempt++
+    )
+      response = await asks(nodes[(key + attempt) % nodes.length]!.url + pathOf(key), {
+        headers: QUORUM,
+      });
     if (response?.status !== 200 || (await response.text()) !== valueOf(key))
       complaints.push(`${pathOf(key)}: ${response?.status ?? "no response"}`);
   });

@@ -3,8 +3,8 @@
  *
  *   a join request   gets a cluster whose first layout has the real node and all mocks
  *   gossip           Each ping is acknowledged. The mocks together ping the node once a second, as real members would.
- *   links            The mocks hold no hints, and agree with the node on members, layout and buckets. They refuse all
- *                    other requests, and count them.
+ *   links            The mocks hold no hints, and agree with the node on members, layout, buckets and Merkle roots.
+ *                    They refuse all other requests, and count them.
  *
  * Mocks that are down keep their ports, so that the node never reaches another program. They ignore datagrams and
  * refuse links.
@@ -12,6 +12,7 @@
 import { HutchError } from "../../src/base/errors.ts";
 import { BunClock } from "../../src/bun/clock.ts";
 import { type BoundPeerPorts, bindPeerPorts } from "../../src/bun/transport.ts";
+import { ROOTS, rootVerdicts } from "../../src/cluster/anti-entropy/exchange-codec.ts";
 import { JOIN_ANSWER, readRequest } from "../../src/cluster/membership/formation.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import { VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";
@@ -96,7 +97,11 @@ export class MockMembers {
         incarnation: INCARNATION,
       }),
     });
-    const mock = { member: { id, name, zone, weight: 1, peerAddress: ports.address }, ports, server };
+    const mock = {
+      member: { id, name, zone, weight: 1, peerAddress: ports.address },
+      ports,
+      server,
+    };
     ports.datagrams.onReceive((bytes) => this.#receive(mock, bytes));
     this.#mocks.push(mock);
   }
@@ -111,13 +116,21 @@ export class MockMembers {
       if (name === "members") return { kind, body: this.#members(body, from) };
       if (name === "layout" || name === "buckets") return { kind, body: body.slice() };
     }
+    if (request.kind === "repair" && name === "roots") {
+      const verdicts = ROOTS.decode(request.body).map(
+        () => ({ reply: "equal", gcFloor: 0 }) as const,
+      );
+      return { kind: "repair", body: rootVerdicts(verdicts.length).encode(verdicts) };
+    }
     this.refused.set(name, (this.refused.get(name) ?? 0) + 1);
     throw new HutchError("not-implemented", `Cannot respond to ${name}: this member is a mock`);
   }
 
   #welcome(body: Uint8Array): Uint8Array {
     const members = [readRequest(body).member, ...this.#mocks.map(({ member }) => member)];
-    this.#layouts ??= LayoutState.first(assignLayout({ version: 1, q: this.#partitions, n: 3, members }));
+    this.#layouts ??= LayoutState.first(
+      assignLayout({ version: 1, q: this.#partitions, n: 3, members }),
+    );
     const cluster = { clusterId: this.#clusterId, clusterSecret: this.#clusterSecret };
     const life = { beforeMs: 0, startedMs: Date.now(), nowMs: Date.now() };
     return JOIN_ANSWER.encode({ life, of: { kind: "formed", ...cluster, layouts: this.#layouts } });
@@ -143,7 +156,8 @@ export class MockMembers {
 
   #ping(): void {
     this.#heartbeat++;
-    if (this.#real !== undefined) this.#send(this.#mocks[this.#heartbeat % this.#mocks.length]!, "ping", 0);
+    if (this.#real !== undefined)
+      this.#send(this.#mocks[this.#heartbeat % this.#mocks.length]!, "ping", 0);
   }
 
   #send({ member, ports }: Mock, kind: "ping" | "ack", sequence: number): void {

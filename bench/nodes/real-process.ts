@@ -9,7 +9,10 @@ export const CLUSTER = "bench";
 const MAIN = join(import.meta.dir, "..", "..", "src", "cli", "main.ts");
 const POLL_MS = 250;
 const WAIT_MS_MAX = 90_000;
-const LOG_CHARS_SHOWN = 2000;
+const LOG_CHARS_SHOWN = 4000;
+
+/** The first exit of a node that the bench did not cause. */
+let unexpectedExit: Error | undefined;
 
 export interface RealNodeOptions {
   readonly name: string;
@@ -26,6 +29,7 @@ export class RealNode {
   readonly dataDir: string;
   readonly #command: readonly string[];
   #child: Bun.Subprocess;
+  #isKilled = false;
 
   constructor({ name, directory, ports, seeds, runtime = [] }: RealNodeOptions) {
     this.name = name;
@@ -40,7 +44,17 @@ export class RealNode {
   }
 
   #spawn(): Bun.Subprocess {
-    return spawnServer(this.#command, `${this.dataDir}.log`);
+    const child = spawnServer(this.#command, `${this.dataDir}.log`);
+    this.#isKilled = false;
+    void child.exited.then((code) => {
+      if (!this.#isKilled) unexpectedExit ??= this.#failure(`exited with code ${code}`);
+    });
+    return child;
+  }
+
+  #failure(what: string): Error {
+    const log = readFileSync(`${this.dataDir}.log`, "utf8").slice(-LOG_CHARS_SHOWN);
+    return new Error(`Node ${this.name} ${what}. Its log ends with:\n${log}`);
   }
 
   restart(): void {
@@ -48,6 +62,7 @@ export class RealNode {
   }
 
   async kill(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<void> {
+    this.#isKilled = true;
     this.#child.kill(signal);
     await this.#child.exited;
   }
@@ -62,14 +77,12 @@ export class RealNode {
     return this.until("be ready", async () => (await asks(`${this.url}/readyz`))?.ok === true);
   }
 
-  /** Throws with the end of the node's log if the node exits or the wait is too long. */
+  /** Throws with the end of a node's log if any node exits by itself, or the wait is too long. */
   async until(what: string, isDone: () => Promise<boolean>): Promise<void> {
     const deadlineMs = performance.now() + WAIT_MS_MAX;
     while (!(await isDone())) {
-      if (this.#child.exitCode !== null || performance.now() > deadlineMs) {
-        const log = readFileSync(`${this.dataDir}.log`, "utf8").slice(-LOG_CHARS_SHOWN);
-        throw new Error(`Node ${this.name} did not ${what}. Its log ends with:\n${log}`);
-      }
+      if (unexpectedExit !== undefined) throw unexpectedExit;
+      if (performance.now() > deadlineMs) throw this.#failure(`did not ${what}`);
       await Bun.sleep(POLL_MS);
     }
   }

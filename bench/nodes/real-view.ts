@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ClusterSummary } from "../../src/quorum/administration.ts";
+import type { ClusterSummary, Job } from "../../src/quorum/administration.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { freePorts } from "../support/clusters.ts";
 import { inMs, printTable, rangeText } from "../support/figures.ts";
@@ -17,6 +17,7 @@ const MEMBERS = 1000;
 const PARTITIONS = 16_384;
 const TURN_GOAL_MS = 20;
 const SETTLE_MS = 3000;
+const SECOND_MS = 1000;
 const MIB = 2 ** 20;
 
 export interface ViewOptions {
@@ -33,7 +34,13 @@ export async function printLargeView({ others, seconds, profile }: ViewOptions):
   const runtime = ["--preload", join(import.meta.dir, "real-probe.ts")];
   if (profile !== undefined) runtime.push("--cpu-prof", `--cpu-prof-dir=${profile}`);
   let startMs = Date.now();
-  const node = new RealNode({ name: "real", directory, ports: ports!, seeds: [mocks.seed], runtime });
+  const node = new RealNode({
+    name: "real",
+    directory,
+    ports: ports!,
+    seeds: [mocks.seed],
+    runtime,
+  });
   await node.untilReady();
   if (others === "down") {
     await node.kill();
@@ -48,20 +55,45 @@ export async function printLargeView({ others, seconds, profile }: ViewOptions):
   await Bun.sleep(SETTLE_MS);
   const fromMs = Date.now();
   await Bun.sleep(seconds * 1000);
+  const toMs = Date.now();
+  await runRepairRound(node);
   const lines = readFileSync(`${node.dataDir}.turns`, "utf8").split("\n").slice(0, -1);
   const probed = lines.map((line) => JSON.parse(line) as ProbedSecond);
-  const idle = probed.filter((second) => second.startMs >= fromMs);
-  printTable(`one real node among ${MEMBERS} members, the others ${others}, ${PARTITIONS} partitions`, [
-    rowOf("start", probed.filter((second) => second.startMs >= startMs && second.startMs < fromMs)),
-    rowOf("idle", idle),
-  ]);
+  const idle = probed.filter(
+    (second) => second.startMs >= fromMs && second.startMs < toMs - SECOND_MS,
+  );
+  printTable(
+    `one real node among ${MEMBERS} members, the others ${others}, ${PARTITIONS} partitions`,
+    [
+      rowOf(
+        "start",
+        probed.filter((second) => second.startMs >= startMs && second.startMs < fromMs),
+      ),
+      rowOf("idle", idle),
+      rowOf(
+        "anti-entropy round",
+        probed.filter((second) => second.startMs >= toMs - SECOND_MS),
+      ),
+    ],
+  );
   const isReached = idle.every(({ longestMs }) => longestMs <= TURN_GOAL_MS);
   console.log(`goal, no idle turn above ${TURN_GOAL_MS} ms: ${isReached ? "reached" : "missed"}`);
   console.log(`members up at the end: ${await countUp()}`);
-  console.log(`requests that the mocks refused: ${JSON.stringify(Object.fromEntries(mocks.refused))}`);
+  console.log(
+    `requests that the mocks refused: ${JSON.stringify(Object.fromEntries(mocks.refused))}`,
+  );
   await node.kill(profile === undefined ? "SIGKILL" : "SIGTERM");
   await mocks.close();
   removeDirectory(directory);
+}
+
+/** An idle node runs such a round once an hour. Resolves when the probe has recorded its end. */
+async function runRepairRound(node: RealNode): Promise<void> {
+  const response = await fetch(`${node.url}/v1/admin/repair`, { method: "POST" });
+  const job = response.headers.get("location");
+  if (job === null) throw new Error(`Cannot start anti-entropy: ${await response.text()}`);
+  await node.until("finish anti-entropy", async () => (await node.get<Job>(job))?.state === "done");
+  await Bun.sleep(1.5 * SECOND_MS);
 }
 
 function rowOf(phase: string, seconds: readonly ProbedSecond[]): object {
@@ -70,8 +102,14 @@ function rowOf(phase: string, seconds: readonly ProbedSecond[]): object {
     phase,
     seconds: seconds.length,
     "longest turn of each second, ms": rangeText(turns, inMs),
-    "its CPU time, ms": rangeText(seconds.map(({ longestCpuMs }) => longestCpuMs), inMs),
+    "its CPU time, ms": rangeText(
+      seconds.map(({ longestCpuMs }) => longestCpuMs),
+      inMs,
+    ),
     [`seconds with more than ${TURN_GOAL_MS} ms`]: turns.filter((ms) => ms > TURN_GOAL_MS).length,
-    "resident MiB": rangeText(seconds.map(({ residentBytes }) => residentBytes / MIB), (mib) => mib.toFixed(0)),
+    "resident MiB": rangeText(
+      seconds.map(({ residentBytes }) => residentBytes / MIB),
+      (mib) => mib.toFixed(0),
+    ),
   };
 }
