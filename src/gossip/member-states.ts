@@ -90,6 +90,8 @@ export class MemberStates {
   self: MemberRecord;
   /** The encoding of `self`. */
   ownUpdate: Uint8Array;
+  /** This node's current layout state. In a large cluster, `self` may describe an earlier one. */
+  layout: Pick<MemberRecord, "layoutVersion" | "layoutHash">;
   readonly table: MemberTable;
   readonly unknownNodes: UnknownNodes;
   readonly queue = new BroadcastQueue();
@@ -107,6 +109,7 @@ export class MemberStates {
 
   constructor({ self, prng, intervalMs, left, wallMs }: MembershipOptions) {
     this.self = self;
+    this.layout = { layoutVersion: self.layoutVersion, layoutHash: self.layoutHash };
     this.table = new MemberTable(prng);
     this.unknownNodes = new UnknownNodes(left);
     this.#prng = prng;

@@ -89,3 +89,6 @@ export function isLater(record: MemberRecord, than: MemberRecord): boolean {
  * type.
  */
 export type NamedMember = Pick<MemberRecord, "id" | "name" | "zone" | "weight" | "peerAddress">;
+
+/** Up to this many members, each tells all others of every change of its layout state. */
+export const SMALL_CLUSTER_MAX = 8;

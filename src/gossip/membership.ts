@@ -24,6 +24,7 @@ import {
   type MemberRecord,
   type NamedMember,
   type NodeId,
+  SMALL_CLUSTER_MAX,
 } from "./member.ts";
 import type { Entry, MemberTable } from "./member-table.ts";
 import { MessageBuilder } from "./message-builder.ts";
@@ -143,9 +144,28 @@ export class Membership {
   /** Raises the version, and tells some members at once. */
   setSelf(changes: SelfChanges, nowMs: number): Effects {
     const effects = new Effects(nowMs);
-    const { self } = this;
-    this.#states.setSelf({ ...self, ...changes, version: self.version + 1 }, effects);
+    const { layoutVersion, layoutHash } = { ...this.#states.layout, ...changes };
+    this.#states.layout = { layoutVersion, layoutHash };
+    this.#renewRecord(changes, effects);
     return this.#finish(effects);
+  }
+
+  /**
+   * Announces this node's layout state. A large cluster leaves the record as it is, because a new record from every
+   * node to every node costs the square of its size. There, each datagram carries the hash of its sender's state.
+   */
+  setLayout(layout: MemberStates["layout"], nowMs: number): Effects {
+    if (this.#states.nodeCount <= SMALL_CLUSTER_MAX) return this.setSelf(layout, nowMs);
+    this.#states.layout = layout;
+    const effects = new Effects(nowMs);
+    const member = { record: this.self, liveness: "alive" } as const;
+    effects.changes.push({ id: this.self.id, before: member, after: member });
+    return effects;
+  }
+
+  #renewRecord(changes: SelfChanges, effects: Effects): void {
+    const { self, layout } = this.#states;
+    this.#states.setSelf({ ...self, ...changes, ...layout, version: self.version + 1 }, effects);
   }
 
   /** Records direct evidence from the transport: a handshake or response carried this incarnation. */
@@ -327,7 +347,7 @@ export class Membership {
     this.#hasHeard = true;
     for (const update of message.updates)
       if (update.kind === "record") this.#states.hearRecord(update.record, true, effects);
-      else this.#states.hearOpinion(update, effects);
+      else if (update.kind !== "layout") this.#states.hearOpinion(update, effects);
     for (const { id, generation, heartbeat } of message.heartbeats) {
       const subject = this.#table.get(id);
       if (subject !== undefined)
@@ -339,7 +359,7 @@ export class Membership {
   }
 
   #hearHead(
-    { incarnation, version, heartbeat, digest }: Message,
+    { incarnation, version, heartbeat, digest, updates }: Message,
     entry: Entry,
     effects: Effects,
   ): void {
@@ -349,7 +369,11 @@ export class Membership {
       incarnation > record.incarnation ||
       (incarnation === record.incarnation && version > record.version);
     this.#compareTables(entry, digest, effects);
-    this.#compareTopics(entry, effects);
+    const layoutHash = updates.find((update) => update.kind === "layout")?.hash;
+    // A sender without that hash may run an older version, which compares only records.
+    if (layoutHash === undefined && this.self.layoutHash !== this.#states.layout.layoutHash)
+      this.#renewRecord({}, effects);
+    this.#compareTopics(entry, layoutHash, effects);
   }
 
   #reply(message: Message, entry: Entry, from: string, effects: Effects): void {
@@ -392,13 +416,15 @@ export class Membership {
   }
 
   /** Only direct contacts are compared, so a new layout spreads epidemically and not all nodes ask its author. */
-  #compareTopics(entry: Entry, effects: Effects): void {
+  #compareTopics(entry: Entry, layoutHash: number | undefined, effects: Effects): void {
     const { self } = this;
     const { record } = entry;
     if (record.incarnation === 0) return;
     const isLayoutStale =
-      record.layoutVersion > self.layoutVersion ||
-      (record.layoutVersion === self.layoutVersion && record.layoutHash !== self.layoutHash);
+      layoutHash !== undefined
+        ? layoutHash !== this.#states.layout.layoutHash
+        : record.layoutVersion > self.layoutVersion ||
+          (record.layoutVersion === self.layoutVersion && record.layoutHash !== self.layoutHash);
     const areBucketsStale = record.bucketsHash !== self.bucketsHash;
     if (!isLayoutStale && !areBucketsStale) return;
     if (effects.nowMs - entry.staleMs < STALE_INTERVALS * this.#intervalMs) return;

@@ -3,16 +3,17 @@
  *
  *   an accusation against the receiver    so that it can refute it
  *   this node's record, if it is due
+ *   the hash of its layout state          in a large cluster
  *   updates                               `broadcast-queue.ts`
  *   heartbeats                            the newest, which the receiver is least likely to have, and a random sample,
  *                                         so that none starves
  */
 import type { Effects } from "./effects.ts";
 import type { MemberStates } from "./member-states.ts";
-import { generationOf, type NodeId } from "./member.ts";
+import { generationOf, type NodeId, SMALL_CLUSTER_MAX } from "./member.ts";
 import type { Entry } from "./member-table.ts";
 import { type Heartbeat, HEARTBEATS_MAX, type MessageKind, MessageWriter } from "./message.ts";
-import { encodeUpdate } from "./update.ts";
+import { encodeUpdate, LAYOUT_HASH_BYTES } from "./update.ts";
 
 /** The number of heartbeats that are chosen by recency, when not all fit into a datagram. */
 const NEWEST_MAX = HEARTBEATS_MAX / 2;
@@ -32,6 +33,7 @@ export interface Letter {
 export class MessageBuilder {
   readonly #states: MemberStates;
   readonly #writer: MessageWriter;
+  #layout: { readonly hash: number; readonly update: Uint8Array } | undefined;
   /** Counts the intervals since the start. Other nodes recognise a live process by its advance. */
   heartbeat = 0;
 
@@ -82,9 +84,20 @@ export class MessageBuilder {
     if (accusation !== undefined) writer.addUpdate(accusation);
     const owes = effects.owesRecord || effects.hasOwnNews || receiver.liveness !== "alive";
     if (owes) writer.addUpdate(states.ownUpdate);
+    if (states.nodeCount > SMALL_CLUSTER_MAX) writer.addUpdate(this.#layoutUpdate());
     states.queue.take(writer.updateBytesLeft, states.nodeCount, (update) =>
       writer.addUpdate(update),
     );
+  }
+
+  #layoutUpdate(): Uint8Array {
+    const hash = this.#states.layout.layoutHash;
+    if (this.#layout?.hash !== hash)
+      this.#layout = {
+        hash,
+        update: encodeUpdate({ kind: "layout", length: LAYOUT_HASH_BYTES, hash }),
+      };
+    return this.#layout.update;
   }
 
   #heartbeatsFor(receiver: Entry): Heartbeat[] {

@@ -3,7 +3,7 @@
  * for the exchange over HTTP/2.
  *
  *   update   kind u8 | 1 record: RECORD  · 2 suspect, 3 down: id 8, incarnation varint, by 8 · of later versions:
- *                                        length varint, bytes
+ *                                        length varint, bytes · 32 layout: length = 4, hash u32
  *   RECORD   id 8 | incarnation varint | version varint | phase u8 | layout version varint | layout hash u32 | buckets
  *            hash u32 | weight varint | name, peer address, client address, dc, rack, host: each varint length + UTF-8
  *   table    version u8 = 1 | count varint | count x (liveness u8 + RECORD)
@@ -19,6 +19,7 @@ import {
   type Field,
   type KindsOf,
   type Message,
+  between,
   kinds,
   list,
   message,
@@ -90,11 +91,22 @@ export const MEMBERS: Message<readonly Member[]> = message(
 
 /** `by` is the node that formed this opinion. Nodes that pass it on do not change the field. */
 const OPINION = struct({ id: node, incarnation: varint, by: node });
-const UPDATES = { record: struct({ record: RECORD }), suspect: OPINION, down: OPINION };
-const KINDS = { record: 1, suspect: 2, down: 3 } as const;
+/** The hash of the sender's layout state. It is not passed on. Older versions skip it by its length. */
+export const LAYOUT_HASH_BYTES = 4;
+const LAYOUT = struct({
+  length: between(varint, LAYOUT_HASH_BYTES, LAYOUT_HASH_BYTES, "length"),
+  hash: u32,
+});
+const UPDATES = {
+  record: struct({ record: RECORD }),
+  suspect: OPINION,
+  down: OPINION,
+  layout: LAYOUT,
+};
+const KINDS = { record: 1, suspect: 2, down: 3, layout: 32 } as const;
 const ofKind = kinds(KINDS, UPDATES);
 export type Update = KindsOf<typeof UPDATES>;
-export type Opinion = Exclude<Update, { readonly kind: "record" }>;
+export type Opinion = Exclude<Update, { readonly kind: "record" | "layout" }>;
 
 export function encodeUpdate(update: Update): Uint8Array {
   const writer = new ByteWriter(128);

@@ -13,7 +13,7 @@
  * progress and removals only grow, and staged changes belong to one version, so those of the side with the newer
  * version win as a whole.
  *
- * A state is always sent whole, so a node that knows another node's report also knows every version that the other node
+ * A state always arrives whole, so a node that knows another node's report also knows every version that the other node
  * knew at that time. No node can therefore retire a version from which another node still reads.
  *
  * States are immutable, and an operation without effect returns the same object.

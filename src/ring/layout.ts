@@ -96,7 +96,11 @@ const HEAD = struct({
   members: ascending(MEMBER, LAYOUT_MEMBERS_MAX, ({ id }) => id),
 });
 const copyCount = between(u8, 1, COPIES_MAX, "copies");
-const COPIES = struct({ bucket: name, n: copyCount, before: copyCount });
+export const COPIES: Field<CopiesChange> = struct({
+  bucket: name,
+  n: copyCount,
+  before: copyCount,
+});
 
 export function encodeLayout(layout: Layout): Uint8Array {
   const { version, q, n, members, owners, copies } = layout;

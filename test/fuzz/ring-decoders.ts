@@ -41,12 +41,14 @@ import {
 import { decodeForest, encodeForest } from "../../src/cluster/anti-entropy/merkle-store.ts";
 import { MerkleForest } from "../../src/merkle/merkle-forest.ts";
 import { decodeLayout, encodeLayout } from "../../src/ring/layout.ts";
+import { differenceOf } from "../../src/ring/layout-difference.ts";
 import { LayoutState } from "../../src/ring/layout-state.ts";
 import { CHANGE, type LayoutChange } from "../../src/ring/staged-changes.ts";
 import { arbitraryRecord } from "../support/arbitrary-record.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { bytesOf } from "./causality-decoders.ts";
 import { type Decoder, decoder, encoded, readAll, REFUSED } from "./decoder.ts";
+import { LAYOUT_NEWS_DECODERS } from "./layout-news-decoders.ts";
 
 const { bytes, nodeId, u32, whole } = some;
 const flag = fc.boolean();
@@ -61,6 +63,12 @@ const base = { baseVersion: whole, baseHash: u32, ballot };
 const question: fc.Arbitrary<votes.Question> = fc.oneof(
   fc.record({ kind: fc.constantFrom("prepare" as const, "tell" as const), ...base }),
   fc.record({ kind: fc.constant("accept" as const), ...base, proposal }),
+  fc.record({
+    kind: fc.constant("acceptChange" as const),
+    ...base,
+    difference: fc.tuple(some.layout, some.layout).map(([from, to]) => differenceOf(from, to)),
+    lost: fc.array(nodeId, { maxLength: 3 }),
+  }),
 );
 const vote: fc.Arbitrary<votes.Vote> = fc.record({
   isGranted: flag,
@@ -87,6 +95,7 @@ const formed: fc.Arbitrary<JoinAnswer["of"]> = some.layoutState.map((layouts) =>
 }));
 
 const ring: readonly Decoder[] = [
+  ...LAYOUT_NEWS_DECODERS,
   decoder({
     name: "layout",
     covers: ["ring/layout.ts decodeLayout"],

@@ -495,6 +495,21 @@ describe("differences", () => {
     expect(hear(membership, 2, [record(2, older)], 2100).stale).toEqual([]);
   });
 
+  test("a large cluster compares the layout hash of each datagram, and renews no record", () => {
+    const membership = subject(12);
+    const { self } = membership;
+    const hashed = (hash: number): Update[] => [{ kind: "layout", length: 4, hash }];
+    membership.setLayout({ layoutVersion: 2, layoutHash: 77 }, 5);
+    const ack = membership.receive(datagram(1, hashed(77), { kind: "ping" }), addressOf(1), 10);
+    expect(ack.stale).toEqual([]);
+    expect(sent(ack)[0]!.updates).toContainEqual(hashed(77)[0]!);
+    expect(hear(membership, 2, hashed(78)).stale).toEqual([{ node: idOf(2), topic: "layout" }]);
+    expect(membership.self).toBe(self);
+    // An older version sends no hash, and reads only the record.
+    hear(membership, 3, []);
+    expect(membership.self).toMatchObject({ layoutVersion: 2, layoutHash: 77 });
+  });
+
   test("tables that go on differing are exchanged; equal tables never are", () => {
     const membership = subject();
     const stale = [10, 3000, 6000, 9000].map((nowMs) => {

@@ -19,6 +19,7 @@ import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
+import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
@@ -66,6 +67,7 @@ export type OwnRun =
   | "copies"
   | "restores"
   | "prefix deletions"
+  | "layout spread"
   | "ingestion"
   | "shipping";
 
@@ -721,6 +723,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...LINKS,
   ...BUCKETS,
   ...COPIES,
+  ...SPREAD,
   ...RESTORES,
   ...PREFIX_DELETIONS,
   ...SHIPPING,

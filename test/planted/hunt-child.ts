@@ -45,6 +45,7 @@ import { runStrongRetries } from "../support/strong-retries-run.ts";
 import { runCatchUp } from "../support/catch-up-run.ts";
 import { runTimeouts } from "../support/timeouts-run.ts";
 import { runFirstAttempts } from "../support/first-attempt-run.ts";
+import { runSpread } from "../support/spread-run.ts";
 import { runFlood } from "../support/flood-run.ts";
 import { runIngestion } from "../support/ingest-run.ts";
 import { runShipping } from "../support/ship-run.ts";
@@ -127,6 +128,7 @@ const OWN_RUNS = {
   "large link": runLargeLink,
   "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
   copies: runCopies,
+  "layout spread": (seed) => runSpread(seed),
   restores: runRestores,
   "prefix deletions": runPrefixDeletions,
   ingestion: runIngestion,

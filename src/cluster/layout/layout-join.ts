@@ -5,6 +5,9 @@
  *   the member   checks that the name is free, stages the join and, if configured, applies it after a short delay, so
  *                that nodes which join together share one layout version. It waits for a running layout change to end,
  *                unless the join replaces a lost node
+ *
+ * In a large cluster, nodes ask the aggregator (`layout-spread.ts`) first, and other members leave the vote to it for a
+ * while, so that many joins do not compete in votes.
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -13,6 +16,7 @@ import { type LayoutMember, MEMBER, MEMBER_TEXT_BYTES_MAX } from "../../ring/lay
 import type { LocalNode } from "../node/local-node.ts";
 import { ask } from "../peers/topics.ts";
 import type { LayoutManager } from "./layout-manager.ts";
+import { aggregatorOf } from "./layout-spread.ts";
 import {
   type Message,
   type ValueOf,
@@ -25,6 +29,8 @@ import {
 const FORMAT = 1;
 /** The delay from staging a join to applying it, in gossip intervals. Nodes that join within it share one version. */
 const SETTLE_INTERVALS = 5;
+/** A member lets this many of its delays pass before it applies joins in place of the aggregator. */
+const DEFERRALS_MAX = 3;
 const ASK_EVERY_MS = 1000;
 const ASK_TIMEOUT_MS = 3000;
 const TAKEN = new Uint8Array([1]);
@@ -44,6 +50,7 @@ export class LayoutJoin {
   private readonly layouts: LayoutManager;
   private asking: Timer | undefined;
   private applying: Timer | undefined;
+  private deferrals = 0;
   private isStopped = false;
 
   constructor(node: LocalNode, layouts: LayoutManager) {
@@ -64,11 +71,13 @@ export class LayoutJoin {
     this.applying?.cancel();
   }
 
-  private async ask(): Promise<void> {
+  private async ask(attempt = 0): Promise<void> {
     const { clock, logger, random, view, events, id } = this.node;
     // A removed node does not ask to join again.
     if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
-    const node = view.others[random.u32() % Math.max(1, view.others.length)];
+    const any = view.others[random.u32() % Math.max(1, view.others.length)];
+    // This node may be unable to reach the aggregator.
+    const node = attempt % 2 === 0 ? (aggregatorOf(view) ?? any) : any;
     try {
       if (node !== undefined) await this.askOne(node);
     } catch (thrown) {
@@ -78,7 +87,7 @@ export class LayoutJoin {
       }
       logger.info("join_waits", { node, reason: messageOf(thrown) });
     }
-    if (!this.isStopped) this.asking = clock.after(ASK_EVERY_MS, () => void this.ask());
+    if (!this.isStopped) this.asking = clock.after(ASK_EVERY_MS, () => void this.ask(attempt + 1));
   }
 
   private async askOne(node: NodeId): Promise<void> {
@@ -143,17 +152,28 @@ export class LayoutJoin {
     const { staged, nextVersion } = layouts.current;
     const changes = [...staged.values()];
     const areJoins = changes.length > 0 && changes.every(({ kind }) => kind === "join");
-    if (!areJoins || !config.areJoinsApplied) return;
+    if (!areJoins || !config.areJoinsApplied) {
+      this.deferrals = 0;
+      return;
+    }
     // The running layout change may be waiting for the very node that is being replaced.
     const isUrgent = changes.some(
       (change) => change.kind === "join" && change.replaces !== undefined,
     );
     try {
-      if (isUrgent || layouts.progress() === undefined) await layouts.apply(nextVersion);
+      const isDue = isUrgent || layouts.progress() === undefined;
+      if (isDue && !this.defers()) await layouts.apply(nextVersion);
     } catch (thrown) {
       logger.info("join_not_applied", { version: nextVersion, reason: messageOf(thrown) });
     }
     this.applyLater();
+  }
+
+  private defers(): boolean {
+    const { view, id } = this.node;
+    const isDeferred = (aggregatorOf(view) ?? id) !== id && this.deferrals < DEFERRALS_MAX;
+    this.deferrals = isDeferred ? this.deferrals + 1 : 0;
+    return isDeferred;
   }
 }
 

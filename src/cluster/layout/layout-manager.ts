@@ -10,7 +10,7 @@
  *   all know that            older versions retire; data that this node no longer replicates is dropped
  *
  * Each step is durable before it is announced, and follows from the state alone, so a node resumes after a crash at any
- * point. An announcement goes at once to all nodes that are up, and by gossip to the rest.
+ * point. `layout-spread.ts` decides which nodes are told.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -18,7 +18,7 @@ import { OneByOne } from "../../base/one-by-one.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { ChangeSummary } from "../../quorum/administration.ts";
-import { LayoutState } from "../../ring/layout-state.ts";
+import type { LayoutState } from "../../ring/layout-state.ts";
 import { type CopiesChange, type Layout, layoutHash } from "../../ring/layout.ts";
 import type { LayoutChange } from "../../ring/staged-changes.ts";
 import type { BucketExchange } from "../node/bucket-exchange.ts";
@@ -63,9 +63,12 @@ export class LayoutManager {
     this.handover = handover;
     this.buckets = buckets;
     this.saved = node.view.state;
-    this.spreading = new LayoutSpread(node, (body, from) => this.learn(body, from));
+    this.spreading = new LayoutSpread(node, (theirs, from) => this.learn(theirs, from));
     this.votes = new LayoutVotes(node);
-    this.asking = new Routine(node.clock, ASK_EVERY_MS, () => void this.spreading.askOneDown());
+    this.asking = new Routine(node.clock, ASK_EVERY_MS, () => {
+      void this.spreading.askOneDown();
+      if (this.saved === this.current) void this.spreading.reportAgain();
+    });
   }
 
   /** Gossip has detected that `other` has a different layout state. */
@@ -78,10 +81,14 @@ export class LayoutManager {
     return this.current.removed.has(node);
   }
 
+  /** Responds to the layout state of another node. Throws `DecodeError`. */
+  answer(body: Uint8Array, from: NodeId): Promise<Uint8Array> {
+    return this.spreading.answer(body, from);
+  }
+
   /** Merges the layout state that another node has sent. Throws `DecodeError`. */
-  async learn(body: Uint8Array, from: NodeId): Promise<void> {
+  private async learn(theirs: LayoutState, from: NodeId): Promise<void> {
     if (this.isRemoved(from)) return;
-    const theirs = LayoutState.decode(body.slice());
     if (theirs.newest.q !== this.node.identity.q)
       throw new DecodeError("Cannot use layouts of another number of partitions");
     await this.merge(theirs);
@@ -328,7 +335,7 @@ export class LayoutManager {
 
   private async reach(next: LayoutState): Promise<boolean> {
     await this.become(this.current.merge(next));
-    void this.spreading.tell();
+    void this.spreading.report();
     return true;
   }
 

@@ -31,6 +31,7 @@ import {
   encodeLayout,
   layoutHash,
 } from "../../ring/layout.ts";
+import { differenceOf, LAYOUT_DIFFERENCE, withDifference } from "../../ring/layout-difference.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { WriteBatch } from "../../storage/store.ts";
@@ -48,9 +49,11 @@ import {
   variants,
   varint,
 } from "../../base/message-table.ts";
+import { SUMMARY_VERSION } from "../peers/peer-protocol.ts";
 import { ask } from "../peers/topics.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
+import { isLarge } from "./layout-exchange.ts";
 
 export const PROMISE = new OwnTable("layout-promise");
 const FORMAT = 1;
@@ -68,8 +71,9 @@ const layout: Field<Layout> = {
   read: (reader) => decodeLayout(reader.view()),
 };
 
+const LOST = list(nodeId, LAYOUT_MEMBERS_MAX);
 /** A layout, and the nodes that it declares permanently lost. */
-const PROPOSAL = struct({ layout, lost: list(nodeId, LAYOUT_MEMBERS_MAX) });
+const PROPOSAL = struct({ layout, lost: LOST });
 export type Proposal = ValueOf<typeof PROPOSAL>;
 
 const BALLOT = struct({ round: varint, node: nodeId });
@@ -86,6 +90,8 @@ const QUESTION = variants(
     accept: [2, struct({ ...base, proposal: PROPOSAL })],
     /** Not a ballot: asks for the member's promise and accepted proposal. */
     tell: [3, struct(base)],
+    /** `accept`, with the layout as its difference from the base. */
+    acceptChange: [4, struct({ ...base, difference: LAYOUT_DIFFERENCE, lost: LOST })],
   },
   "proposal",
 );
@@ -141,7 +147,8 @@ export class LayoutVotes {
       if (granted < needed) continue;
       const earlier = highestOf(kept)?.proposal;
       const proposal = earlier === undefined || isTooLate(earlier, state) ? wanted : earlier;
-      const votes = await this.askAll(voters, { kind: "accept", ...about, proposal });
+      const accept = { kind: "accept", ...about, proposal } as const;
+      const votes = await this.askAll(voters, accept, shortened(accept, state));
       granted = votes.filter(({ isGranted }) => isGranted).length;
       if (granted >= needed) return proposal;
     }
@@ -153,9 +160,12 @@ export class LayoutVotes {
     );
   }
 
-  private askAll(voters: readonly NodeId[], question: Question): Promise<Vote[]> {
-    const body = PROPOSE.encode(question);
-    return Promise.all(voters.map((node) => this.ask(node, body)));
+  /** @param short the same question, for the voters that can read differences */
+  private askAll(voters: readonly NodeId[], question: Question, short = question): Promise<Vote[]> {
+    const [body, shortBody] = [PROPOSE.encode(question), PROPOSE.encode(short)];
+    const canRead = (node: NodeId): boolean =>
+      short !== question && (this.node.peers.versionsOf(node)?.max ?? 0) >= SUMMARY_VERSION;
+    return Promise.all(voters.map((node) => this.ask(node, canRead(node) ? shortBody : body)));
   }
 
   private async ask(node: NodeId, body: Uint8Array): Promise<Vote> {
@@ -184,14 +194,17 @@ export class LayoutVotes {
     // Reporting this promise, which no ballot can exceed, would block the other members.
     if (promised.round === ABSTAINING) return NO_VOTE;
     const refusal = { isGranted: false, promised, accepted };
-    const isPrepared = question.kind === "accept" && order(ballot, promised) === 0;
+    const isPrepared = question.kind !== "prepare" && order(ballot, promised) === 0;
     const isHigh = isPrepared || order(ballot, promised) > 0;
     if (!isSameBase || conflicts.size > 0 || !isHigh) return refusal;
     if (question.kind === "prepare") {
       await this.promise(nextVersion, ballot, accepted);
       return { isGranted: true, promised: ballot, accepted };
     }
-    const { proposal } = question;
+    const proposal =
+      question.kind === "accept"
+        ? question.proposal
+        : { layout: withDifference(newest, question.difference), lost: question.lost };
     if (proposal.layout.version !== nextVersion) return refusal;
     await this.promise(nextVersion, ballot, { ballot, proposal });
     return { isGranted: true, promised: ballot, accepted: undefined };
@@ -275,6 +288,14 @@ export class LayoutVotes {
     const entry = KEPT.encode({ version, vote: { isGranted: true, promised, accepted } });
     await this.node.store.apply(new WriteBatch().put(PROMISE.start, entry));
   }
+}
+
+/** A voter accepts only on the proposer's base, so a difference from that base is enough. */
+function shortened(accept: Extract<Question, { kind: "accept" }>, state: LayoutState): Question {
+  if (!isLarge(state)) return accept;
+  const { proposal, ...about } = accept;
+  const difference = differenceOf(state.newest, proposal.layout);
+  return { ...about, kind: "acceptChange", difference, lost: proposal.lost };
 }
 
 function votersOf({ newest, removed }: LayoutState): NodeId[] {

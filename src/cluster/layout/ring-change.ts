@@ -32,10 +32,7 @@ export class RingChange implements Mechanism {
       propose: (body) => layouts.votes.answer(body),
       join: (body) => joining.answer(body),
       ship: (body, from, budgetMs) => receiver.answer(body, from, budgetMs),
-      layout: async (body, from) => {
-        await layouts.learn(body, from);
-        return layouts.current.encode();
-      },
+      layout: (body, from) => layouts.answer(body, from),
     };
   }
 

@@ -99,7 +99,8 @@ export class GossipService {
     const named = this.membership.setNamed(this.#namedIn(state), this.#nowMs());
     this.#renewView(state);
     this.#carryOut(named);
-    this.setSelf({ layoutVersion: state.newest.version, layoutHash: state.hash });
+    const layout = { layoutVersion: state.newest.version, layoutHash: state.hash };
+    this.#carryOut(this.membership.setLayout(layout, this.#nowMs()));
   }
 
   /** The transport has heard from this incarnation of `node`. */

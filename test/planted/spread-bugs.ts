@@ -1,0 +1,29 @@
+/** Mistakes in how a large cluster spreads its layout state. */
+import type { PlantedBug } from "./bugs.ts";
+
+export const SPREAD: readonly PlantedBug[] = [
+  {
+    name: "every-report-announced",
+    what: "The aggregator announces each report, and not only the end of a phase.",
+    foundBy: "layout spread",
+    edits: [
+      {
+        file: "cluster/layout/layout-summary.ts",
+        find: "return [head.floor, trackers.ackedByAll(),",
+        replace: "return [state.hash, head.floor, trackers.ackedByAll(),",
+      },
+    ],
+  },
+  {
+    name: "datagram-with-recorded-hash",
+    what: "Gossip compares layout hashes that are only renewed with a node's record.",
+    foundBy: "layout spread",
+    edits: [
+      {
+        file: "gossip/membership.ts",
+        find: "    this.#states.layout = layout;\n",
+        replace: "",
+      },
+    ],
+  },
+];
