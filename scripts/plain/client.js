@@ -2055,19 +2055,12 @@ function finishKeyHash(h1High, h1Low, h2High, h2Low, target) {
   target[2] = low;
   target[3] = high;
 }
-var crcTable = new Int32Array(256);
-for (let byte = 0;byte < 256; byte++) {
-  let crc = byte;
-  for (let bit = 0;bit < 8; bit++)
-    crc = crc & 1 ? crc >>> 1 ^ 3988292384 : crc >>> 1;
-  crcTable[byte] = crc;
-}
 
 // src/client/ring-view.ts
 var REFRESH_MS = 30000;
 var REFRESH_AGAIN_MS = 5000;
 var PROBE_MS = 2000;
-var PARTITIONS_MAX = 8192;
+var PROBES_MAX = 16;
 var NO_OWNERS = [];
 var words = new Uint32Array(4);
 function partitionOfKey(bucket, key, partitionBits) {
@@ -2084,6 +2077,8 @@ class RingView {
   #ring;
   #dueMs = -Infinity;
   #turn = 0;
+  #unprobed = new Map;
+  #probes = 0;
   constructor(transport, pool, platform, protocol) {
     this.#transport = transport;
     this.#pool = pool;
@@ -2098,8 +2093,10 @@ class RingView {
       this.#refresh();
     if (this.#ring === undefined)
       return NO_OWNERS;
-    const { owners: all, partitionBits } = this.#ring;
-    const owners = all[partitionOfKey(bucket, key, partitionBits)] ?? NO_OWNERS;
+    const { replicasOf, partitionBits } = this.#ring;
+    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
+    for (const id of owners)
+      this.#meet(id);
     if (isWrite || owners.length < 2)
       return owners;
     const start = this.#turn++ % owners.length;
@@ -2109,7 +2106,7 @@ class RingView {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     try {
       const cluster = await this.#read("/v1/cluster");
-      if (cluster.layoutVersion !== this.layoutVersion && cluster.q <= PARTITIONS_MAX)
+      if (cluster.layoutVersion !== this.layoutVersion)
         await this.#readRing();
       this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
     } catch {}
@@ -2118,21 +2115,23 @@ class RingView {
     return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
   }
   async #readRing() {
-    const [ring, { nodes }] = await Promise.all([
-      this.#read("/v1/cluster/ring"),
-      this.#read("/v1/cluster/nodes")
-    ]);
-    for (const { id, address, state } of nodes)
-      if (state === "up" || state === "syncing")
-        this.#meet(id, `${this.#protocol}//${address}`);
-    const owners = [];
-    for (const { partition, owners: ids } of ring.partitions)
-      owners[partition] = [...ids];
-    this.#ring = { layoutVersion: ring.layoutVersion, partitionBits: Math.log2(ring.q), owners };
+    const ring = await this.#read("/v1/cluster/ring?compact=1");
+    const { nodes } = "nodes" in ring ? ring : await this.#read("/v1/cluster/nodes");
+    const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
+    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
+    for (const { id } of up)
+      this.#meet(id);
+    const { layoutVersion } = ring;
+    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
   }
-  async #meet(id, url) {
+  async #meet(id) {
+    const url = this.#unprobed.get(id);
+    if (url === undefined || this.#probes >= PROBES_MAX)
+      return;
+    this.#unprobed.delete(id);
     if (this.#pool.knows(id))
       return;
+    this.#probes++;
     const controller = new AbortController;
     const cancel = this.#platform.alarm(PROBE_MS, () => controller.abort());
     try {
@@ -2141,9 +2140,16 @@ class RingView {
       if (answer.headers.get("X-Node") === id)
         this.#pool.learn(id, url);
     } catch {} finally {
+      this.#probes--;
       cancel();
     }
   }
+}
+function lookupIn(ring) {
+  if ("partitions" in ring)
+    return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
+  const { n, nodes, replicas } = ring;
+  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
 }
 
 // src/client/session.ts

@@ -16,6 +16,9 @@ import { DECODED_BYTES_MAX } from "../../src/client/content-encoding.ts";
 import { CONTEXTS_MAX } from "../../src/client/context-memory.ts";
 import * as lease from "../../src/client/lease.ts";
 import { JOBS_MAX } from "../../src/cluster/admin/admin-jobs.ts";
+import { SURVEYED_PER_SECOND_MAX } from "../../src/cluster/admin/paced-survey.ts";
+import { INLINE_DESCRIPTORS_MAX, RECOUNT_MS } from "../../src/bun/descriptor-counts.ts";
+import { NODE_ROWS_MAX } from "../../src/cli/admin/node-rows.ts";
 import * as survey from "../../src/cluster/admin/node-survey.ts";
 import * as buckets from "../../src/cluster/buckets/bucket-limits.ts";
 import * as properties from "../../src/cluster/buckets/property-rules.ts";
@@ -142,6 +145,8 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["keys that the dry run of a deletion counts", String(deletion.DELETION_COUNTED_KEYS_MAX), "The count is marked as not exact."],
     ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `The others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand.`],
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
+    ["nodes asked for their figures or findings", `${SURVEYED_PER_SECOND_MAX} a second on average`, "a larger cluster reuses the last responses, for 16 s at 1,000 nodes"],
+    ["nodes listed by `hutch status`, `ring` and `layout`", String(NODE_ROWS_MAX), "the most affected are listed and the rest summarised; `--all` lists every node"],
     ["check of all nodes for findings", `${survey.SURVEY_REQUESTS_MAX} nodes at once, ${survey.SURVEY_MS_MAX / 1000} s in all`, "the finding `node-not-checked` names the rest"],
     ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],
     ["`hutch doctor --out`", `${doctor.REPORT_NODES_AT_ONCE} nodes at once, ${doctor.REPORT_MS_MAX / 1000} s in all`, "`missing` in the file names the rest"],
@@ -182,7 +187,8 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],
     ["access tokens", `${count(TOKENS_MAX)}, each with ${SCOPES_MAX} scopes`, "the token file is refused"],
     ["cluster keys", String(keyRing.KEYS_MAX), "`hutch keys install` is refused"],
-    ["series of one metric", String(SERIES_MAX), "further series are counted as `other`"],
+    ["series of one metric", String(SERIES_MAX), "further series are counted as `other`, or left out of a gauge; down peers and the largest hint backlogs are kept"],
+    ["open files counted during a scrape", String(INLINE_DESCRIPTORS_MAX), `files and connections are counted in the background, at most every ${RECOUNT_MS / 1000} s, and a scrape shows the previous count`],
   ],
   "Client libraries": [
     ["causal contexts that a bucket handle remembers", count(CONTEXTS_MAX), "a write to the least recently used key has no context"],

@@ -309,3 +309,13 @@ export class Metrics {
     this.#metrics.push(metric);
   }
 }
+
+/** The items that get a series: all of them, or the `SERIES_MAX` with the highest rank. */
+export function shownOf<Item>(
+  items: readonly Item[],
+  rank: (item: Item) => number,
+): readonly Item[] {
+  if (items.length <= SERIES_MAX) return items;
+  const ranked = items.map((item) => ({ item, rank: rank(item) })).sort((a, b) => b.rank - a.rank);
+  return ranked.slice(0, SERIES_MAX).map(({ item }) => item);
+}

@@ -4,12 +4,11 @@
  * Lag is the lateness of a timer of `TICK_MS`, so a loop that is blocked for a second is one sample
  * of a second.
  */
-import { readdirSync, readlinkSync } from "node:fs";
-import { attempt } from "../base/errors.ts";
 import { Histogram } from "../base/metrics.ts";
 import type { ProcessMemory, ProcessMeter } from "../ports/process-meter.ts";
 import { unmappedBytes } from "./memory-guard.ts";
 import { textOf } from "./control-group.ts";
+import { DescriptorCounts } from "./descriptor-counts.ts";
 
 const TICK_MS = 100;
 const MICROSECONDS = 1e6;
@@ -28,6 +27,9 @@ export class BunProcessMeter implements ProcessMeter {
   readonly runtime = `bun ${Bun.version}`;
   readonly startSeconds = (Date.now() - performance.now()) / 1000;
   readonly #server: ServerLoad | undefined;
+  readonly #descriptors = new DescriptorCounts(() =>
+    [this.#server?.port, this.#server?.sharedPort].filter((port) => port !== undefined),
+  );
   #openFilesLimit = openFilesLimit();
   #dueMs = performance.now() + TICK_MS;
 
@@ -54,7 +56,7 @@ export class BunProcessMeter implements ProcessMeter {
   }
 
   openFiles(): number {
-    return entriesOf("/proc/self/fd").length;
+    return this.#descriptors.files();
   }
 
   openFileUsage(): { readonly count: number; readonly limit: number } | undefined {
@@ -64,11 +66,7 @@ export class BunProcessMeter implements ProcessMeter {
   }
 
   openConnections(): number {
-    const { port, sharedPort } = this.#server ?? {};
-    return [port, sharedPort].reduce<number>(
-      (sum, each) => (each === undefined ? sum : sum + connectionsTo(each)),
-      0,
-    );
+    return this.#descriptors.connections();
   }
 
   openRequests(): number {
@@ -80,30 +78,4 @@ export class BunProcessMeter implements ProcessMeter {
 function openFilesLimit(): number | undefined {
   const limit = /^Max open files +(\d+)/m.exec(textOf("/proc/self/limits"))?.[1];
   return limit === undefined ? undefined : Number(limit);
-}
-
-const ESTABLISHED = "01";
-
-/** Sockets of this process that are connections to `port`, by the kernel's tables; 0 where there are none. */
-function connectionsTo(port: number): number {
-  const own = new Set(entriesOf("/proc/self/fd").map(socketOf));
-  const local = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
-  let count = 0;
-  for (const table of ["/proc/self/net/tcp", "/proc/self/net/tcp6"])
-    for (const line of textOf(table).split("\n")) {
-      const [, address = "", , state, , , , , , inode = ""] = line.trim().split(/\s+/);
-      if (state === ESTABLISHED && address.endsWith(local) && own.has(inode)) count++;
-    }
-  return count;
-}
-
-/** Returns "" for a descriptor that is not a socket, or was closed meanwhile. */
-function socketOf(descriptor: string): string {
-  const target = attempt(Error, () => readlinkSync(`/proc/self/fd/${descriptor}`)) ?? "";
-  return /^socket:\[(\d+)\]$/.exec(target)?.[1] ?? "";
-}
-
-/** None on another system, and where no descriptor is left. */
-function entriesOf(directory: string): string[] {
-  return attempt(Error, () => readdirSync(directory)) ?? [];
 }

@@ -3,10 +3,12 @@
  * and save a hop.
  *
  *   /v1/cluster        layout version, asked for every `REFRESH_MS` while there are requests; where it has changed:
- *   /v1/cluster/ring   replicas of each partition;  /v1/cluster/nodes  their addresses
+ *   /v1/cluster/ring   replicas of each partition and their addresses, in the compact form
+ *
+ * Older nodes ignore the parameter, respond with the long form, and give the addresses at /v1/cluster/nodes.
  *
  * It is only ever a hint: no request waits for it, a node that is not a replica forwards, and where
- * the ring cannot be read (a token without that right, a cluster that is too large) requests go to
+ * the ring cannot be read (a token without that right) requests go to
  * the nodes in turn.
  */
 
@@ -25,14 +27,14 @@ const REFRESH_MS = 30_000;
 const REFRESH_AGAIN_MS = 5000;
 /** An address that the cluster names is used once it has responded: it may be one that only nodes reach. */
 const PROBE_MS = 2000;
-/** About 400 KB of JSON; larger rings are not worth reading. */
-const PARTITIONS_MAX = 8192;
+/** Concurrent probes. The other nodes of a large cluster are probed when a key needs them. */
+const PROBES_MAX = 16;
 
 interface Ring {
   readonly layoutVersion: number;
   readonly partitionBits: number;
-  /** Node ids by partition, best first. */
-  readonly owners: readonly (readonly string[])[];
+  /** Node ids, best first. */
+  readonly replicasOf: (partition: number) => readonly string[];
 }
 
 const NO_OWNERS: readonly string[] = [];
@@ -53,6 +55,9 @@ export class RingView {
   #ring: Ring | undefined;
   #dueMs = -Infinity;
   #turn = 0;
+  /** The addresses of the nodes that have not been probed since the ring was read. */
+  #unprobed = new Map<string, string>();
+  #probes = 0;
 
   /** @param protocol of the node addresses, which the cluster reports without one: `http:` or `https:` */
   constructor(transport: Transport, pool: NodePool, platform: Platform, protocol: string) {
@@ -76,8 +81,9 @@ export class RingView {
   ownersOf(bucket: string, key: string, isWrite: boolean): readonly string[] {
     if (this.#platform.nowMs() >= this.#dueMs) void this.#refresh();
     if (this.#ring === undefined) return NO_OWNERS;
-    const { owners: all, partitionBits } = this.#ring;
-    const owners = all[partitionOfKey(bucket, key, partitionBits)] ?? NO_OWNERS;
+    const { replicasOf, partitionBits } = this.#ring;
+    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
+    for (const id of owners) void this.#meet(id);
     if (isWrite || owners.length < 2) return owners;
     const start = this.#turn++ % owners.length;
     return [...owners.slice(start), ...owners.slice(0, start)];
@@ -88,9 +94,8 @@ export class RingView {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     try {
       // The shapes are those of docs/rest.md; the responses come from nodes.
-      const cluster = (await this.#read("/v1/cluster")) as { layoutVersion: number; q: number };
-      if (cluster.layoutVersion !== this.layoutVersion && cluster.q <= PARTITIONS_MAX)
-        await this.#readRing();
+      const cluster = (await this.#read("/v1/cluster")) as { layoutVersion: number };
+      if (cluster.layoutVersion !== this.layoutVersion) await this.#readRing();
       this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
     } catch {
       // The old ring is kept, and a later request tries again.
@@ -102,21 +107,25 @@ export class RingView {
   }
 
   async #readRing(): Promise<void> {
-    const [ring, { nodes }] = (await Promise.all([
-      this.#read("/v1/cluster/ring"),
-      this.#read("/v1/cluster/nodes"),
-    ])) as [RingAnswer, { nodes: readonly NodeAnswer[] }];
-    for (const { id, address, state } of nodes)
-      if (state === "up" || state === "syncing")
-        void this.#meet(id, `${this.#protocol}//${address}`);
-    const owners: string[][] = [];
-    for (const { partition, owners: ids } of ring.partitions) owners[partition] = [...ids];
-    this.#ring = { layoutVersion: ring.layoutVersion, partitionBits: Math.log2(ring.q), owners };
+    const ring = (await this.#read("/v1/cluster/ring?compact=1")) as CompactRing | LongRing;
+    const { nodes } =
+      "nodes" in ring
+        ? ring
+        : ((await this.#read("/v1/cluster/nodes")) as Pick<CompactRing, "nodes">);
+    const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
+    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
+    for (const { id } of up) void this.#meet(id);
+    const { layoutVersion } = ring;
+    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
   }
 
   /** Adds a node once it has confirmed its id. Never rejects. */
-  async #meet(id: string, url: string): Promise<void> {
+  async #meet(id: string): Promise<void> {
+    const url = this.#unprobed.get(id);
+    if (url === undefined || this.#probes >= PROBES_MAX) return;
+    this.#unprobed.delete(id);
     if (this.#pool.knows(id)) return;
+    this.#probes++;
     const controller = new AbortController();
     const cancel = this.#platform.alarm(PROBE_MS, () => controller.abort());
     try {
@@ -126,12 +135,27 @@ export class RingView {
     } catch {
       // Not reachable from here: the nodes that are will forward.
     } finally {
+      this.#probes--;
       cancel();
     }
   }
 }
 
-interface RingAnswer {
+function lookupIn(ring: CompactRing | LongRing): Ring["replicasOf"] {
+  if ("partitions" in ring) return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
+  const { n, nodes, replicas } = ring;
+  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at]!.id);
+}
+
+interface CompactRing {
+  readonly layoutVersion: number;
+  readonly q: number;
+  readonly n: number;
+  readonly nodes: readonly NodeAnswer[];
+  readonly replicas: readonly number[];
+}
+
+interface LongRing {
   readonly layoutVersion: number;
   readonly q: number;
   readonly partitions: readonly {

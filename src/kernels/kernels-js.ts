@@ -135,12 +135,12 @@ function finishKeyHash(
 
 // ---- CRC-32 ----
 
-const crcTable = new Int32Array(256);
-for (let byte = 0; byte < 256; byte++) {
+// The annotation keeps the table out of the client's bundle.
+const crcTable = /* @__PURE__ */ Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
   for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1;
-  crcTable[byte] = crc;
-}
+  return crc;
+});
 
 /** See `crc32` of `kernels.ts`. */
 export function crc32Js(bytes: Uint8Array): number {

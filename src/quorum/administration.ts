@@ -134,6 +134,17 @@ export interface RingSummary {
   readonly partitions: readonly RingPartition[];
 }
 
+/** The ring for routing: a few bytes for each replica, and no figure that other nodes have to be asked for. */
+export interface CompactRing {
+  readonly layoutVersion: number;
+  readonly q: number;
+  readonly n: number;
+  /** The members of the layout. */
+  readonly nodes: readonly Pick<NodeSummary, "id" | "address" | "state" | "partitions">[];
+  /** Indexes into `nodes`: the `n` replicas of partition 0, then those of partition 1, and so on. */
+  readonly replicas: readonly number[];
+}
+
 /** The preference list of one key. */
 export interface KeyRoute {
   readonly partition: number;
@@ -265,6 +276,8 @@ export interface DcLoss {
 }
 
 export interface PreviewSummary {
+  /** Drawbacks of the layout that do not prevent it. Absent if there are none. */
+  readonly warnings?: readonly string[];
   /** The version to apply. */
   readonly version: number;
   /** The number of partition replicas that move, and an estimate of their bytes. */

@@ -17,6 +17,7 @@ export const FINDING_CODES = [
   "open-files-exhausted",
   "open-files-limit-low",
   "writes-refused",
+  "too-few-partitions",
 ] as const;
 
 export interface Finding {

@@ -79,6 +79,39 @@ function clientOf(cluster: FakeCluster, urls = ["http://n1:7001"]) {
 const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`);
 
 describe("routing to owners", () => {
+  test("65,536 partitions on 1,000 nodes: one compact ring is read, and nodes are probed as needed", async () => {
+    const [q, n] = [65_536, 3];
+    const nodes = Array.from({ length: 1000 }, (_, at) => nodeOf(at + 1));
+    const replicas = Array.from({ length: q * n }, (_, at) => at % nodes.length);
+    const world = new FakeWorld(({ url }) => {
+      const { hostname, search } = new URL(url);
+      const ring = search === "?compact=1" && { n, nodes, replicas };
+      return reply(200, JSON.stringify({ layoutVersion: 1, q, ...ring }), { "X-Node": hostname });
+    });
+    const options = {
+      urls: ["http://n1:7001"],
+      routing: "owner",
+      platform: world.platform,
+    } as const;
+    const bucket = new HutchClient(options).bucket("demo");
+    const count = (path: string): number =>
+      world.sent.filter(({ url }) => url.includes(path)).length;
+    await bucket.get("k");
+    await Bun.sleep(20);
+    expect(count("/healthz")).toBeWithin(1, 17);
+    for (const key of keys) {
+      await bucket.put(key, "v");
+      await Bun.sleep(1);
+      world.nowMs += 30_000;
+      await bucket.put(key, "v");
+      const { id } = nodes[replicas[n * partitionOfKey("demo", key, 16)]!]!;
+      expect(world.sent.findLast(({ url }) => url.includes("/v1/kv/"))!.url).toStartWith(
+        `http://${id}:`,
+      );
+    }
+    expect([count("/v1/cluster/ring"), count("/v1/cluster/nodes")]).toEqual([1, 0]);
+  });
+
   test("the first request does not wait; then writes go to the first owner and reads to the owners in turn", async () => {
     const cluster = new FakeCluster();
     const bucket = clientOf(cluster);

@@ -132,6 +132,10 @@ describe("views of the cluster", () => {
 
   test("the ring: every partition has its owner; ?key= finds one", async () => {
     const { json: ring } = await call("GET", "/v1/cluster/ring");
+    const { json: compact } = await call("GET", "/v1/cluster/ring?compact=1");
+    expect(compact.replicas.map((at) => compact.nodes[at].id)).toEqual(
+      ring.partitions.flatMap(({ owners }) => owners),
+    );
     expect(ring.partitions).toHaveLength(ring.q);
     expect(ring.partitions.map(({ partition }: any) => partition)).toEqual(
       Array.from({ length: ring.q }, (_, index) => index),

@@ -618,6 +618,11 @@ export class FakeAdmin implements AdminApi {
     return { layoutVersion: 1, q: 4, partitions };
   }
 
+  compactRing(): ReturnType<ReportApi["compactRing"]> {
+    const nodes = [{ id: "n1", address: "127.0.0.1:7001", state: "up", partitions: 4 }] as const;
+    return { layoutVersion: 1, q: 4, n: 1, nodes, replicas: [0, 0, 0, 0] };
+  }
+
   route(): ReturnType<ReportApi["route"]> {
     return { partition: 2, owners: ["n1"], fallbacks: [] };
   }

@@ -12,6 +12,7 @@ import type {
   SpreadSummary,
   StagedChange,
 } from "../../quorum/administration.ts";
+import { thinNodeFindings } from "../../quorum/thin-nodes.ts";
 import {
   type Cell,
   type Column,
@@ -20,17 +21,22 @@ import {
   counted,
   shareBar,
   sizeText,
-  tableLines,
 } from "../console/table.ts";
 import { nodeStyle, styled, visible } from "../console/terminal.ts";
+import { nodeTableLines, rangeText } from "./node-rows.ts";
 import { zoneText } from "./nodes.ts";
 
 const BAR_PLACES = 20;
+const ALL_HINT = "`hutch layout --all`";
 /** A longer list is available in the JSON output. */
 const PARTITIONS_SHOWN_MAX = 10;
 
 /** @param width terminal columns */
-export function layoutLines(layout: LayoutSummary, width: number): readonly string[] {
+export function layoutLines(
+  layout: LayoutSummary,
+  width: number,
+  isAll = false,
+): readonly string[] {
   const { version, q, n, spread, change, staged, conflicts, preview } = layout;
   const lines = [
     `layout    version ${version}, ${countText(q)} partitions, ${counted(n, "replica")} of each`,
@@ -40,8 +46,11 @@ export function layoutLines(layout: LayoutSummary, width: number): readonly stri
     ...labelled("change", change === null ? [] : changeLines(change)),
     ...labelled("staged", staged.map(stagedText)),
   ];
-  if (preview !== undefined) return [...lines, "", ...previewLines(layout, width)];
-  return [...lines, "", ...loadLines(layout, width)];
+  if (preview !== undefined) return [...lines, "", ...previewLines(layout, width, isAll)];
+  const warnings = thinNodeFindings(layout.nodes).map(({ message }) =>
+    styled("yellow", visible(message)),
+  );
+  return [...lines, ...labelled("warning", warnings), "", ...loadLines(layout, width, isAll)];
 }
 
 /** Puts the first line after the label, and the others below it. */
@@ -112,7 +121,7 @@ function stagedText({ id, action, weight, zone, replaces }: StagedChange): strin
   return `${visible(id)}: ${facts.filter((fact) => fact !== "").join(", ")}`;
 }
 
-function loadLines({ nodes, q, n }: LayoutSummary, width: number): string[] {
+function loadLines({ nodes, q, n }: LayoutSummary, width: number, isAll: boolean): string[] {
   const columns: readonly Column<LayoutNode>[] = [
     { title: "node", widthMin: 8, cell: nodeCell },
     { title: "zone", widthMin: 8, dropRank: 1, cell: ({ zone }) => zoneText(zone) },
@@ -123,7 +132,12 @@ function loadLines({ nodes, q, n }: LayoutSummary, width: number): string[] {
       cell: ({ partitions }) => shareBar(partitions / (q * n), BAR_PLACES),
     },
   ];
-  return tableLines(columns, nodes, width);
+  return nodeTableLines(columns, nodes, width, {
+    isAll,
+    hint: ALL_HINT,
+    rank: ({ partitions }) => Math.abs(partitions - (q * n) / nodes.length),
+    summary: (rest) => `${rangeText(rest.map(({ partitions }) => partitions))} partitions each`,
+  });
 }
 
 function nodeCell({ id }: { readonly id: string }, index: number): Cell {
@@ -133,7 +147,7 @@ function nodeCell({ id }: { readonly id: string }, index: number): Cell {
 type NodeLoad = PreviewSummary["nodes"][number];
 
 /** The data that applying the staged changes would move, node by node. */
-function previewLines(layout: LayoutSummary, width: number): string[] {
+function previewLines(layout: LayoutSummary, width: number, isAll: boolean): string[] {
   const preview = layout.preview!; // the caller has looked
   const places = placesOf(layout);
   const total = preview.nodes.reduce((sum, { after }) => sum + after, 0);
@@ -157,7 +171,13 @@ function previewLines(layout: LayoutSummary, width: number): string[] {
       cell: ({ after }) => shareBar(after / Math.max(1, total), BAR_PLACES),
     },
   ];
-  return [...tableLines(columns, preview.nodes, width), "", ...summaryLines(preview)];
+  const table = nodeTableLines(columns, preview.nodes, width, {
+    isAll,
+    hint: ALL_HINT,
+    rank: ({ incoming, outgoing }) => incoming + outgoing,
+    summary: (rest) => `${rangeText(rest.map(({ after }) => after))} partitions each`,
+  });
+  return [...table, "", ...summaryLines(preview)];
 }
 
 /** The zone and weight of each node after the staged changes. */
@@ -168,7 +188,13 @@ function placesOf({ nodes, staged }: LayoutSummary) {
   return places;
 }
 
-function summaryLines({ version, moves, spread, objections }: PreviewSummary): string[] {
+function summaryLines({
+  version,
+  moves,
+  spread,
+  objections,
+  warnings = [],
+}: PreviewSummary): string[] {
   const what =
     moves.partitions === 0
       ? "moves nothing"
@@ -176,6 +202,7 @@ function summaryLines({ version, moves, spread, objections }: PreviewSummary): s
   return [
     `version ${version} ${what}`,
     ...(Bun.deepEquals(spread.before, spread.after) ? [] : [`then ${spreadText(spread.after)}`]),
+    ...warnings.map((warning) => styled("yellow", visible(warning))),
     ...objections.map(({ detail }) => styled("red", visible(detail))),
   ];
 }

@@ -19,6 +19,7 @@ import { ANSWER_TIMEOUT_MS, connect, connectBeside } from "../console/connect.ts
 import { askChange, followJob } from "../console/follow-job.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { layoutLines } from "./layout-lines.ts";
+import { withAll } from "./node-rows.ts";
 import { ask } from "../console/answers.ts";
 import { printAnswer } from "../console/screen.ts";
 import { note } from "../console/terminal.ts";
@@ -33,7 +34,7 @@ const STAGE_ONE = ["node", "weight", "dc", "rack", "host", "action", "with"] as 
 const LAYOUT = "/v1/cluster/layout";
 
 export async function showLayout(options: Options): Promise<void> {
-  await showView(options, (client) => ask(client, LAYOUT), layoutLines);
+  await showView(options, (client) => ask(client, LAYOUT), withAll(options, layoutLines));
 }
 
 export async function stageLayout(options: Options): Promise<void> {

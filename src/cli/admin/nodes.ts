@@ -22,6 +22,7 @@ import { type Style, styled, visible } from "../console/terminal.ts";
 import { showView } from "../console/view.ts";
 import type { Options } from "../console/option-values.ts";
 import { askFindings, briefFindingLines } from "./finding-lines.ts";
+import { nodeTableLines, rangeText, statesText, troubleOf, withAll } from "./node-rows.ts";
 
 type NodesAnswer = Answers["/v1/cluster/nodes"];
 
@@ -79,7 +80,7 @@ interface StatusAnswer extends NodesAnswer, Partial<FindingsReport> {
 }
 
 export async function status(options: Options): Promise<void> {
-  await showView(options, askStatus, statusLines);
+  await showView(options, askStatus, withAll(options, statusLines));
 }
 
 async function askStatus(client: Client): Promise<StatusAnswer> {
@@ -106,8 +107,9 @@ function uncheckedReport(thrown: unknown): FindingsReport {
 }
 
 const BAR_PLACES = 10;
+const STRAIN_LINES_MAX = 5;
 
-export function statusLines(answer: StatusAnswer, width: number): readonly string[] {
+export function statusLines(answer: StatusAnswer, width: number, isAll = false): readonly string[] {
   const { nodes, findings = [], versions = [] } = answer;
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
   const share = ({ partitions }: NodeSummary): string =>
@@ -124,10 +126,18 @@ export function statusLines(answer: StatusAnswer, width: number): readonly strin
   ];
   return [
     ...headLines(answer),
-    ...strainLines(nodes),
+    ...strainLines(nodes, isAll),
     ...briefFindingLines({ findings, versions }, width),
     "",
-    ...tableLines(columns, nodes, width),
+    ...nodeTableLines(columns, nodes, width, {
+      isAll,
+      rank: troubleOf,
+      summary: (rest) =>
+        `${statesText(rest)}, with ${rangeText(
+          rest.map(({ bytes }) => bytes),
+          sizeText,
+        )} each`,
+    }),
   ];
 }
 
@@ -152,7 +162,7 @@ function headLines({ cluster, node }: StatusAnswer): string[] {
 }
 
 /** A line for each node that is slow, and for each that refuses requests. */
-function strainLines(nodes: readonly NodeSummary[]): string[] {
+function strainLines(nodes: readonly NodeSummary[], isAll: boolean): string[] {
   const slow = nodes.flatMap(({ id, slow, delayMs }) => {
     const delay = delayMs === undefined ? "" : ` delays work by ${countText(delayMs)} ms and`;
     const name = styled("yellow", visible(id));
@@ -163,7 +173,14 @@ function strainLines(nodes: readonly NodeSummary[]): string[] {
     const name = styled("red", visible(id));
     return count > 0 ? [`overloaded  ${name} refused ${requests} in the last minute`] : [];
   });
-  return [...slow, ...overloaded];
+  const few = (lines: string[]): string[] =>
+    isAll || lines.length <= STRAIN_LINES_MAX
+      ? lines
+      : [
+          ...lines.slice(0, STRAIN_LINES_MAX),
+          `            and ${countText(lines.length - STRAIN_LINES_MAX)} more`,
+        ];
+  return [...few(slow), ...few(overloaded)];
 }
 
 export async function hints(options: Options): Promise<void> {

@@ -4,8 +4,9 @@ import type { Client } from "../../client/client.ts";
 import type { KeyRoute, NodeSummary, RingSummary } from "../../quorum/administration.ts";
 import { ask } from "../console/answers.ts";
 import { splitAddress } from "../console/connect.ts";
+import { nodeTableLines, rangeText, withAll } from "./node-rows.ts";
 import { stateCell, zoneText } from "./nodes.ts";
-import { type Cell, type Column, countText, shareBar, tableLines } from "../console/table.ts";
+import { type Cell, type Column, countText, shareBar } from "../console/table.ts";
 import { isColourful, nodeStyle, styled, visible } from "../console/terminal.ts";
 import { showView } from "../console/view.ts";
 import type { Options } from "../console/option-values.ts";
@@ -23,9 +24,9 @@ interface RouteAnswer {
 
 export async function ring(options: Options): Promise<void> {
   const { key } = options;
-  if (typeof key !== "string") return showView(options, askRing, ringLines);
+  if (typeof key !== "string") return showView(options, askRing, withAll(options, ringLines));
   splitAddress(key);
-  await showView(options, (client) => askRoute(client, key), routeLines);
+  await showView(options, (client) => askRoute(client, key), withAll(options, routeLines));
 }
 
 async function askRing(client: Client): Promise<RingAnswer> {
@@ -43,27 +44,32 @@ async function askRoute(client: Client, key: string): Promise<RouteAnswer> {
 
 const BAR_PLACES = 20;
 
-export function ringLines({ ring, nodes }: RingAnswer, width: number): readonly string[] {
+export function ringLines(
+  { ring, nodes }: RingAnswer,
+  width: number,
+  isAll = false,
+): readonly string[] {
   const { layoutVersion, q, partitions } = ring;
   const byName = new Map(nodes.map((node) => [node.id, node]));
   const copies = partitions.flatMap(({ owners }) => owners);
   const firsts = partitions.map(({ owners }) => owners[0] ?? "");
+  const [copiesOf, firstsOf] = [counterOf(copies), counterOf(firsts)];
   // Nodes without partitions get a line too, unless they have left.
   const names = nodes.filter(({ state }) => state !== "left").map(({ id }) => id);
   const columns: readonly Column<string>[] = [
     { title: "node", widthMin: 8, cell: (name, at) => ({ text: name, style: nodeStyle(at) }) },
     { title: "zone", widthMin: 8, cell: (name) => zoneText(byName.get(name)?.zone) },
     { title: "weight", align: "right", dropRank: 2, cell: (name) => `${byName.get(name)!.weight}` },
-    { title: "partitions", align: "right", cell: (name) => countOf(copies, name) },
+    { title: "partitions", align: "right", cell: (name) => copiesOf(name) },
     {
       title: "as first replica",
       align: "right",
       dropRank: 1,
-      cell: (name) => countOf(firsts, name),
+      cell: (name) => firstsOf(name),
     },
     {
       title: "share of replicas",
-      cell: (name) => shareBar(countOf(copies, name) / Math.max(1, copies.length), BAR_PLACES),
+      cell: (name) => shareBar(copiesOf(name) / Math.max(1, copies.length), BAR_PLACES),
     },
   ];
   const serving = partitions.filter(({ state }) => state === "serving").length;
@@ -72,13 +78,18 @@ export function ringLines({ ring, nodes }: RingAnswer, width: number): readonly 
       `all replicas up, ${countText(q - serving)} with one down or syncing`,
     `the replicas of a partition span ${spreadText(ring, byName)}`,
     "",
-    ...tableLines(columns, names, width),
+    ...nodeTableLines(columns, names, width, {
+      isAll,
+      rank: (name) => Math.abs(copiesOf(name) - copies.length / names.length),
+      summary: (rest) => `${rangeText(rest.map(copiesOf))} partitions each`,
+    }),
     ...mapLines(firsts, names),
   ];
 }
 
-function countOf(words: readonly string[], word: string): number {
-  return words.filter((each) => each === word).length;
+function counterOf(words: readonly string[]): (word: string) => number {
+  const groups = Map.groupBy(words, (word) => word);
+  return (word) => groups.get(word)?.length ?? 0;
 }
 
 /** A rack name is unique only within its data centre, and a host name only within its rack. */
@@ -122,7 +133,11 @@ function mapLines(firsts: readonly string[], names: readonly string[]): string[]
   return ["", ...lines];
 }
 
-export function routeLines({ key, route, nodes }: RouteAnswer, width: number): readonly string[] {
+export function routeLines(
+  { key, route, nodes }: RouteAnswer,
+  width: number,
+  isAll = false,
+): readonly string[] {
   const byName = new Map(nodes.map((node) => [node.id, node]));
   const { partition, owners, fallbacks } = route;
   const roleOf = (at: number): Cell =>
@@ -138,6 +153,10 @@ export function routeLines({ key, route, nodes }: RouteAnswer, width: number): r
   return [
     `${visible(key)} is in partition ${partition}`,
     "",
-    ...tableLines(columns, [...owners, ...fallbacks], width),
+    ...nodeTableLines(columns, [...owners, ...fallbacks], width, {
+      isAll,
+      rank: () => 0,
+      summary: () => "further fallback nodes",
+    }),
   ];
 }

@@ -39,6 +39,7 @@ export const CHANGE_COMMANDS: Commands = {
       .description(
         "Shows the layout, the staged changes, the data that they would move, and the progress of rebalancing.",
       )
+      .option("--all", "list every node of a large cluster")
       .examples("hutch layout", "hutch layout show --json | jq .preview")
       .does(async () => (await import("../admin/layout.ts")).showLayout);
     addStage(layout);

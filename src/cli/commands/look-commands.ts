@@ -5,6 +5,7 @@ export const LOOK_COMMANDS: Commands = {
   status: (program) =>
     viewCommand(program, "status", "show the cluster at a glance")
       .description("Shows the cluster at a glance: its layout, its nodes and their data.")
+      .option("--all", "list every node of a large cluster")
       .examples("hutch status", "hutch status --watch --url http://127.0.0.1:7002")
       .does(async () => (await import("../admin/nodes.ts")).status),
 
@@ -35,6 +36,7 @@ export const LOOK_COMMANDS: Commands = {
     viewCommand(program, "ring", "show which nodes hold which partitions")
       .description("Shows how the partitions are distributed, or which nodes hold one key.")
       .option("--key <BUCKET/KEY>", "show the replicas and fallback nodes of this key")
+      .option("--all", "list every node of a large cluster")
       .examples("hutch ring", "hutch ring --key demo/hello")
       .does(async () => (await import("../admin/ring.ts")).ring),
 

@@ -3,14 +3,16 @@
  * configured names.
  *
  * Replica placement and node states come from the local view and cost nothing. Figures that only each node knows (keys,
- * bytes, hints that it holds) are requested from all nodes at once. A node that does not respond in time is shown with
- * its last response, or with zeros.
+ * bytes, hints that it holds) are requested from all nodes. A node that does not respond in time is shown with
+ * its last response, or with zeros. In a large cluster these figures are reused for some seconds (`paced-survey.ts`).
  */
 
 import { hex } from "../../base/bytes.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import type { Member, NodeId } from "../../gossip/member.ts";
 import type {
   ClusterSummary,
+  CompactRing,
   HeldForNode,
   KeyRoute,
   NodeSummary,
@@ -22,7 +24,8 @@ import type { GossipService } from "../membership/gossip-service.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { CopyBytes } from "./layout-plan.ts";
-import type { SurveyTarget } from "./node-survey.ts";
+import { SURVEY_REQUESTS_MAX, type SurveyTarget } from "./node-survey.ts";
+import { PacedSurvey } from "./paced-survey.ts";
 import type { Strain } from "./strain.ts";
 import type { StatusReply } from "../peers/peer-messages.ts";
 import { survey } from "../peers/topics.ts";
@@ -46,19 +49,23 @@ export class ClusterReport {
   /** Concurrent callers share the running survey. */
   #survey: Promise<ReadonlyMap<NodeId, StatusReply>> | undefined;
   #nodes: Promise<readonly NodeSummary[]> | undefined;
+  readonly #statuses: PacedSurvey<ReadonlyMap<NodeId, StatusReply>>;
+  readonly #strains: PacedSurvey<Awaited<ReturnType<Strain["survey"]>>>;
 
   /** @param gossip undefined on a single node */
   constructor(node: LocalNode, strain: Strain, gossip: GossipService | undefined) {
     this.#node = node;
     this.#strain = strain;
     this.#gossip = gossip;
+    this.#statuses = new PacedSurvey(node.clock);
+    this.#strains = new PacedSurvey(node.clock);
   }
 
   cluster(): ClusterSummary {
     const { config, identity, view, store } = this.#node;
     const { refusal } = store;
     const nodes = { up: 0, suspect: 0, down: 0 };
-    for (const { id, member } of nodesOf(view)) {
+    for (const { id, member } of unsortedNodesOf(view)) {
       if (isGone(id, view)) continue;
       nodes[member === undefined ? "down" : COUNTED_AS[member.liveness]]++;
     }
@@ -85,7 +92,9 @@ export class ClusterReport {
     const { view } = this.#node;
     const replies = await this.#ask();
     // A second timeout would only bring a silent node nearer to an open circuit breaker.
-    const strainOf = await this.#strain.survey([...replies.keys()]);
+    const strainOf = await this.#strains.run(replies.size, () =>
+      this.#strain.survey([...replies.keys()]),
+    );
     const partitions = ownedCounts(view.layout);
     const hintsFor = sumByTarget([...replies.values()]);
     return nodesOf(view).map((node) => {
@@ -115,6 +124,18 @@ export class ClusterReport {
       state: isServing[partition] === true ? "serving" : "syncing",
     }));
     return { layoutVersion: version, q, partitions };
+  }
+
+  compactRing(): CompactRing {
+    const { view } = this.#node;
+    const { version, q, n, members, owners } = view.layout;
+    const counts = ownedCounts(view.layout);
+    const nodes = members.map((planned) => {
+      const node = { id: planned.id, member: view.members.get(planned.id), planned };
+      const { id, address } = describe(node);
+      return { id, address, state: stateOf(node, view), partitions: counts.get(planned.id) ?? 0 };
+    });
+    return { layoutVersion: version, q, n, nodes, replicas: Array.from(owners) };
   }
 
   /** Preference list of a key. */
@@ -150,17 +171,20 @@ export class ClusterReport {
 
   /** The responses of all nodes that respond, including this one. */
   #ask(): Promise<ReadonlyMap<NodeId, StatusReply>> {
-    this.#survey ??= this.#askAll().finally(() => (this.#survey = undefined));
+    this.#survey ??= this.#statuses
+      .run(this.#node.view.members.size, () => this.#askAll())
+      .finally(() => (this.#survey = undefined));
     return this.#survey;
   }
 
   async #askAll(): Promise<ReadonlyMap<NodeId, StatusReply>> {
     const { view } = this.#node;
-    const known = new Set(nodesOf(view).map(({ id }) => id));
+    const known = new Set(unsortedNodesOf(view).map(({ id }) => id));
     for (const id of this.#lastReplies.keys()) if (!known.has(id)) this.#lastReplies.delete(id);
     const up = [...known].filter((id) => view.isUp(id));
+    const turns = new Semaphore(SURVEY_REQUESTS_MAX);
     const replies = await survey(up, (id) =>
-      id === view.self ? this.#node.status() : this.#askOne(id),
+      id === view.self ? this.#node.status() : turns.run(() => this.#askOne(id)),
     );
     for (const [id, reply] of replies) this.#lastReplies.set(id, reply);
     return replies;
@@ -187,13 +211,17 @@ interface KnownNode {
   readonly planned: LayoutMember | undefined;
 }
 
-/** All nodes, n2 before n10. */
-function nodesOf(view: ClusterView): KnownNode[] {
+function unsortedNodesOf(view: ClusterView): KnownNode[] {
   const { planned } = view;
   const ids = new Set([...planned.keys(), ...view.members.keys()]);
-  return [...ids]
-    .map((id) => ({ id, member: view.members.get(id), planned: planned.get(id) }))
-    .sort((a, b) => byName(view.nameOf(a.id), view.nameOf(b.id)) || (a.id < b.id ? -1 : 1));
+  return [...ids].map((id) => ({ id, member: view.members.get(id), planned: planned.get(id) }));
+}
+
+/** All nodes, n2 before n10. */
+function nodesOf(view: ClusterView): KnownNode[] {
+  return unsortedNodesOf(view).sort(
+    (a, b) => byName(view.nameOf(a.id), view.nameOf(b.id)) || (a.id < b.id ? -1 : 1),
+  );
 }
 
 /** All nodes but this one and those that have left. */

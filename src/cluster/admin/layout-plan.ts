@@ -13,6 +13,7 @@ import type {
   SpreadSummary,
 } from "../../quorum/administration.ts";
 import { quorumOf } from "../../quorum/parse-consistency.ts";
+import { thinNodeFindings } from "../../quorum/thin-nodes.ts";
 import type { Layout, LayoutMember } from "../../ring/layout.ts";
 import { ownedCounts, planTransfers } from "../../ring/transfer-plan.ts";
 import { type Grouping, zoneLevels } from "../../ring/zones.ts";
@@ -42,11 +43,15 @@ export function previewOf(
     taker.bytesIn += copyBytes(source);
     bytes += copyBytes(source);
   }
+  const warnings = thinNodeFindings(
+    next.members.map(({ id, name }) => ({ id: name, partitions: after.get(id) ?? 0 })),
+  ).map(({ message, remedy }) => `${message} ${remedy}`);
   return {
     version: next.version,
     moves: { partitions: transfers.length, bytes: Math.round(bytes) },
     nodes: [...nodes.values()].map((node) => ({ ...node, bytesIn: Math.round(node.bytesIn) })),
     spread: { before: spreadOf(current), after: spreadOf(next) },
+    ...(warnings.length > 0 && { warnings }),
   };
 }
 

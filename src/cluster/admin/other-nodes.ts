@@ -18,6 +18,7 @@ import { PeerError } from "../peers/peer-messages.ts";
 import { type Topics, ask } from "../peers/topics.ts";
 import { otherNodesOf } from "./cluster-report.ts";
 import { surveyNodes } from "./node-survey.ts";
+import { PacedSurvey } from "./paced-survey.ts";
 
 /** Some requests survey all other nodes, or measure for a second. */
 const ANSWER_TIMEOUT_MS = 10_000;
@@ -44,6 +45,8 @@ export class OtherNodes {
   readonly #node: LocalNode;
   /** The running surveys by target, which concurrent callers share. */
   readonly #surveys = new Map<string, Promise<readonly SurveyedNode[]>>();
+  /** By target. The targets are constants of the program. */
+  readonly #paced = new Map<string, PacedSurvey<readonly SurveyedNode[]>>();
   #answer: Answerer = async () => {
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   };
@@ -77,11 +80,11 @@ export class OtherNodes {
   /** Sends `GET target` to all other nodes. */
   survey(target: string): Promise<readonly SurveyedNode[]> {
     const { view, clock } = this.#node;
+    const paced = this.#paced.getOrInsertComputed(target, () => new PacedSurvey(clock));
+    const start = () => surveyNodes(otherNodesOf(view), target, this.#send.bind(this), clock);
     const running =
       this.#surveys.get(target) ??
-      surveyNodes(otherNodesOf(view), target, this.#send.bind(this), clock).finally(() =>
-        this.#surveys.delete(target),
-      );
+      paced.run(view.members.size, start).finally(() => this.#surveys.delete(target));
     this.#surveys.set(target, running);
     return running;
   }

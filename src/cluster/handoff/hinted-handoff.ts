@@ -15,7 +15,7 @@
  */
 import { ageSeconds, defineCounters } from "../../base/counters.ts";
 import type { Mechanism } from "../node/mechanism.ts";
-import type { Metrics, Sample } from "../../base/metrics.ts";
+import { type Metrics, type Sample, shownOf } from "../../base/metrics.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type NodeId, generationOf } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -135,7 +135,10 @@ export class HintedHandoff implements Mechanism {
     defineCounters(metrics, "hints", "Hints", () => hints.counters);
     defineCounters(metrics, "handoff", "Hinted handoff", () => deliveries.counters);
     const perTarget = (read: (target: NodeId) => number) => (): Sample[] =>
-      hints.targets().map((target) => [[node.view.nameOf(target)], read(target)]);
+      shownOf(hints.targets(), (target) => hints.heldFor(target).count).map((target) => [
+        [node.view.nameOf(target)],
+        read(target),
+      ]);
     metrics.gauges(
       "hutch_hints_held",
       "Hints kept here, by the node that they are for",

@@ -8,7 +8,7 @@
 import { defineCounters } from "../../base/counters.ts";
 import type { Mechanism } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
-import type { Metrics, Sample } from "../../base/metrics.ts";
+import { type Metrics, type Sample, shownOf } from "../../base/metrics.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Datagrams } from "../../ports/transport.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
@@ -125,10 +125,13 @@ export class NodeMembership implements Mechanism {
   }
 }
 
-/** Metrics of the other members, by name. Each family has one series per node. */
+/** Metrics of the other members, by name. A family has at most `SERIES_MAX` series, so down nodes come first. */
 function defineMemberMetrics(metrics: Metrics, node: LocalNode, gossip: GossipService): void {
   const perPeer = (read: (id: NodeId) => number) => (): Sample[] =>
-    othersOf(node).map((id) => [[node.view.nameOf(id)], read(id)]);
+    shownOf(othersOf(node), (id) => Number(!node.view.isUp(id))).map((id) => [
+      [node.view.nameOf(id)],
+      read(id),
+    ]);
   metrics.gauges(
     "hutch_peer_phi",
     "How suspicious the silence of another node is (phi accrual): 1 is nothing, 8 is one " +

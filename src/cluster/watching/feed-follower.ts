@@ -56,6 +56,8 @@ export class FeedFollower {
   /** The node has not responded to the last request. */
   isAway = false;
   hasAnswered = false;
+  /** The position is that of the first response, before which the watcher wants no changes. */
+  isAtStart = false;
   /** The backlog from when the watcher connected, or the node returned, has been delivered. */
   isLive = false;
   private isFromNow: boolean;
@@ -101,6 +103,7 @@ export class FeedFollower {
   /** @returns the open response against which its keys are delivered */
   answered({ reached, after, keys }: Told): OpenAnswer {
     this.isAway = false;
+    this.isAtStart = !this.hasAnswered;
     this.hasAnswered = true;
     this.isFromNow = false;
     this.after = after;

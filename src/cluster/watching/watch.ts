@@ -24,6 +24,7 @@ import {
 import type { Bucket } from "../buckets/bucket-properties.ts";
 import { FeedFollower, NamedKey, type OpenAnswer } from "./feed-follower.ts";
 import { Marker } from "./marker.ts";
+import { GATHER_MS, type Watcher } from "./shared-polls.ts";
 import { ToldStates } from "./told-states.ts";
 import type { ChangedName, WatchedNodes, WatchedState } from "./watched-nodes.ts";
 
@@ -32,8 +33,6 @@ const WAITING_MAX = 10_000;
 const READS_MAX = 16;
 /** How long a poll waits for a change. Its response also reports the node's position. */
 const POLL_WAIT_MS = 2000;
-/** The pause between two polls, which batches changes and lets other work run. */
-const GATHER_MS = 2;
 const MARKER_EVERY_MS = 1000;
 const RETRY_MS = 500;
 /** The number of keys whose last delivered state is remembered. */
@@ -47,7 +46,7 @@ export class Watch implements WatchEvents {
   readonly #nodes: WatchedNodes;
   readonly #name: string;
   readonly #request: WatchRequest;
-  readonly #prefix: Uint8Array;
+  readonly #watcher: Watcher;
   readonly #followers = new Map<NodeId, FeedFollower>();
   readonly #waiting = new Map<string, NamedKey>();
   /** Keys that could not be read and wait for a retry. */
@@ -66,9 +65,11 @@ export class Watch implements WatchEvents {
     this.#nodes = nodes;
     this.#name = bucket.name;
     this.#request = request;
-    this.#prefix = concatBytes(bucketPrefix(bucket.name), request.prefix);
+    const prefix = concatBytes(bucketPrefix(bucket.name), request.prefix);
+    this.#watcher = { bucket: bucket.name, prefix };
     this.#events = this.#tell();
     all.add(this);
+    nodes.polls.watchers.add(this.#watcher);
   }
 
   /** Resolves when every node has responded or is known to be down. Throws if a node does not support watches. */
@@ -90,6 +91,7 @@ export class Watch implements WatchEvents {
   close(): void {
     this.#isClosed = true;
     this.#all.delete(this);
+    this.#nodes.polls.watchers.delete(this.#watcher);
     this.#wake();
   }
 
@@ -258,8 +260,13 @@ export class Watch implements WatchEvents {
   async #run(follower: FeedFollower): Promise<void> {
     const { clock } = this.#nodes.node;
     while (!this.#isClosed && this.#followers.get(follower.node) === follower) {
-      const question = follower.question(this.#prefix, POLL_WAIT_MS);
-      const changes = await this.#nodes.ask(follower.node, question);
+      const question = follower.question(this.#watcher.prefix, POLL_WAIT_MS);
+      const changes = await this.#nodes.polls.ask(
+        follower.node,
+        this.#name,
+        question,
+        follower.isAtStart,
+      );
       if (changes === undefined) follower.failed();
       else {
         const answer = follower.answered(changes);

@@ -1,8 +1,8 @@
 /**
  * The cluster as a watch sees it: the changes on each node, and the current state of a key.
  *
- * Watchers of one prefix at the same position send the same request. It is sent once, so a hundred watchers cost other
- * nodes as much as one.
+ * The watchers of a bucket share their long polls (`shared-polls.ts`), and identical requests are sent once, so a
+ * hundred watchers cost other nodes as much as one.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -21,6 +21,7 @@ import {
   CHANGES,
   CHANGES_QUESTION,
 } from "./changes-message.ts";
+import { SharedPolls } from "./shared-polls.ts";
 import { type StateName, stateName } from "./told-states.ts";
 
 const BUCKET_END = 0;
@@ -56,6 +57,7 @@ export class WatchedNodes {
   readonly #feed: ChangeFeed;
   readonly #reads: KeyReads;
   readonly listing: Listing;
+  readonly polls: SharedPolls<Told>;
   readonly #nextReads = new Map<string, Promise<WatchedState>>();
   /** Requests in flight. */
   readonly #asked = new Map<string, Promise<Told | undefined>>();
@@ -65,6 +67,7 @@ export class WatchedNodes {
     this.#feed = feed;
     this.#reads = reads;
     this.listing = listing;
+    this.polls = new SharedPolls(node.clock, (other, question) => this.#askOnce(other, question));
   }
 
   get nowMs(): number {
@@ -103,7 +106,7 @@ export class WatchedNodes {
   }
 
   /** Returns `undefined` if the node does not respond now. Throws `not-implemented`. */
-  ask(node: NodeId, question: ChangesQuestion): Promise<Told | undefined> {
+  #askOnce(node: NodeId, question: ChangesQuestion): Promise<Told | undefined> {
     const body = CHANGES_QUESTION.encode(question);
     const name = `${node} ${body.toHex()}`;
     return this.#asked.getOrInsertComputed(name, () => {

@@ -82,7 +82,12 @@ const SCALE_QUERY = z.object({
     .optional()
     .describe("period of load to judge, 30s to 1h, 30m by default"),
 });
-const RING_QUERY = z.object({ key: z.string().optional().describe("bucket/key") });
+const RING_QUERY = z.object({
+  key: z.string().optional().describe("bucket/key"),
+  compact: querySwitch()
+    .optional()
+    .describe("1 lists the nodes once, and the replicas as indexes into that list"),
+});
 
 const CHANGE_PROBLEMS = [...JSON_PROBLEMS, "layout-conflict", "unavailable"] as const;
 /** The problems of the routes that create a layout version. */
@@ -210,7 +215,8 @@ function nodeChange(
 function ringOf(exchange: Exchange): object {
   const { admin } = exchange.services;
   const named = exchange.query.bytes("key", "bad-key");
-  if (named === undefined) return admin.report.ring();
+  if (named === undefined)
+    return exchange.query.flag("compact") ? admin.report.compactRing() : admin.report.ring();
   const slash = named.indexOf(0x2f);
   if (slash < 0) throw new HutchError("bad-key", "Cannot find the key's place: want bucket/key");
   // A byte that is invalid in a bucket name stays invalid after this conversion.

@@ -8,6 +8,7 @@ import type {
   ChangeOptions,
   ChangeRequest,
   ClusterSummary,
+  CompactRing,
   HeldForNode,
   Job,
   KeyRoute,
@@ -81,6 +82,7 @@ export interface ReportApi {
    */
   nodes(): Promise<readonly NodeSummary[]>;
   ring(): RingSummary;
+  compactRing(): CompactRing;
   route(bucket: string, key: Uint8Array): KeyRoute;
   /** The hints held by all responding nodes. */
   hints(): Promise<readonly HeldForNode[]>;

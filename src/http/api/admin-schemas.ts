@@ -13,6 +13,7 @@ import type {
   PartitionRepair,
   PreviewSummary,
   RepairSummary,
+  CompactRing,
   RingPartition,
   RingSummary,
   SnapshotFile,
@@ -90,8 +91,15 @@ export const ADMIN_SCHEMAS = {
     q: INTEGER,
     partitions: list(objectOf<RingPartition>({ partition: INTEGER, owners: TEXTS, state: TEXT })),
   }),
+  CompactRing: objectOf<CompactRing>({
+    layoutVersion: INTEGER,
+    q: INTEGER,
+    n: INTEGER,
+    nodes: list(object({ id: TEXT, address: TEXT, state: TEXT, partitions: INTEGER })),
+    replicas: about("Indexes into `nodes`, `n` for each partition.", list(INTEGER)),
+  }),
   KeyRoute: object({ key: optional(TEXT), keyB64: optional(TEXT), ...KEY_ROUTE }),
-  RingOrKeyRoute: either(named("Ring"), named("KeyRoute")),
+  RingOrKeyRoute: either(named("Ring"), named("CompactRing"), named("KeyRoute")),
   Spread: objectOf<SpreadSummary>({
     widest: SPREAD_COUNTS,
     least: SPREAD_COUNTS,
@@ -117,6 +125,7 @@ export const ADMIN_SCHEMAS = {
   }),
   LayoutPreview: objectOf<PreviewSummary>({
     version: about("The version to apply.", INTEGER),
+    warnings: optional(about("Drawbacks that do not prevent the change.", TEXTS)),
     moves: object({ partitions: INTEGER, bytes: NUMBER }),
     nodes: list(
       objectOf<PreviewSummary["nodes"][number]>({

@@ -22,7 +22,8 @@ export async function clusterFindings({ services, grant }: Exchange): Promise<Fi
     ...node,
     failingLinks: node.failingLinks.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
   }));
-  return findingsOf(visible.sort(byName), unchecked, services.clock.wallMs());
+  const { nodes } = services.admin.report.compactRing();
+  return findingsOf(visible.sort(byName), unchecked, services.clock.wallMs(), nodes);
 }
 
 function factsIn(body: Uint8Array): NodeFacts | undefined {

@@ -6,6 +6,7 @@
  * yields a fixed number of findings and each message names a few nodes, whatever the size of the cluster.
  */
 import type { Finding, FindingsReport } from "../../quorum/findings.ts";
+import { thinNodeFindings } from "../../quorum/thin-nodes.ts";
 import type { NodeFacts } from "./node-facts.ts";
 
 const HOUR_MS = 3_600_000;
@@ -30,6 +31,7 @@ export function findingsOf(
   checked: readonly CheckedNode[],
   unchecked: readonly UncheckedNode[],
   nowMs: number,
+  layoutNodes: Parameters<typeof thinNodeFindings>[0] = [],
 ): FindingsReport {
   const findings = [
     ...uncheckedFindings(unchecked),
@@ -39,6 +41,7 @@ export function findingsOf(
     ...openFileFindings(checked),
     ...refusalFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),
+    ...thinNodeFindings(layoutNodes),
   ].sort((a, b) => Number(b.severity === "problem") - Number(a.severity === "problem"));
   const versions = groupsOf(checked, ({ version }) => version).map(([version, nodes]) => ({
     version,

@@ -4,10 +4,12 @@
  */
 import type { PreviewSummary, SpreadCounts } from "../../quorum/administration.ts";
 import { counted, formatBytes } from "../parts/format.ts";
+import { usePages } from "../parts/node-pages.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
 
 export function Preview({ preview }: { readonly preview: PreviewSummary }) {
-  const { moves, nodes, spread, objections } = preview;
+  const { moves, nodes, spread, objections, warnings = [] } = preview;
+  const [rows, pages] = usePages(nodes, ({ incoming, outgoing }) => incoming + outgoing);
   const most = Math.max(1, ...nodes.flatMap(({ before, after }) => [before, after]));
   const columns: readonly Column<PreviewSummary["nodes"][number]>[] = [
     column("Node", ({ id }) => id),
@@ -36,7 +38,13 @@ export function Preview({ preview }: { readonly preview: PreviewSummary }) {
           {detail}
         </p>
       ))}
-      <Table label="Planned moves" columns={columns} rows={nodes} keyOf={({ id }) => id} />
+      {warnings.map((warning) => (
+        <p key={warning} class="notice is-warn">
+          {warning}
+        </p>
+      ))}
+      <Table label="Planned moves" columns={columns} rows={rows} keyOf={({ id }) => id} />
+      {pages}
     </div>
   );
 }

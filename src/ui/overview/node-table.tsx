@@ -4,6 +4,7 @@ import type { LiveSample } from "../../http/api/live-api.ts";
 import { coloursOf } from "../parts/colours.ts";
 import { formatBytes, formatCount } from "../parts/format.ts";
 import { Meter } from "../parts/meter.tsx";
+import { troubleOf, usePages } from "../parts/node-pages.tsx";
 import { NodeState, zoneText } from "../parts/node-state.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
 
@@ -18,6 +19,7 @@ const REFUSED: Column<NodeSummary> = numbers(
 
 export function NodeTable({ sample }: { readonly sample: LiveSample }) {
   const { nodes, node: self } = sample;
+  const [rows, pages] = usePages(nodes, troubleOf);
   const colourOf = coloursOf(nodes.map(({ id }) => id));
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
   const bytesTotal = nodes.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -38,14 +40,17 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
     ...(nodes.some(({ refusedLastMinute }) => refusedLastMinute) ? [REFUSED] : []),
   ];
   return (
-    <Table
-      label="Nodes"
-      columns={columns}
-      rows={nodes}
-      keyOf={({ id }) => id}
-      attributesOf={({ id }) => ({ style: { "--node-colour": colourOf(id) } })}
-      hasCards
-    />
+    <>
+      <Table
+        label="Nodes"
+        columns={columns}
+        rows={rows}
+        keyOf={({ id }) => id}
+        attributesOf={({ id }) => ({ style: { "--node-colour": colourOf(id) } })}
+        hasCards
+      />
+      {pages}
+    </>
   );
 }
 

@@ -9,6 +9,7 @@ import { Waiting } from "../overview/overview-view.tsx";
 import { type ColourOf, byNumber, coloursOf } from "../parts/colours.ts";
 import { counted, formatPercent } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
+import { troubleOf, usePages } from "../parts/node-pages.tsx";
 import { NodeState, zoneText } from "../parts/node-state.tsx";
 import { type Column, Table, column } from "../parts/table.tsx";
 import { Failure } from "../parts/work.tsx";
@@ -26,7 +27,8 @@ export function RingView() {
   const [focused, setFocused] = useState("");
   if (sample === undefined) return <Waiting />;
   const { nodes, cluster } = sample;
-  const groupOf = (id: string): string => (grouping === "owner" ? id : zoneOf(nodes, id));
+  const zones = new Map(nodes.map(({ id, zone }) => [id, zoneText(zone)]));
+  const groupOf = (id: string): string => (grouping === "owner" ? id : (zones.get(id) ?? ""));
   const colourOf = coloursOf(nodes.map(({ id }) => groupOf(id)));
   const down = new Set(nodes.filter(({ state }) => state === "down").map(({ id }) => id));
   return (
@@ -73,11 +75,6 @@ export function RingView() {
   );
 }
 
-function zoneOf(nodes: readonly NodeSummary[], id: string): string {
-  const node = nodes.find((one) => one.id === id);
-  return node === undefined ? "" : zoneText(node.zone);
-}
-
 interface GroupingProps {
   readonly grouping: Grouping;
   readonly onChange: (grouping: Grouping) => void;
@@ -111,31 +108,35 @@ interface NodeListProps {
 
 function NodeList({ nodes, colourOf, focused, onFocus }: NodeListProps) {
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
+  const [rows, pages] = usePages(nodes, troubleOf);
   return (
-    <ul class="plain ring-nodes" aria-label="Nodes; press one to see its partitions alone">
-      {nodes.map(({ id, state, slow, zone, partitions }) => (
-        <li key={id}>
-          <button
-            type="button"
-            class="row"
-            aria-pressed={focused === id}
-            onClick={() => onFocus(focused === id ? "" : id)}
-            style={{ "--node-colour": colourOf(id) }}
-          >
-            <i class="swatch" aria-hidden="true" />
-            <span>
-              {id} <small>{zoneText(zone)}</small>
-            </span>
-            <NodeState state={state} slow={slow} />
-            <span />
-            <small>
-              {counted(partitions, "replica")},{" "}
-              {formatPercent(copies === 0 ? 0 : partitions / copies)}
-            </small>
-          </button>
-        </li>
-      ))}
-    </ul>
+    <>
+      <ul class="plain ring-nodes" aria-label="Nodes; press one to see its partitions alone">
+        {rows.map(({ id, state, slow, zone, partitions }) => (
+          <li key={id}>
+            <button
+              type="button"
+              class="row"
+              aria-pressed={focused === id}
+              onClick={() => onFocus(focused === id ? "" : id)}
+              style={{ "--node-colour": colourOf(id) }}
+            >
+              <i class="swatch" aria-hidden="true" />
+              <span>
+                {id} <small>{zoneText(zone)}</small>
+              </span>
+              <NodeState state={state} slow={slow} />
+              <span />
+              <small>
+                {counted(partitions, "replica")},{" "}
+                {formatPercent(copies === 0 ? 0 : partitions / copies)}
+              </small>
+            </button>
+          </li>
+        ))}
+      </ul>
+      {pages}
+    </>
   );
 }
 

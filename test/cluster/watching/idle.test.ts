@@ -1,7 +1,8 @@
 /** Where nothing is written, a watcher costs next to nothing, and one that has gone nothing at all. */
 import { expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
-import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { ChangeFeed } from "../../../src/cluster/watching/change-feed.ts";
 import { Watch } from "../../../src/cluster/watching/watch.ts";
 import { WatchedNodes } from "../../../src/cluster/watching/watched-nodes.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -83,6 +84,41 @@ test("a watch does not begin where a node cannot be asked at all, and asks nobod
   });
   expect(await codeOf(watch.open())).toBe("not-implemented");
   expect(await waitsIn(60)).toBe(atRest);
+  await node.close();
+});
+
+test("watchers of different prefixes share one poll, and each gets only its own keys", async () => {
+  const { node, waitsIn } = await start();
+  const feed = new ChangeFeed(node.local);
+  const asked: string[] = [];
+  const answer = (question) => (asked.push(utf8Text(question.prefix)), feed.answer(question));
+  const nodes = new WatchedNodes(node.local, { answer, clock: feed.clock });
+  const read1 = [];
+  nodes.read = async (_bucket, key) => (read1.push(utf8Text(key)), { etag: "", listed: undefined });
+  const open = async (prefix) => {
+    const request = { ...FROM_NOW, prefix: utf8(prefix) };
+    const watch = new Watch(new Set(), nodes, node.local.buckets.get("demo"), request);
+    await watch.open();
+    void read(watch);
+    return watch;
+  };
+  const watches = [await open("users/0/")];
+  await waitsIn(5);
+  expect(new Set(asked)).toEqual(new Set(["demo\0users/0/"]));
+  for (let i = 1; i < 50; i++) watches.push(await open(`users/${i}/`));
+  await waitsIn(5);
+  asked.length = 0;
+  await waitsIn(20);
+  expect(asked.length).toBeLessThanOrEqual(11);
+  expect(new Set(asked)).toEqual(new Set(["demo\0users/"]));
+  for (const key of ["users/7/a", "users/x", "other", "users/49/b"]) {
+    await node.put(key, "1");
+    await waitsIn(1);
+  }
+  expect(read1).toEqual(["users/7/a", "users/49/b"]);
+  expect(asked.length).toBeLessThanOrEqual(20);
+  for (const watch of watches) watch.close();
+  feed.stop();
   await node.close();
 });
 

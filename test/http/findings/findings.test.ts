@@ -85,7 +85,8 @@ describe("rules", () => {
       name: `u${at}`,
       outcome: outcomes[at % 3]!,
     }));
-    const report = findingsOf(checked, unchecked, NOW);
+    const thin = checked.map(({ name }) => ({ id: name, partitions: 3 }));
+    const report = findingsOf(checked, unchecked, NOW, thin);
     expect(report.findings.map(({ code }) => code).sort()).toEqual(
       FINDING_CODES.filter((code) => code !== "backup-stale").sort(),
     );
