@@ -114,6 +114,8 @@ function ThemeButton() {
   );
 }
 
+const OTHER_NODES_SHOWN = 8;
+
 /** The other nodes serve the same page; the user decides whether to go there. */
 function GoneBanner() {
   const { status, reason, sample } = useLive();
@@ -134,7 +136,7 @@ function GoneBanner() {
           : "Retrying; this page shows the last data received."}
       </span>
       <span class="banner-links">
-        {others.map(({ id, address }) => (
+        {others.slice(0, OTHER_NODES_SHOWN).map(({ id, address }) => (
           <a key={id} href={`${window.location.protocol}//${address}/ui${window.location.hash}`}>
             Open {id}
           </a>
