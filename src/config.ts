@@ -318,6 +318,9 @@ export const SETTINGS = {
   maxAbsenceMs: setting("cluster", duration("0", "365d"), 0,
     "The longest downtime after which a node rejoins with its data (see rejoin). It must not exceed gc-delay. 0 " +
     "means gc-delay."),
+  passOverAfterMs: setting("cluster", duration("0", "365d"), ms("5m"),
+    "The downtime after which a layout change continues without a member, if the partitions that move keep a " +
+    "majority of their replicas. 0 means that it always waits."),
 
   logLevel: setting("logging", choice("debug", "info", "warn", "error"), "info",
     "The lowest severity that is logged."),

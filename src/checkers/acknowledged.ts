@@ -10,6 +10,7 @@
  *
  *   a node that is down        its disk cannot be inspected, and is assumed to have everything
  *   a hint for one that left   it goes to the replicas, and is dropped when a majority of them has it
+ *   a change during an outage  an absent replica gets no handover, so only a majority of the new replicas has the write
  *   garbage-collected data     as decided by the amnesty
  */
 import type { Amnesty } from "./amnesty.ts";
@@ -40,6 +41,8 @@ export interface AcknowledgedOptions {
   readonly lossesMs?: readonly number[];
   /** The periods in which nodes were leaving the layout. */
   readonly departures?: readonly Departure[];
+  /** The times from which nodes were away for a whole layout change. */
+  readonly outagesMs?: readonly number[];
 }
 
 export interface Departure {
@@ -79,7 +82,8 @@ function countedOf(
   { atMs }: Holdings,
   options: AcknowledgedOptions,
 ): number {
-  const { departures = [] } = options;
+  const { departures = [], outagesMs = [] } = options;
+  if (outagesMs.some((fromMs) => fromMs <= atMs)) return Math.min(ok, quorumOf(bucket));
   const isRerouted = departures.some(({ fromMs, untilMs }) => fromMs <= atMs && untilMs >= startMs);
   return isRerouted ? Math.max(primary, Math.min(ok, quorumOf(bucket))) : ok;
 }

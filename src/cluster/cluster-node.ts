@@ -114,6 +114,6 @@ export class ClusterNode {
   /** Handles a peer request. `from` has presented the cluster's id. */
   handle(request: PeerRequest, from: NodeId, budgetMs: number): PeerReply | Promise<PeerReply> {
     this.ring.admit(request, from);
-    return this.handler.handle(request, from, budgetMs);
+    return this.ring.fenced(request, from, this.handler.handle(request, from, budgetMs));
   }
 }

@@ -6,6 +6,7 @@
  *   nodes varint    each, in order of id:  id 8 | ack varint | sync varint | syncAck varint
  *   removed varint  each, in order of id:  id 8 | version varint
  *   staged varint   each, in order of id:  hlc u64 | who staged it 8 | change (staged-changes.ts)
+ *   absent varint   only if there are any; each, in order of id:  id 8 | version varint | partitions (absences.ts)
  *
  * A bare layout (first byte 1) is an older format, and is read as a state with that one version.
  */
@@ -21,6 +22,7 @@ import {
   u64,
   varint,
 } from "../base/message-table.ts";
+import { type Absence, TRAILING_ABSENCES } from "./absences.ts";
 import {
   compareContents,
   CONTENTS_MAX,
@@ -42,6 +44,8 @@ export interface LayoutFacts {
   readonly removed: ReadonlyMap<string, number>;
   /** By id, `none` included. */
   readonly staged: ReadonlyMap<string, StagedChange>;
+  /** The members that were passed over and have not caught up, by id. */
+  readonly absences: ReadonlyMap<string, Absence>;
 }
 
 /** The maximum number of removed ids. Beyond it, those of the newest versions are kept. */
@@ -75,11 +79,13 @@ const FACTS = message(
     progress: ascending(PROGRESS, PROGRESS_MAX, idOf),
     removed: ascending(REMOVED, REMOVED_MAX, idOf),
     staged: ascending(STAGED, STAGED_MAX, ({ change }) => changedNode(change)),
+    absent: TRAILING_ABSENCES,
   }),
   FORMAT,
 );
 
-export function encodeFacts({ history, progress, removed, staged }: LayoutFacts): Uint8Array {
+export function encodeFacts(facts: LayoutFacts): Uint8Array {
+  const { history, progress, removed, staged, absences } = facts;
   const { floor, fixed, versions } = history;
   return FACTS.encode({
     floor,
@@ -88,6 +94,7 @@ export function encodeFacts({ history, progress, removed, staged }: LayoutFacts)
     progress: sortedById(progress).map(([id, reached]) => ({ id, ...reached })),
     removed: sortedById(removed).map(([id, version]) => ({ id, version })),
     staged: sortedById(staged).map(([, change]) => change),
+    absent: [...absences.values()],
   });
 }
 
@@ -99,16 +106,22 @@ function sortedById<T>(values: ReadonlyMap<string, T>): [string, T][] {
 export function decodeFacts(bytes: Uint8Array): LayoutFacts {
   if (bytes[0] === BARE_LAYOUT) {
     const history = LayoutHistory.first(decodeLayout(bytes));
-    return { history, progress: new Map(), removed: new Map(), staged: new Map() };
+    return {
+      history,
+      progress: new Map(),
+      removed: new Map(),
+      staged: new Map(),
+      absences: new Map(),
+    };
   }
-  const { floor, fixed, versions, progress, removed, staged } = FACTS.decode(bytes);
+  const { floor, fixed, versions, progress, removed, staged, absent } = FACTS.decode(bytes);
   expectHistory(floor, fixed, versions);
   const history = new LayoutHistory(floor, fixed, versions);
   const { newestVersion } = history;
   const isKnown = (version: number): boolean => version <= newestVersion;
   const areKnown =
     progress.every(({ ack, sync, syncAck }) => [ack, sync, syncAck].every(isKnown)) &&
-    removed.every(({ version }) => isKnown(version));
+    [...removed, ...absent].every(({ version }) => isKnown(version));
   if (!areKnown)
     throw new DecodeError(`Cannot read layout: there is no version above ${newestVersion}`);
   return {
@@ -116,6 +129,7 @@ export function decodeFacts(bytes: Uint8Array): LayoutFacts {
     progress: new Map(progress.map(({ id, ...reached }) => [id, reached])),
     removed: new Map(removed.map(({ id, version }) => [id, version])),
     staged: new Map(staged.map((one) => [changedNode(one.change), one])),
+    absences: new Map(absent.map((one) => [one.id, one])),
   };
 }
 

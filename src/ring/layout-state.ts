@@ -1,6 +1,6 @@
 /**
  * The ring state on which a cluster has to agree, as one mergeable value: the layout versions that have not retired,
- * the progress of each node, the permanently removed nodes, and the staged changes.
+ * the progress of each node, the permanently removed nodes, the absent nodes, and the staged changes.
  *
  *   stage    Changes are registers by node id, on top of the newest version.
  *   apply    `next` computes a version from the newest one and the changes. `withLayout` activates it, after a
@@ -23,6 +23,7 @@ import { readU32 } from "../base/byte-reader.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
 import { stateDigest } from "../kernels/kernels.ts";
+import { type Absence, laterAbsence } from "./absences.ts";
 import { ACTIVE_LAYOUTS_MAX, HISTORY_VERSIONS_MAX, LayoutHistory } from "./layout-history.ts";
 import {
   decodeFacts,
@@ -57,10 +58,16 @@ export class LayoutState {
   private readonly facts: LayoutFacts;
   private encoded: Uint8Array | undefined = undefined;
   private digest = -1;
+  private heldByAbsent: ReadonlySet<number> | undefined = undefined;
 
   private constructor(facts: LayoutFacts) {
     this.facts = facts;
-    this.trackers = new LayoutTrackers(facts.history.active, facts.progress, facts.removed);
+    this.trackers = new LayoutTrackers(
+      facts.history.active,
+      facts.progress,
+      facts.removed,
+      facts.absences,
+    );
     const members = this.layouts.flatMap((layout) => layout.members);
     this.members = new Map(
       members.filter(({ id }) => !facts.removed.has(id)).map((member) => [member.id, member]),
@@ -74,6 +81,7 @@ export class LayoutState {
       progress: new Map(),
       removed: new Map(),
       staged: new Map(),
+      absences: new Map(),
     });
   }
 
@@ -124,6 +132,25 @@ export class LayoutState {
     return this.facts.removed;
   }
 
+  /** The members that were passed over and have not caught up, by id. */
+  get absences(): ReadonlyMap<string, Absence> {
+    return this.facts.absences;
+  }
+
+  /** True if an absent member may hold records of the partition. */
+  isHeldByAbsent(partition: number): boolean {
+    this.heldByAbsent ??= new Set([...this.absences.values()].flatMap((one) => one.partitions));
+    return this.heldByAbsent.has(partition);
+  }
+
+  /** True if `node` was passed over, and may still write without a newer layout or read from an older one. */
+  isStale(node: string): boolean {
+    const absence = this.absences.get(node);
+    if (absence === undefined) return false;
+    const { ack, syncAck } = this.trackers.of(node);
+    return ack < absence.version || syncAck < Math.min(absence.version, this.readLayout.version);
+  }
+
   /** By node id. */
   get staged(): ReadonlyMap<string, LayoutChange> {
     const wanted = [...this.facts.staged].filter(([, { change }]) => change.kind !== "none");
@@ -147,6 +174,7 @@ export class LayoutState {
         progress: union(furthest, ...sides.map(({ progress }) => progress)),
         removed: union(Math.max, ...sides.map(({ removed }) => removed)),
         staged: mergeStaged(...latest.map(({ staged }) => staged.values())),
+        absences: union(laterAbsence, ...sides.map(({ absences }) => absences)),
       }),
     );
     return equalBytes(merged.encode(), this.encode()) ? this : merged;
@@ -214,20 +242,32 @@ export class LayoutState {
   }
 
   /**
-   * Activates `layout`, clears the staged changes, and removes `lost` permanently. The layout comes from `next` or
+   * Activates `layout`, clears the staged changes, removes `lost` permanently, and passes over `absent`.
+   * The layout comes from `next` or
    * `nextAs`, and a vote may have raised its version. The state is unchanged if it already has the layout. Throws
    * `layout-conflict` if the layout is not the newest, too many versions have not retired, or it brings a node back too
    * late.
    */
-  withLayout(layout: Layout, lost: readonly string[] = []): LayoutState {
+  withLayout(
+    layout: Layout,
+    lost: readonly string[] = [],
+    absent: readonly Absence[] = [],
+  ): LayoutState {
     if (this.facts.history.has(layout)) return this;
-    const isUrgent = lost.length > 0 || this.conflicts.size > 0;
+    const isUrgent = lost.length > 0 || absent.length > 0 || this.conflicts.size > 0;
     const versionsMax = isUrgent ? HISTORY_VERSIONS_MAX : ACTIVE_LAYOUTS_MAX;
     const history = this.facts.history.with(layout, versionsMax);
     this.expectNoLateRevert(layout);
     const gone = new Map(lost.map((id) => [id, layout.version]));
     const removed = union(Math.max, this.removed, gone);
-    return this.with({ history, removed, staged: new Map() });
+    const absences = union(
+      laterAbsence,
+      this.absences,
+      new Map(absent.map((one) => [one.id, one])),
+    );
+    // A version that only passes over members applies none of the staged changes.
+    const staged = absent.length > 0 ? this.facts.staged : new Map();
+    return this.with({ history, removed, absences, staged });
   }
 
   /**
@@ -286,11 +326,21 @@ export class LayoutState {
   }
 }
 
-/** Applies the size limits, and drops the progress of removed nodes. */
-function normal({ history, progress, removed, staged }: LayoutFacts): LayoutFacts {
+/** Applies the size limits, and drops the progress of removed nodes and the absences that have ended. */
+function normal({ history, progress, removed, staged, absences }: LayoutFacts): LayoutFacts {
   const kept = newestRemovals(removed);
   const waitedFor = [...progress].filter(([id]) => !kept.has(id));
-  return { history, progress: lowestIds(waitedFor), removed: kept, staged };
+  const open = [...absences].filter(([id, { version }]) => {
+    const { ack, sync, syncAck } = progress.get(id) ?? NO_PROGRESS;
+    return !kept.has(id) && Math.min(ack, sync, syncAck) < version;
+  });
+  return {
+    history,
+    progress: lowestIds(waitedFor),
+    removed: kept,
+    staged,
+    absences: new Map(open),
+  };
 }
 
 function lowestIds(progress: [string, Progress][]): ReadonlyMap<string, Progress> {

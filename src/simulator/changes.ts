@@ -8,6 +8,7 @@ import { TABLE_DAMAGES, damageTable, tablesOf } from "./damage.ts";
 import { hasLosses, knownWithout } from "./contents.ts";
 import type { SimCluster } from "./cluster.ts";
 import { SimOperator } from "./operator.ts";
+import { Outages } from "./outages.ts";
 import type { Change, ChangeKind } from "./plan.ts";
 import type { Troubles } from "./troubles.ts";
 
@@ -33,6 +34,7 @@ export class Changes {
   readonly refused: string[] = [];
   /** Nodes that are leaving. Clients avoid them. */
   readonly leaving = new Set<number>();
+  readonly outages: Outages;
   private readonly cluster: SimCluster;
   private readonly troubles: Troubles;
   private readonly operator: SimOperator;
@@ -44,6 +46,7 @@ export class Changes {
     this.cluster = cluster;
     this.troubles = troubles;
     this.operator = new SimOperator(cluster);
+    this.outages = new Outages(cluster, troubles);
   }
 
   /** Resolves when all changes have ended. */
@@ -64,13 +67,23 @@ export class Changes {
   }
 
   private async carryOut(change: Change): Promise<void> {
-    const { kind, chance } = change;
+    const { kind, chance, outage } = change;
     const prng = new Prng(`change/${chance}`);
-    const index = await this.choose(kind, prng);
+    const index = await this.choose(change, prng);
     if (index === undefined) return;
     this.underWay.add(change);
-    if (kind === "join") await this.join();
-    else await this.carryOutAt(kind, index, prng);
+    const act = (): Promise<void> =>
+      kind === "join" ? this.join() : this.carryOutAt(kind, index, prng);
+    if (outage === undefined) await act();
+    else {
+      const others = this.cluster.present.filter((i) => i !== index);
+      const first = prng.below(others.length);
+      const away = [...others, ...others].slice(
+        first,
+        first + Math.min(outage.nodes, others.length),
+      );
+      await this.outages.during(outage, away, prng, act);
+    }
     this.underWay.delete(change);
   }
 
@@ -103,14 +116,15 @@ export class Changes {
   }
 
   /** Waits until the change is allowed and picks its node. Returns `undefined` if it is never allowed. */
-  private async choose(kind: ChangeKind, prng: Prng): Promise<number | undefined> {
+  private async choose({ kind, outage }: Change, prng: Prng): Promise<number | undefined> {
     const { cluster, troubles } = this;
     const endMs = cluster.nowMs + BEGIN_MS_MAX;
     while (cluster.nowMs < endMs && !this.isOver) {
       const free = cluster.present.filter(
         (i) => cluster.isStarted(i) && !troubles.held.has(i) && !this.leaving.has(i),
       );
-      if (free.length > 0 && this.mayBegin(kind)) return prng.pick(free);
+      const isReady = outage === undefined || this.mayBeginOutage(kind);
+      if (free.length > 0 && isReady && this.mayBegin(kind)) return prng.pick(free);
       await cluster.sleep(LOOK_EVERY_MS);
     }
     return undefined;
@@ -126,6 +140,11 @@ export class Changes {
     if (["leave", "remove", "fence"].includes(kind) && staying <= N) return false;
     if (!LOSSES.includes(kind)) return true;
     return troubles.held.size === 0 && this.leaving.size === 0 && this.isCalm();
+  }
+
+  private mayBeginOutage(kind: ChangeKind): boolean {
+    if (kind === "join" && this.cluster.present.length >= NODES_MAX) return false;
+    return this.troubles.held.size === 0 && this.isCalm();
   }
 
   private isCalm(): boolean {

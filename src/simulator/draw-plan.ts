@@ -108,6 +108,33 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
   };
 }
 
+/**
+ * A plan whose layout changes run while nodes are dead or cut off. Every second seed has no other faults, and there each
+ * change that keeps its majorities has to complete before the nodes return.
+ */
+export function drawOutagePlan(seed: number): Plan {
+  const prng = new Prng(`outages/${seed}`);
+  const hasFaults = seed % 2 === 1;
+  const nodes = prng.pick([3, 4, 5, 5]);
+  const plan = drawPlan(seed, {
+    nodes,
+    durationMs: 25_000,
+    changes: ["join", "join", "leave", "reweigh", ...(nodes > 3 ? (["replace"] as const) : [])],
+    knobs: { passOverAfterMs: prng.pick(["200ms", "1s", "2s"]) },
+    ...(!hasFaults && { faults: [] }),
+  });
+  const hasMajorities = plan.buckets.every(({ n = 3 }) => n >= 3);
+  const changes = plan.changes.map((change): Change => {
+    const away = nodes === 5 && prng.chance(0.25) ? 2 : 1;
+    // A replaced node is a second missing replica of some partitions.
+    const mustComplete = !hasFaults && hasMajorities && away === 1 && change.kind !== "replace";
+    const how = prng.pick(["dead", "cut off"] as const);
+    const outage = { how, nodes: away, mustComplete, afterMs: prng.pick([0, 500, 2000, 9000]) };
+    return { ...change, isAlongside: false, outage };
+  });
+  return { ...plan, changes };
+}
+
 function drawSize(prng: Prng, isChanging: boolean): { nodes: number; racks: number } {
   if (isChanging) return { nodes: prng.pick([3, 4, 4, 5]), racks: 1 };
   return prng.pick([

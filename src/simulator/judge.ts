@@ -56,6 +56,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
       amnesty,
       lossesMs: changes.losses.map(({ atMs }) => atMs),
       departures: changes.departures,
+      outagesMs: changes.outages.beganMs,
     }),
     ...checkMintedOnce(history, book),
     ...checkDots(history, book),
@@ -70,6 +71,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkNoHints(cluster.hintsAt(cluster.present[0]!)),
     ...checkWhole(cluster, changes),
     ...checkGone(cluster),
+    ...changes.outages.violations,
     ...checkAvailable(evidence),
     ...(isGray(evidence.plan) && !evidence.isScripted ? checkProgress(history) : []),
   ];
@@ -126,6 +128,7 @@ const needsAllReplicas = (level: string): boolean => level === "ALL" || level.in
  */
 function checkAvailable({ plan, history, changes, isScripted }: Evidence): Violation[] {
   if (plan.faults.length > 0 || isScripted || changes.losses.length > 0) return [];
+  if (changes.outages.beganMs.length > 0) return [];
   const refused = changes.refused.map((message) => ({
     invariant: "availability",
     message,

@@ -188,11 +188,22 @@ const faultSchema = z.strictObject({
   chance: z.string(),
 });
 
+/** Nodes that are away from before a change begins until after it has completed. */
+const outageSchema = z.strictObject({
+  how: z.enum(["dead", "cut off"]),
+  nodes: count.min(1),
+  /** Otherwise the change may wait for the nodes, which then return after some seconds. */
+  mustComplete: z.boolean(),
+  /** How long the nodes stay away after the change. */
+  afterMs: ms,
+});
+
 const changeSchema = z.strictObject({
   kind: z.enum(CHANGE_KINDS),
   /** The pause after the previous change has ended or, if `isAlongside`, has begun. */
   pauseMs: ms,
   isAlongside: z.boolean(),
+  outage: outageSchema.optional(),
   /** The random stream for the remaining choices, which are made when the options are known. */
   chance: z.string(),
 });
@@ -223,6 +234,7 @@ export type PlannedClient = Plan["clients"][number];
 export type PlannedCounter = z.infer<typeof counterSchema>;
 export type Step = PlannedClient["steps"][number];
 export type Fault = Plan["faults"][number];
+export type Outage = z.infer<typeof outageSchema>;
 export type Change = Plan["changes"][number];
 
 /** @throws HutchError `usage` that names the first invalid place */

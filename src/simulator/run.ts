@@ -132,7 +132,7 @@ class Run {
     const { troubles } = this.nemesis;
     const untilMs = cluster.nowMs + plan.durationMs;
     // Without faults, clients use only nodes that report ready, and no request may fail.
-    const { isCalm } = this;
+    const isCalm = this.isCalm && plan.changes.every(({ outage }) => outage === undefined);
     const targets = (): readonly number[] =>
       cluster.present.filter(
         (i) =>

@@ -7,6 +7,7 @@
  * hutch guards against it twice, and one, because runs are small.
  */
 
+import { ABSENCES } from "./absence-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
@@ -68,6 +69,8 @@ export type OwnRun =
   | "restores"
   | "prefix deletions"
   | "layout spread"
+  | "absent"
+  | "absent scenarios"
   | "ingestion"
   | "shipping";
 
@@ -727,4 +730,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...RESTORES,
   ...PREFIX_DELETIONS,
   ...SHIPPING,
+  ...ABSENCES,
 ];

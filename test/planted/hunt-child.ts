@@ -13,6 +13,7 @@ import { SimCrash } from "../../src/simulated-world/crash.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
+import { runAbsent, runAbsentScenarios } from "../support/absent-run.ts";
 import { runCaches } from "../support/cache-run.ts";
 import { runCacheScenarios } from "../support/cache-scenarios.ts";
 import { runColdPaths, runColdRaces } from "../support/cold-run.ts";
@@ -131,6 +132,8 @@ const OWN_RUNS = {
   "layout spread": (seed) => runSpread(seed),
   restores: runRestores,
   "prefix deletions": runPrefixDeletions,
+  absent: (seed) => runAbsent(seed, words),
+  "absent scenarios": runAbsentScenarios,
   ingestion: runIngestion,
   shipping: runShipping,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;

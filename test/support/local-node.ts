@@ -64,6 +64,7 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
       hintTtlMs: 3 * HOUR_MS,
       hintBytesMax: 2 ** 26,
       hintReplayDelayMs: 1000,
+      passOverAfterMs: 0,
       repairIntervalMs: 10 * 60_000,
       ...config,
     },

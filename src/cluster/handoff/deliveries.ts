@@ -63,7 +63,11 @@ export class Deliveries {
   ownersOf(internalKey: Uint8Array): readonly NodeId[] {
     const { node } = this;
     const { view } = node;
+    const place = node.locate(internalKey);
+    // No handover waits for an absent member, so an old replica may already have pushed its data.
+    if (view.state.absences.has(node.id))
+      return view.nextOwners(place.partition, view.copiesOf(place.bucket));
     // A removed node stays a replica until its layout has retired, but never returns.
-    return view.holdersOf(node.locate(internalKey)).filter((id) => !view.state.removed.has(id));
+    return view.holdersOf(place).filter((id) => !view.state.removed.has(id));
   }
 }

@@ -288,9 +288,9 @@ export class HintStore {
   }
 
   /** True if any hint was stored up to this time. If the accounts cannot tell, the hints are scanned. */
-  async holdsUpTo(ms: number): Promise<boolean> {
+  async holdsUpTo(ms: number, excepted?: { has(target: NodeId): boolean }): Promise<boolean> {
     for (const target of this.accounts.targets()) {
-      if (this.accounts.of(target).oldestMs > ms) continue;
+      if (this.accounts.of(target).oldestMs > ms || excepted?.has(target) === true) continue;
       for await (const page of this.pages(target, SWEEP_HINTS))
         if (page.some(({ hint }) => hint.storedAtMs <= ms)) return true;
     }

@@ -69,6 +69,8 @@ export class ChunkSweep {
     const isDue = freeSinceMs > 0 && nowMs - quietSinceMs >= node.config.gcDelayMs;
     try {
       const place = node.placeOf(node.buckets.get(bucketName), key);
+      // An absent member may have the only version that refers to the upload.
+      if (node.view.state.isHeldByAbsent(place.partition)) return;
       const isFree = !names(await this.stateOf(place, "ALL"), uploadId);
       if (isFree === freeSinceMs > 0 && !isDue) return;
       // The local replica of the ticket may be stale, and count fewer chunks.

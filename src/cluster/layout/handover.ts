@@ -14,6 +14,9 @@
  * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with a Merkle exchange, which alone decides
  * that it is complete. An interrupted push resumes, even after a restart. A push begins only when this node has
  * delivered its hints, because a hint is data too, and its target may be about to leave.
+ *
+ * Absent members get no pushes. The other new replicas of their moving partitions get one from every old replica, so
+ * that a majority has all data (passed over). `stranded-records.ts` sends the data that no push covers.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -32,6 +35,7 @@ import type { KeyRange } from "../keyspace/key-scan.ts";
 import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
 import { ShipSender } from "./ship-sender.ts";
+import { StrandedRecords } from "./stranded-records.ts";
 
 /** Concurrent pushes. A push spends most of its time waiting for a remote disk. */
 const PUSHES_MAX = 12;
@@ -60,6 +64,7 @@ export class Handover {
   private readonly node: LocalNode;
   private readonly antiEntropy: AntiEntropy;
   private readonly shipments = new Semaphore(SHIPMENTS_MAX);
+  private readonly stranded: StrandedRecords;
   private hasDropped = false;
   /** The hints that must be delivered before the handover for a layout version. */
   private awaited = { version: 0, hintsUpToMs: 0 };
@@ -68,6 +73,7 @@ export class Handover {
   constructor(node: LocalNode, antiEntropy: AntiEntropy) {
     this.node = node;
     this.antiEntropy = antiEntropy;
+    this.stranded = new StrandedRecords(node);
   }
 
   stop(): void {
@@ -77,11 +83,13 @@ export class Handover {
   /** Returns true when the new replicas have all data, and false if the handover must be retried or is obsolete. */
   async run(version: number, isWanted: () => boolean): Promise<boolean> {
     if (!this.node.amnesia.hasCaughtUp || !(await this.areHintsDelivered(version))) return false;
+    const mayContinue = (): boolean => isWanted() && !this.isStopped;
+    if (!(await this.stranded.copyHintsForAbsent(mayContinue))) return false;
+    if (!(await this.stranded.pushFormerReplicas(mayContinue))) return false;
     const pushes = this.plan();
     this.total = pushes.length;
     this.done = 0;
     this.bytesSent = 0;
-    const mayContinue = (): boolean => isWanted() && !this.isStopped;
     for (const isFirst of [true, false]) {
       const open = pushes.filter((push) => push.isFirst === isFirst);
       if (!(await this.pushAll(open, mayContinue))) return false;
@@ -94,14 +102,17 @@ export class Handover {
    * replicas, because all nodes had acknowledged the layout.
    */
   private async areHintsDelivered(version: number): Promise<boolean> {
-    const { hints } = this.node;
+    const { hints, view } = this.node;
     if (this.awaited.version !== version) this.awaited = { version, hintsUpToMs: hints.newestMs };
-    return !(await hints.holdsUpTo(this.awaited.hintsUpToMs));
+    return !(await hints.holdsUpTo(this.awaited.hintsUpToMs, view.state.absences));
   }
 
   private plan(): Push[] {
     const { view, id, copies } = this.node;
     const pushes = new Map<string, Push>();
+    const { absences } = view.state;
+    const isPassedOver = (node: NodeId): boolean =>
+      absences.get(node)?.version === view.layout.version;
     for (const n of copies.all())
       for (let partition = 0; partition < view.layout.q; partition++) {
         const holders = view.holders(partition, n);
@@ -110,8 +121,10 @@ export class Handover {
         const isFirst = reading.find((node) => view.isUp(node)) === id;
         const next = view.nextOwners(partition, n);
         const areFewer = next.length < reading.length;
+        const isMoving = view.ownerSets(partition, n).length > 1;
+        const isToAll = areFewer || (isMoving && holders.some((node) => absences.has(node)));
         for (const target of next)
-          if (target !== id && (areFewer || !reading.includes(target)))
+          if (target !== id && !isPassedOver(target) && (isToAll || !reading.includes(target)))
             pushes.set(`${partition}/${target}`, { partition, target, isFirst });
       }
     return [...pushes.values()];

@@ -9,6 +9,9 @@
  *                  syncAck   when its change of a replication factor is stored
  *   all know that            older versions retire; data that this node no longer replicates is dropped
  *
+ * "All" excludes the members that a version has passed over (`pass-over.ts`). Such a member takes the same steps when it
+ * returns, and drops nothing before it has completed them.
+ *
  * Each step is durable before it is announced, and follows from the state alone, so a node resumes after a crash at any
  * point. `layout-spread.ts` decides which nodes are told.
  */
@@ -28,6 +31,7 @@ import type { Handover } from "./handover.ts";
 import { LayoutSpread } from "./layout-spread.ts";
 import { saveLayouts } from "./layout-store.ts";
 import { LayoutVotes, type Proposal } from "./layout-vote.ts";
+import { PassOver } from "./pass-over.ts";
 
 /** The interval between checks for a due step. Every state change also triggers a check. */
 const CHECK_EVERY_MS = 500;
@@ -57,6 +61,7 @@ export class LayoutManager {
   private isStopped = false;
   private timer: Timer | undefined;
   private readonly asking: Routine;
+  private readonly passing: Routine;
 
   constructor(node: LocalNode, handover: Handover, buckets: BucketExchange) {
     this.node = node;
@@ -69,6 +74,10 @@ export class LayoutManager {
       void this.spreading.askOneDown();
       if (this.saved === this.current) void this.spreading.reportAgain();
     });
+    const passOver = new PassOver(node);
+    this.passing = new Routine(node.clock, CHECK_EVERY_MS, () =>
+      this.passOver(passOver.proposal()),
+    );
   }
 
   /** Gossip has detected that `other` has a different layout state. */
@@ -101,6 +110,7 @@ export class LayoutManager {
   start(): void {
     this.look(0);
     this.asking.start();
+    this.passing.start();
     this.votes.start();
   }
 
@@ -108,6 +118,7 @@ export class LayoutManager {
     this.isStopped = true;
     this.timer?.cancel();
     this.asking.stop();
+    this.passing.stop();
     this.votes.stop();
     this.handover.stop();
   }
@@ -193,12 +204,25 @@ export class LayoutManager {
     await this.adopt({ layout: current.nextAs(newest, change), lost: [] }, false);
   }
 
+  /** A failed attempt is proposed again. */
+  private async passOver(proposal: Proposal | undefined): Promise<void> {
+    if (proposal === undefined) return;
+    const { logger, view } = this.node;
+    const nodes = proposal.absent?.map(({ id }) => view.nameOf(id)).join();
+    try {
+      const { version } = await this.adopt(proposal, false);
+      logger.warn("members_passed_over", { version, nodes });
+    } catch (thrown) {
+      logger.info("members_not_passed_over", { nodes, reason: messageOf(thrown) });
+    }
+  }
+
   /** Takes a vote, because two layouts with one version would split the cluster. */
   private async adopt(wanted: Proposal, isForced: boolean): Promise<Layout> {
     // Throws for an unusable layout, which would block all other changes once it had won.
-    this.current.withLayout(wanted.layout, wanted.lost);
-    const { layout, lost } = await this.elected(wanted, isForced);
-    await this.become(this.current.withLayout(layout, lost));
+    this.current.withLayout(wanted.layout, wanted.lost, wanted.absent);
+    const { layout, lost, absent } = await this.elected(wanted, isForced);
+    await this.become(this.current.withLayout(layout, lost, absent));
     this.node.logger.info("layout_applied", { version: layout.version });
     await this.spreading.tell();
     if (layoutHash(layout) === layoutHash(wanted.layout)) return layout;
@@ -217,7 +241,7 @@ export class LayoutManager {
   private async elected(wanted: Proposal, isForced: boolean): Promise<Proposal> {
     try {
       const chosen = await this.votes.elect(wanted);
-      const next = this.current.withLayout(chosen.layout, chosen.lost);
+      const next = this.current.withLayout(chosen.layout, chosen.lost, chosen.absent);
       // Members that have lost their promises ask only members whether a vote was won.
       if (!this.node.view.isMember) await this.spreading.entrust(next);
       return chosen;
@@ -303,9 +327,23 @@ export class LayoutManager {
     const { version } = current.newest;
     const { ack, sync, syncAck } = current.trackers.of(self);
     if (ack < version) return this.acknowledge(version, ack);
-    if (sync < version && current.trackers.ackedByAll() >= version) return this.handOver(version);
     const known = current.trackers.syncedByAll();
+    // The others refuse the handover of an absent member until they know that it reads from their layout.
+    if (current.isStale(self)) return this.confirm(known);
+    if (sync < version && current.trackers.ackedByAll() >= version) return this.handOver(version);
     if (known <= syncAck || this.isLingering()) return false;
+    return this.confirm(known);
+  }
+
+  private get isAbsent(): boolean {
+    return this.current.absences.has(this.node.id);
+  }
+
+  /** Reports that this node knows that all have synced the version `known`. */
+  private async confirm(known: number): Promise<boolean> {
+    const { current } = this;
+    const { id: self } = this.node;
+    if (known <= current.trackers.of(self).syncAck) return false;
     await this.adoptCopies(known);
     return this.reach(current.report(self, { syncAck: known }));
   }
@@ -346,16 +384,18 @@ export class LayoutManager {
     // A write that began under a retired layout still treats this node as a replica, and would be stored after the
     // drop.
     await this.node.writes.olderEnded();
+    if (this.isAbsent) return;
     await this.handover.dropForeign();
     this.droppedFor = version;
   }
 
   private async acknowledge(version: number, before: number): Promise<boolean> {
-    await this.handover.dropLeftOver(before);
+    if (!this.isAbsent) await this.handover.dropLeftOver(before);
     // The stop has interrupted the drop, which is repeated only for a version that is not acknowledged.
     if (this.isStopped) return false;
-    // A node that has just joined knows no buckets yet. A new cluster has none.
-    if (this.current.layouts.length > 1) await this.buckets.learnFromOne();
+    // A node that has just joined knows no buckets yet. A new cluster has none. An absent member may have missed
+    // the change of a replication factor.
+    if (this.current.layouts.length > 1 || this.isAbsent) await this.buckets.learnFromOne();
     await this.node.writes.olderEnded();
     if (this.current.newest.version !== version) return true;
     return this.reach(this.current.report(this.node.id, { ack: version }));

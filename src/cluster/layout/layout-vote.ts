@@ -31,6 +31,7 @@ import {
   encodeLayout,
   layoutHash,
 } from "../../ring/layout.ts";
+import { type Absence, TRAILING_ABSENCES } from "../../ring/absences.ts";
 import { differenceOf, LAYOUT_DIFFERENCE, withDifference } from "../../ring/layout-difference.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -72,9 +73,27 @@ const layout: Field<Layout> = {
 };
 
 const LOST = list(nodeId, LAYOUT_MEMBERS_MAX);
-/** A layout, and the nodes that it declares permanently lost. */
-const PROPOSAL = struct({ layout, lost: LOST });
-export type Proposal = ValueOf<typeof PROPOSAL>;
+export interface Proposal {
+  readonly layout: Layout;
+  /** The nodes that it declares permanently lost. */
+  readonly lost: readonly NodeId[];
+  /** The members that it passes over. */
+  readonly absent?: readonly Absence[];
+}
+const CHANGE = struct({ layout, lost: LOST });
+/** It must be the last field of each message. */
+const PROPOSAL: Field<Proposal> = {
+  bytesMin: CHANGE.bytesMin,
+  write(writer, proposal) {
+    CHANGE.write(writer, proposal);
+    TRAILING_ABSENCES.write(writer, proposal.absent ?? []);
+  },
+  read(reader) {
+    const change = CHANGE.read(reader);
+    const absent = TRAILING_ABSENCES.read(reader);
+    return absent.length === 0 ? change : { ...change, absent };
+  },
+};
 
 const BALLOT = struct({ round: varint, node: nodeId });
 export type Ballot = ValueOf<typeof BALLOT>;

@@ -7,11 +7,23 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import type { BucketExchange } from "../node/bucket-exchange.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import type { PeerRequest } from "../peers/peer-messages.ts";
+import type { PeerReply, PeerRequest } from "../peers/peer-messages.ts";
 import { Handover } from "./handover.ts";
 import { LayoutJoin } from "./layout-join.ts";
 import { LayoutManager } from "./layout-manager.ts";
 import { ShipReceiver } from "./ship-receiver.ts";
+
+/** The requests whose sender has chosen this node by its own layouts, and counts the reply. */
+const FENCED: ReadonlySet<PeerRequest["kind"]> = new Set<PeerRequest["kind"]>([
+  "read",
+  "merge",
+  "hint",
+  "scan",
+  "strong",
+  "changes",
+  "inventory",
+  "link",
+]);
 
 export class RingChange implements Mechanism {
   readonly topics: Topics;
@@ -49,11 +61,36 @@ export class RingChange implements Mechanism {
 
   /** A node that has left the cluster may only exchange layouts, to learn that. Throws `unavailable`. */
   admit(request: PeerRequest, from: NodeId): void {
+    this.fence(request, from);
     const isAboutLayouts = request.kind === "exchange" && request.topic === "layout";
     if (isAboutLayouts || !this.layouts.isRemoved(from)) return;
     throw new HutchError(
       "unavailable",
       "Cannot respond: the node left the cluster; want an empty data directory, with which it may join anew",
+    );
+  }
+
+  /** A request may be stored only after its sender was passed over and this node has handed over. */
+  fenced(
+    request: PeerRequest,
+    from: NodeId,
+    reply: PeerReply | Promise<PeerReply>,
+  ): PeerReply | Promise<PeerReply> {
+    if (!this.node.view.isChanging || !(reply instanceof Promise)) return reply;
+    return reply.then((settled) => {
+      this.fence(request, from);
+      return settled;
+    });
+  }
+
+  /** A member that was passed over gets no quorum under its old layouts (passed over). Throws `unavailable`. */
+  private fence({ kind }: PeerRequest, from: NodeId): void {
+    const { current } = this.layouts;
+    if (!current.isStale(from) || !FENCED.has(kind)) return;
+    this.layouts.differs(from);
+    throw new HutchError(
+      "unavailable",
+      `Cannot respond: the layout changed while the node was down; want it to use layout version ${current.newest.version} first`,
     );
   }
 

@@ -10,6 +10,8 @@
  *     no response                the node is down, so do not wait; it delivers its hints when it returns
  *   all done                     `serving`
  *
+ * A node that a layout change has passed over always fetches its partitions, because it got no handover.
+ *
  * After a restart of the whole cluster this passes at once, because no node holds hints. A single-node cluster has
  * missed nothing, so it serves without a break.
  */
@@ -68,6 +70,8 @@ export class Syncing {
   /** `undefined` while serving. */
   private session: SyncSession | undefined;
   private wasAlone = false;
+  /** The newest layout version that is known to have passed over this node. */
+  private passedOverIn: number;
   private isStopped = false;
 
   constructor(node: LocalNode, antiEntropy: AntiEntropy, gossip: GossipService) {
@@ -77,6 +81,18 @@ export class Syncing {
     this.knownGeneration = node.directory.previousGeneration;
     node.events.declaredDown.on(() => this.enter("declared_down"));
     node.events.viewChanged.on(() => this.viewChanged());
+    this.passedOverIn = this.absentIn;
+    node.events.layoutsLearned.on(() => {
+      if (this.absentIn <= this.passedOverIn) return;
+      this.passedOverIn = this.absentIn;
+      this.enter("passed_over");
+    });
+  }
+
+  /** The version of this node's absence; 0 for none. */
+  private get absentIn(): number {
+    const { view, id } = this.node;
+    return view.state.absences.get(id)?.version ?? 0;
   }
 
   get isSyncing(): boolean {
@@ -210,7 +226,9 @@ export class Syncing {
   }
 
   private async pullIfNeeded(session: SyncSession): Promise<boolean> {
-    if (!this.hasForgotten && !session.wereHintsLost) return true;
+    if (!this.hasForgotten && !session.wereHintsLost && this.absentIn === 0) return true;
+    // The node knows all its partitions and buckets only when it has acknowledged that version.
+    if (this.node.view.state.trackers.of(this.node.id).ack < this.absentIn) return false;
     try {
       if (!(await this.antiEntropy.catchUp(this.hasForgotten))) return false;
       await this.tellRepaired(session);

@@ -31,6 +31,8 @@ export interface NodeConfig {
   readonly hintTtlMs: number;
   readonly hintBytesMax: number;
   readonly hintReplayDelayMs: number;
+  /** A layout change passes over members that have been down for this long; 0 for never. */
+  readonly passOverAfterMs: number;
   readonly repairIntervalMs: number;
   readonly linkCheckMs: number;
   readonly linkTimeoutMs: number;

@@ -66,6 +66,8 @@ export const FIRST_ATTEMPT_VERSION = 6;
 export const QUOTA_VERSION = 6;
 /** The first protocol version that reads summaries and differences of layouts. The batch format is unchanged. */
 export const SUMMARY_VERSION = 6;
+/** The first protocol version whose layout changes pass over absent members. The batch format is unchanged. */
+export const ABSENCE_VERSION = 6;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -72,6 +72,8 @@ export class CollectAnswers {
     // A collector that does not know the newest layout does not know all replicas.
     if (!view.isServing(id) || view.layout.version > request.layoutVersion)
       return items.map(() => "later");
+    // An absent member may hold older values of these keys, without being one of their replicas (passed over).
+    if (view.state.isHeldByAbsent(request.partition)) return items.map(() => "later");
     const isAboutLinked = request.step.endsWith("-linked");
     return request.step.startsWith("compare")
       ? this.compare(items, isAboutLinked)

@@ -1,0 +1,49 @@
+/** Mistakes in passing over the members that are down during a layout change. */
+import type { PlantedBug } from "./bugs.ts";
+
+export const ABSENCES: readonly PlantedBug[] = [
+  {
+    name: "absent-not-fenced",
+    what: "Replicas accept the requests of a member that was passed over and still uses its old layout.",
+    foundBy: "absent scenarios",
+    edits: [
+      {
+        file: "cluster/layout/ring-change.ts",
+        find: "if (!current.isStale(from) || !FENCED.has(kind)) return;",
+        replace: "if (current !== undefined) return;",
+      },
+    ],
+  },
+  {
+    name: "absent-drops-first",
+    what: "A returning member drops the partitions that it no longer replicates before it has pushed them.",
+    foundBy: "absent scenarios",
+    edits: [
+      { file: "cluster/layout/layout-manager.ts", find: "if (this.isAbsent) return;", replace: "" },
+    ],
+  },
+  {
+    name: "absent-majority-passed-over",
+    what: "A partition moves although only a minority of its old replicas hands it over.",
+    foundBy: "absent scenarios",
+    edits: [
+      {
+        file: "cluster/layout/pass-over.ts",
+        find: "set.filter(isPresent).length * 2 > set.length",
+        replace: "set.some(isPresent)",
+      },
+    ],
+  },
+  {
+    name: "absent-ignored-by-collector",
+    what: "Tombstones are garbage-collected in partitions of which an absent member still holds records.",
+    foundBy: "absent scenarios",
+    edits: [
+      {
+        file: "cluster/tombstones/collect-answers.ts",
+        find: "view.state.isHeldByAbsent(request.partition)",
+        replace: "false",
+      },
+    ],
+  },
+];

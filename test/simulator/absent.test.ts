@@ -1,0 +1,14 @@
+import { expect, test } from "bun:test";
+import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
+import { runPlan } from "../../src/simulator/run.ts";
+import { runAbsentScenarios } from "../support/absent-run.ts";
+
+test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
+  expect(runAbsentScenarios(1)).toBe("");
+}, 60_000);
+
+test("a layout change completes while a member is away, and all checkers hold", () => {
+  const { violations, faults } = runPlan(drawOutagePlan(2));
+  expect(violations).toEqual([]);
+  expect(faults["change completed"]).toBeGreaterThan(0);
+}, 60_000);

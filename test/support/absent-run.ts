@@ -1,0 +1,152 @@
+/**
+ * Layout changes while members are dead or cut off. `runAbsent` draws plans for the general simulator and its checkers.
+ * The scenarios bring about the moments that such plans seldom meet. Each returns what is wrong, "" for nothing.
+ */
+import { messageOf } from "../../src/base/errors.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
+import { runPlan } from "../../src/simulator/run.ts";
+
+const FLAGS = {
+  passOverAfterMs: "1s",
+  requestTimeoutMaxMs: "2s",
+  hintTtlMs: "3s",
+  driftMaxMs: "1s",
+  gcDelayMs: "7s",
+  // Hints and anti-entropy would hide a record that the handover has lost.
+  hintWindowMs: "0",
+  repairIntervalMs: "1h",
+};
+const CLOCKS = Array.from({ length: 8 }, () => ({ offsetMs: 0, driftPpm: 0 }));
+const KEYS = Array.from({ length: 32 }, (_, i) => `k${i}`);
+const NAMES = Array.from({ length: 8 }, (_, i) => `n${i + 1}`);
+const CHANGE_MS_MAX = 40_000;
+
+export function runAbsent(seed: number, words = 0): string {
+  const { violations, told, story } = runPlan(drawOutagePlan(seed), { words });
+  const [first] = violations;
+  if (first === undefined) return "";
+  if (words > 0) process.stderr.write(`${told.join("\n")}\n${story}\n`);
+  return `${first.invariant}: ${first.message}`;
+}
+
+export function runAbsentScenarios(seed: number): string {
+  try {
+    cutOffMember(seed);
+    missingMajority(seed);
+    return "";
+  } catch (thrown) {
+    return messageOf(thrown);
+  }
+}
+
+/** A member is cut off, accepts writes, misses a join and deletes, and returns with its old layout. */
+function cutOffMember(seed: number): void {
+  const cluster = formed(`cut off/${seed}`, 3);
+  const away = seed % 3;
+  const [near, far] = [(away + 1) % 3, (away + 2) % 3];
+  for (const key of KEYS) expectStatus(write(cluster, near, `old-${key}`, "ALL"), 204, key);
+  cut(cluster, [away]);
+  cluster.world.run(4000);
+  for (const key of KEYS) expectStatus(write(cluster, away, `own-${key}`, "ONE"), 204, key);
+  const joined = cluster.add();
+  const hasJoined = (i: number): boolean =>
+    cluster.isStarted(i) &&
+    !cluster.clusterOf(i).view.isChanging &&
+    cluster.clusterOf(i).view.planned.size === 4;
+  cluster.waitFor("the join completes", () => [near, far, joined].every(hasJoined), CHANGE_MS_MAX);
+  for (const key of KEYS) {
+    const { status } = cluster.request(near, `/v1/kv/b/old-${key}`, { method: "DELETE" });
+    expectStatus(status, 204, `the delete of old-${key}`);
+  }
+  // Longer than gc-delay.
+  cluster.world.run(11_000);
+  writeWithStaleLayout(cluster, away, near, far);
+  cluster.heal();
+  cluster.quiesce();
+  for (const key of KEYS) {
+    expectStatus(read(cluster, far, `own-${key}`, "ALL"), 200, `own-${key}`);
+    expectStatus(read(cluster, far, `old-${key}`, "ALL"), 404, `old-${key}`);
+  }
+  if (cluster.clusterOf(far).view.state.absences.size > 0)
+    throw new Error("the absence has not ended");
+}
+
+/** The member reaches one other node, and every layout state on its way to the member is lost. */
+function writeWithStaleLayout(cluster: SimCluster, away: number, near: number, far: number): void {
+  const { layouts } = cluster.clusterOf(away);
+  const merge = layouts.merge.bind(layouts);
+  layouts.merge = () => Promise.resolve();
+  cluster.heal();
+  cluster.world.run(3000);
+  cut(cluster, [away], [near]);
+  const sent = KEYS.map((key) => cluster.send(away, `/v1/kv/b/stale-${key}`, putOf("QUORUM")));
+  const answers = cluster.world.runUntil(Promise.all(sent));
+  cut(cluster, [away, near]);
+  const acknowledged = KEYS.filter((_, i) => {
+    const answer = answers[i]!;
+    return typeof answer !== "string" && answer.status === 204;
+  });
+  for (const key of acknowledged) expectNotMissing(cluster, far, `stale-${key}`);
+  layouts.merge = merge;
+}
+
+/** Two members are the only ones that have some quorum writes, and die. A join has to wait for them. */
+function missingMajority(seed: number): void {
+  const cluster = formed(`minority/${seed}`, 5);
+  const away = [seed % 5, (seed + 1) % 5];
+  const other = (seed + 2) % 5;
+  const keys = KEYS.filter((key) => away.every((i) => cluster.ownersOf("b", key).includes(i)));
+  cut(cluster, away);
+  cluster.world.run(4000);
+  const written = keys.filter((key) => write(cluster, away[0]!, key, "QUORUM") === 204);
+  for (const i of away) cluster.crash(i);
+  cluster.heal();
+  cluster.add();
+  cluster.add();
+  cluster.world.run(10_000);
+  for (const key of written) expectNotMissing(cluster, other, key);
+  for (const i of away) cluster.restart(i, { rejoin: "rebuild" });
+  cluster.quiesce();
+  for (const key of written) expectStatus(read(cluster, other, key, "QUORUM"), 200, key);
+}
+
+function formed(seed: string, nodes: number): SimCluster {
+  const cluster = new SimCluster(seed, { nodes, flags: FLAGS, clocks: CLOCKS }).form();
+  const headers = { "Content-Type": "application/json" };
+  const init = { method: "PUT", headers, body: JSON.stringify({ strict: true }) };
+  const { status, text } = cluster.request(0, "/v1/buckets/b", init);
+  if (status >= 300) throw new Error(`the bucket is refused: ${text}`);
+  cluster.world.run(1000);
+  return cluster;
+}
+
+/** Cuts `nodes` off from all others but `spared`, also from those that join later. */
+function cut(cluster: SimCluster, nodes: readonly number[], spared: readonly number[] = []): void {
+  const others = NAMES.filter((_, i) => !nodes.includes(i) && !spared.includes(i));
+  cluster.world.network.partition(
+    nodes.map((i) => NAMES[i]!),
+    others,
+  );
+}
+
+function putOf(level: string): RequestInit {
+  return { method: "PUT", body: "value", headers: { "X-Consistency": level } };
+}
+
+function write(cluster: SimCluster, at: number, key: string, level: string): number {
+  return cluster.request(at, `/v1/kv/b/${key}`, putOf(level)).status;
+}
+
+function read(cluster: SimCluster, at: number, key: string, level: string): number {
+  return cluster.request(at, `/v1/kv/b/${key}`, { headers: { "X-Consistency": level } }).status;
+}
+
+function expectStatus(status: number, wanted: number, what: string): void {
+  if (status !== wanted) throw new Error(`${what}: HTTP ${status}, want ${wanted}`);
+}
+
+function expectNotMissing(cluster: SimCluster, at: number, key: string): void {
+  if (read(cluster, at, key, "QUORUM") === 404)
+    throw new Error(`a quorum read misses the quorum write of ${key}`);
+}
