@@ -62,12 +62,7 @@ export class LayoutState {
 
   private constructor(facts: LayoutFacts) {
     this.facts = facts;
-    this.trackers = new LayoutTrackers(
-      facts.history.active,
-      facts.progress,
-      facts.removed,
-      facts.absences,
-    );
+    this.trackers = new LayoutTrackers(facts.history.active, facts.progress, facts.removed, excusedIn(facts));
     const members = this.layouts.flatMap((layout) => layout.members);
     this.members = new Map(
       members.filter(({ id }) => !facts.removed.has(id)).map((member) => [member.id, member]),
@@ -324,6 +319,19 @@ export class LayoutState {
   private with(facts: Partial<LayoutFacts>): LayoutState {
     return new LayoutState(normal({ ...this.facts, ...facts }));
   }
+}
+
+/**
+ * The version up to which each absent member is not waited for. A later removal may have taken the majority for which
+ * it was passed over, so it is then excused only from the versions that all are known to have synced.
+ */
+function excusedIn({ absences, removed, history }: LayoutFacts): ReadonlyMap<string, number> {
+  const excused = new Map<string, number>();
+  if (absences.size === 0) return excused;
+  const lastRemoval = Math.max(0, ...removed.values());
+  for (const [id, { version }] of absences)
+    excused.set(id, lastRemoval > version ? Math.min(version, history.fixed) : version);
+  return excused;
 }
 
 /** Applies the size limits, and drops the progress of removed nodes and the absences that have ended. */

@@ -13,12 +13,11 @@
  * A node has implicitly acknowledged and synced all versions before the first active one that contains it, because it
  * coordinated and stored nothing then. A joining node therefore does not move reads back to an older version. It must
  * report syncAck itself, because until then it reads from the oldest version that it knows. A permanently lost node
- * (`removed`) is not waited for. An absent node (`absences.ts`) is not waited for up to the version that passed over it.
+ * (`removed`) is not waited for. Nor is an absent node (`absences.ts`), up to the version that passed over it.
  *
  * Instances are immutable.
  */
 import { assert } from "../base/assert.ts";
-import type { Absence } from "./absences.ts";
 import type { Layout } from "./layout.ts";
 
 /** The progress of one node, as layout versions; 0 for none. */
@@ -39,7 +38,8 @@ export class LayoutTrackers {
   /** The nodes that are waited for: the members of all active layouts, because each may write or hold data. */
   readonly nodes: ReadonlySet<string>;
   private readonly firstVersions: ReadonlyMap<string, number>;
-  private readonly absences: ReadonlyMap<string, Absence>;
+  /** The version up to which each absent node is not waited for. */
+  private readonly excused: ReadonlyMap<string, number>;
   /** The layout that reads use. */
   readonly readLayout: Layout;
 
@@ -47,12 +47,12 @@ export class LayoutTrackers {
     layouts: readonly Layout[],
     progress: ReadonlyMap<string, Progress> = new Map(),
     removed: { has(node: string): boolean } = new Set(),
-    absences: ReadonlyMap<string, Absence> = new Map(),
+    excused: ReadonlyMap<string, number> = new Map(),
   ) {
     assert(layouts.length >= 1, "a layout is active");
     this.layouts = layouts;
     this.progress = progress;
-    this.absences = absences;
+    this.excused = excused;
     this.firstVersions = firstVersionsOf(layouts, removed);
     this.nodes = new Set(this.firstVersions.keys());
     this.readLayout = this.newestAmong(this.syncedByAll());
@@ -75,7 +75,7 @@ export class LayoutTrackers {
   }
 
   private counted(node: string, tracker: Tracker): number {
-    return Math.max(this.of(node)[tracker], this.absences.get(node)?.version ?? 0);
+    return Math.max(this.of(node)[tracker], this.excused.get(node) ?? 0);
   }
 
   /** The version whose replicas every write in flight reaches, so that the handover to them may start. */

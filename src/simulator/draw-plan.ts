@@ -109,8 +109,8 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
 }
 
 /**
- * A plan whose layout changes run while nodes are dead or cut off. Every second seed has no other faults, and there each
- * change that keeps its majorities has to complete before the nodes return.
+ * A plan whose layout changes run while nodes are dead or cut off. Every second seed has no other faults, and there
+ * each change that keeps its majorities has to complete before the nodes return.
  */
 export function drawOutagePlan(seed: number): Plan {
   const prng = new Prng(`outages/${seed}`);

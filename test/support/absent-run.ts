@@ -33,6 +33,7 @@ export function runAbsent(seed: number, words = 0): string {
 export function runAbsentScenarios(seed: number): string {
   try {
     cutOffMember(seed);
+    staleCoordinator(seed);
     missingMajority(seed);
     return "";
   } catch (thrown) {
@@ -40,42 +41,54 @@ export function runAbsentScenarios(seed: number): string {
   }
 }
 
-/** A member is cut off, accepts writes, misses a join and deletes, and returns with its old layout. */
+/** A member is cut off, accepts writes, and misses a join and deletes. */
 function cutOffMember(seed: number): void {
   const cluster = formed(`cut off/${seed}`, 3);
-  const away = seed % 3;
-  const [near, far] = [(away + 1) % 3, (away + 2) % 3];
+  const [away, near] = [seed % 3, (seed + 1) % 3];
   for (const key of KEYS) expectStatus(write(cluster, near, `old-${key}`, "ALL"), 204, key);
   cut(cluster, [away]);
   cluster.world.run(4000);
   for (const key of KEYS) expectStatus(write(cluster, away, `own-${key}`, "ONE"), 204, key);
-  const joined = cluster.add();
-  const hasJoined = (i: number): boolean =>
-    cluster.isStarted(i) &&
-    !cluster.clusterOf(i).view.isChanging &&
-    cluster.clusterOf(i).view.planned.size === 4;
-  cluster.waitFor("the join completes", () => [near, far, joined].every(hasJoined), CHANGE_MS_MAX);
+  joinWithout(cluster, away);
   for (const key of KEYS) {
     const { status } = cluster.request(near, `/v1/kv/b/old-${key}`, { method: "DELETE" });
     expectStatus(status, 204, `the delete of old-${key}`);
   }
   // Longer than gc-delay.
   cluster.world.run(11_000);
-  writeWithStaleLayout(cluster, away, near, far);
+  // The layout arrives first, because an exchange under the old one would hide a missing push.
+  const { layouts } = cluster.clusterOf(away);
+  const { current } = cluster.clusterOf(near).layouts;
+  cluster.machines[away]!.clock.after(0, () => void layouts.merge(current));
+  cluster.world.run(500);
   cluster.heal();
   cluster.quiesce();
   for (const key of KEYS) {
-    expectStatus(read(cluster, far, `own-${key}`, "ALL"), 200, `own-${key}`);
-    expectStatus(read(cluster, far, `old-${key}`, "ALL"), 404, `old-${key}`);
+    expectStatus(read(cluster, near, `own-${key}`, "ALL"), 200, `own-${key}`);
+    expectStatus(read(cluster, near, `old-${key}`, "ALL"), 404, `old-${key}`);
   }
-  if (cluster.clusterOf(far).view.state.absences.size > 0)
-    throw new Error("the absence has not ended");
+  const hasEnded = (): boolean => layouts.current.absences.size === 0;
+  cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
 }
 
-/** The member reaches one other node, and every layout state on its way to the member is lost. */
-function writeWithStaleLayout(cluster: SimCluster, away: number, near: number, far: number): void {
+function joinWithout(cluster: SimCluster, away: number): void {
+  cluster.add();
+  const hasJoined = (i: number): boolean => {
+    if (!cluster.isStarted(i)) return false;
+    const { view } = cluster.clusterOf(i);
+    return !view.isChanging && view.planned.size === cluster.present.length;
+  };
+  const others = cluster.present.filter((i) => i !== away);
+  cluster.waitFor("the join completes", () => others.every(hasJoined), CHANGE_MS_MAX);
+}
+
+/** A member that was passed over reaches one other node, and every layout state on its way to it is lost. */
+function staleCoordinator(seed: number): void {
+  const cluster = formed(`stale/${seed}`, 3);
+  const [away, near, far] = [seed % 3, (seed + 1) % 3, (seed + 2) % 3];
+  cut(cluster, [away]);
+  joinWithout(cluster, away);
   const { layouts } = cluster.clusterOf(away);
-  const merge = layouts.merge.bind(layouts);
   layouts.merge = () => Promise.resolve();
   cluster.heal();
   cluster.world.run(3000);
@@ -88,7 +101,6 @@ function writeWithStaleLayout(cluster: SimCluster, away: number, near: number, f
     return typeof answer !== "string" && answer.status === 204;
   });
   for (const key of acknowledged) expectNotMissing(cluster, far, `stale-${key}`);
-  layouts.merge = merge;
 }
 
 /** Two members are the only ones that have some quorum writes, and die. A join has to wait for them. */

@@ -9,8 +9,8 @@
  *                  syncAck   when its change of a replication factor is stored
  *   all know that            older versions retire; data that this node no longer replicates is dropped
  *
- * "All" excludes the members that a version has passed over (`pass-over.ts`). Such a member takes the same steps when it
- * returns, and drops nothing before it has completed them.
+ * "All" excludes the members that a version has passed over (`pass-over.ts`). Such a member takes the same steps when
+ * it returns, and drops nothing before it has completed them.
  *
  * Each step is durable before it is announced, and follows from the state alone, so a node resumes after a crash at any
  * point. `layout-spread.ts` decides which nodes are told.

@@ -46,13 +46,13 @@ export class PassOver {
 
   /** The version that this node should propose now, if any. */
   proposal(): Proposal | undefined {
-    const { view, clock, config } = this.node;
+    const { view, clock, config, versions } = this.node;
     if (!view.isChanging || config.passOverAfterMs === 0) return undefined;
     if (this.delay?.view !== view) this.delay = this.delayIn(view);
     const { down, dueMs } = this.delay;
     if (clock.monoMs() < Math.max(dueMs, this.notBeforeMs)) return undefined;
     this.notBeforeMs = clock.monoMs() + TURN_MS;
-    if (!this.keepsMajorities(down) || !this.doAllSupportIt()) return undefined;
+    if (!versions.allSpeak(ABSENCE_VERSION) || !this.keepsMajorities(down)) return undefined;
     const { state } = view;
     const layout = state.nextAs(state.newest);
     return { layout, lost: [], absent: absencesOf(this.node, down, layout.version) };
@@ -102,11 +102,6 @@ export class PassOver {
         return false;
       }
     return true;
-  }
-
-  private doAllSupportIt(): boolean {
-    const { view, peers } = this.node;
-    return view.others.every((id) => (peers.versionsOf(id)?.max ?? 0) >= ABSENCE_VERSION);
   }
 }
 

@@ -90,7 +90,8 @@ export class RingChange implements Mechanism {
     this.layouts.differs(from);
     throw new HutchError(
       "unavailable",
-      `Cannot respond: the layout changed while the node was down; want it to use layout version ${current.newest.version} first`,
+      "Cannot respond: the layout changed while the node was down; want it to use layout version " +
+ `${current.newest.version} first`,
     );
   }
 

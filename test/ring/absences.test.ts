@@ -1,0 +1,44 @@
+import { expect, test } from "bun:test";
+import { assignLayout } from "../../src/ring/assignment.ts";
+import { LayoutState } from "../../src/ring/layout-state.ts";
+import { memberOf } from "./ring-fixtures.ts";
+
+const members = Array.from({ length: 5 }, (_, at) => memberOf(at));
+const [away, second, ...rest] = members.map(({ id }) => id) as [string, string, ...string[]];
+const start = LayoutState.first(assignLayout({ version: 1, q: 16, n: 3, members }));
+const layout = start.nextAs(start.newest);
+const passed = start.withLayout(layout, [], [{ id: away, version: 2, partitions: [1, 5] }]);
+const ALL_STEPS = { ack: 2, sync: 2, syncAck: 2 };
+
+const reported = (state: LayoutState, nodes: readonly string[], steps = ALL_STEPS): LayoutState =>
+  nodes.reduce((now, node) => now.report(node, steps), state);
+
+test("a change completes without an absent member, which stays a member", () => {
+  const state = LayoutState.decode(reported(passed, [second, ...rest]).retired().encode());
+  expect(state.layouts.map(({ version }) => version)).toEqual([2]);
+  expect(state.members.has(away)).toBe(true);
+  expect([1, 2, 5].map((partition) => state.isHeldByAbsent(partition))).toEqual([true, false, true]);
+});
+
+test("an absent member is stale until it writes to the new layout and reads from it", () => {
+  expect(passed.isStale(away)).toBe(true);
+  const acknowledged = passed.report(away, { ack: 2 });
+  const moved = reported(acknowledged, [second, ...rest]);
+  expect(acknowledged.report(away, { syncAck: 1 }).isStale(away)).toBe(false);
+  expect(moved.report(away, { syncAck: 1 }).isStale(away)).toBe(true);
+  expect(moved.report(away, { syncAck: 2 }).isStale(away)).toBe(false);
+});
+
+test("an absence that has ended leaves no bytes, and no merge brings it back", () => {
+  const ended = reported(passed, [away]);
+  expect(ended.encode()).toEqual(reported(start.withLayout(layout), [away]).encode());
+  expect(ended.merge(passed).absences.size).toBe(0);
+  expect(passed.merge(ended).absences.size).toBe(0);
+});
+
+test("a removal makes the change wait for the absent member again", () => {
+  const synced = reported(passed, rest, { ack: 2, sync: 2, syncAck: 1 });
+  const removed = synced.withLayout(synced.nextAs(synced.newest), [second]);
+  expect(removed.readLayout.version).toBe(1);
+  expect(removed.trackers.behind("sync", 2)).toEqual([away]);
+});
