@@ -62,7 +62,12 @@ export class LayoutState {
 
   private constructor(facts: LayoutFacts) {
     this.facts = facts;
-    this.trackers = new LayoutTrackers(facts.history.active, facts.progress, facts.removed, excusedIn(facts));
+    this.trackers = new LayoutTrackers(
+      facts.history.active,
+      facts.progress,
+      facts.removed,
+      excusedIn(facts),
+    );
     const members = this.layouts.flatMap((layout) => layout.members);
     this.members = new Map(
       members.filter(({ id }) => !facts.removed.has(id)).map((member) => [member.id, member]),

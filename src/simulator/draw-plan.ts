@@ -124,15 +124,24 @@ export function drawOutagePlan(seed: number): Plan {
     ...(!hasFaults && { faults: [] }),
   });
   const hasMajorities = plan.buckets.every(({ n = 3 }) => n >= 3);
+  let size = nodes;
   const changes = plan.changes.map((change): Change => {
-    const away = nodes === 5 && prng.chance(0.25) ? 2 : 1;
+    const kind = possibleKind(change.kind, size);
+    const away = size >= 5 && prng.chance(0.2) ? 2 : 1;
+    size += Number(kind === "join") - Number(kind === "leave");
     // A replaced node is a second missing replica of some partitions.
-    const mustComplete = !hasFaults && hasMajorities && away === 1 && change.kind !== "replace";
+    const mustComplete = !hasFaults && hasMajorities && away === 1 && kind !== "replace";
     const how = prng.pick(["dead", "cut off"] as const);
     const outage = { how, nodes: away, mustComplete, afterMs: prng.pick([0, 500, 2000, 9000]) };
-    return { ...change, isAlongside: false, outage };
+    return { ...change, kind, isAlongside: false, outage };
   });
   return { ...plan, changes };
+}
+
+/** A change that the size of the cluster rules out would only wait, and use up the run. */
+function possibleKind(kind: ChangeKind, size: number): ChangeKind {
+  if (kind === "leave" && size <= 3) return "join";
+  return kind === "join" && size >= 6 ? "leave" : kind;
 }
 
 function drawSize(prng: Prng, isChanging: boolean): { nodes: number; racks: number } {

@@ -432,8 +432,8 @@ const FURTHER: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/layout/handover.ts",
-        find: "          if (target !== id && (areFewer || !reading.includes(target)))",
-        replace: "          if (target !== id && areFewer && !reading.includes(target))",
+        find: "(isToAll || !reading.includes(target))",
+        replace: "isToAll && !reading.includes(target)",
       },
     ],
   },

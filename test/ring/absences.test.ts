@@ -14,10 +14,18 @@ const reported = (state: LayoutState, nodes: readonly string[], steps = ALL_STEP
   nodes.reduce((now, node) => now.report(node, steps), state);
 
 test("a change completes without an absent member, which stays a member", () => {
-  const state = LayoutState.decode(reported(passed, [second, ...rest]).retired().encode());
+  const state = LayoutState.decode(
+    reported(passed, [second, ...rest])
+      .retired()
+      .encode(),
+  );
   expect(state.layouts.map(({ version }) => version)).toEqual([2]);
   expect(state.members.has(away)).toBe(true);
-  expect([1, 2, 5].map((partition) => state.isHeldByAbsent(partition))).toEqual([true, false, true]);
+  expect([1, 2, 5].map((partition) => state.isHeldByAbsent(partition))).toEqual([
+    true,
+    false,
+    true,
+  ]);
 });
 
 test("an absent member is stale until it writes to the new layout and reads from it", () => {

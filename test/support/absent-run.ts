@@ -63,12 +63,12 @@ function cutOffMember(seed: number): void {
   cluster.world.run(500);
   cluster.heal();
   cluster.quiesce();
+  const hasEnded = (): boolean => layouts.current.absences.size === 0;
+  cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
   for (const key of KEYS) {
     expectStatus(read(cluster, near, `own-${key}`, "ALL"), 200, `own-${key}`);
     expectStatus(read(cluster, near, `old-${key}`, "ALL"), 404, `old-${key}`);
   }
-  const hasEnded = (): boolean => layouts.current.absences.size === 0;
-  cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
 }
 
 function joinWithout(cluster: SimCluster, away: number): void {

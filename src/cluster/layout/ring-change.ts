@@ -91,7 +91,7 @@ export class RingChange implements Mechanism {
     throw new HutchError(
       "unavailable",
       "Cannot respond: the layout changed while the node was down; want it to use layout version " +
- `${current.newest.version} first`,
+        `${current.newest.version} first`,
     );
   }
 
