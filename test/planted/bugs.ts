@@ -71,6 +71,7 @@ export type OwnRun =
   | "layout spread"
   | "absent"
   | "absent scenarios"
+  | "absent strong"
   | "ingestion"
   | "shipping";
 

@@ -34,7 +34,7 @@ import { runQuotas } from "../support/quota-run.ts";
 import { runPrefixDeletions } from "../support/prefix-deletion-run.ts";
 import { runRestores } from "../support/restore-run.ts";
 import { runStrongScenarios } from "../support/strong-scenarios.ts";
-import { runStrong, runStrongCommands } from "../support/strong-run.ts";
+import { runStrong, runStrongBesideAbsent, runStrongCommands } from "../support/strong-run.ts";
 import { runDamagedIndex } from "../support/damaged-index-run.ts";
 import { runCrashMaps } from "../support/crash-maps-run.ts";
 import { runSummaries } from "../support/summary-run.ts";
@@ -133,6 +133,7 @@ const OWN_RUNS = {
   restores: runRestores,
   "prefix deletions": runPrefixDeletions,
   absent: (seed) => runAbsent(seed, words),
+  "absent strong": runStrongBesideAbsent,
   "absent scenarios": runAbsentScenarios,
   ingestion: runIngestion,
   shipping: runShipping,

@@ -311,7 +311,8 @@ export class LayoutVotes {
 
 /** A voter accepts only on the proposer's base, so a difference from that base is enough. */
 function shortened(accept: Extract<Question, { kind: "accept" }>, state: LayoutState): Question {
-  if (!isLarge(state)) return accept;
+  // The short form has no field for absences.
+  if (!isLarge(state) || accept.proposal.absent !== undefined) return accept;
   const { proposal, ...about } = accept;
   const difference = differenceOf(state.newest, proposal.layout);
   return { ...about, kind: "acceptChange", difference, lost: proposal.lost };
