@@ -9,7 +9,11 @@ test("a stale member is fenced, keeps its writes, resurrects nothing, and a mino
 
 test("a layout change completes while a member is away, and all checkers hold", () => {
   const plan = drawOutagePlan(4);
-  const { violations, faults } = runPlan({ ...plan, durationMs: 8000, changes: plan.changes.slice(0, 1) });
+  const { violations, faults } = runPlan({
+    ...plan,
+    durationMs: 8000,
+    changes: plan.changes.slice(0, 1),
+  });
   expect(violations).toEqual([]);
   expect(faults["change completed"]).toBeGreaterThan(0);
 }, 60_000);
