@@ -5,6 +5,7 @@
  * that version. The absence ends when the member has really reported these steps. Progress only grows, so an absence
  * that has ended never returns through a merge.
  */
+import { DecodeError } from "../base/byte-reader.ts";
 import { type Field, ascending, list, node, struct, varint } from "../base/message-table.ts";
 import { LAYOUT_MEMBERS_MAX } from "./layout.ts";
 
@@ -32,7 +33,12 @@ export const TRAILING_ABSENCES: Field<readonly Absence[]> = {
   write(writer, absences) {
     if (absences.length > 0) LIST.write(writer, absences.toSorted(byId));
   },
-  read: (reader) => (reader.remaining === 0 ? [] : LIST.read(reader)),
+  read(reader) {
+    if (reader.remaining === 0) return [];
+    const absences = LIST.read(reader);
+    if (absences.length === 0) throw new DecodeError("Cannot read absences: the list is empty");
+    return absences;
+  },
 };
 
 function byId(a: Absence, b: Absence): number {
