@@ -38,10 +38,13 @@ const EXPIRE_EVERY_MS = 10;
  * idle link may be older than the peer's process. Under traffic, the next attempt follows within 2 s.
  */
 const REFUSAL_MS_MAX = 4000;
-/** The check runs at the same interval, so a link closes after at most twice this time without a request. */
+/** The check runs at the same interval, so a link closes after one to two such periods without a request. */
 export const LINK_IDLE_MS = 60_000;
 /** So a request in a small cluster never waits for a handshake because of an idle period. */
 export const LINKS_KEPT = 16;
+/** Closing a link takes about 0.1 ms, so further idle links are closed after a pause. */
+const CLOSED_AT_ONCE_MAX = 32;
+const CLOSE_PAUSE_MS = 10;
 
 export interface PeerClientOptions extends ConnectionPorts {
   /** See `FlushTurn`. */
@@ -125,8 +128,8 @@ export class PeerClient implements Peers {
       if (!isBusy && this.options.addressOf(id) === undefined) this.forget(id);
   }
 
-  private watchIdle(): void {
-    this.idleTimer ??= this.options.clock.after(LINK_IDLE_MS, () => this.closeIdle());
+  private watchIdle(delayMs: number = LINK_IDLE_MS): void {
+    this.idleTimer ??= this.options.clock.after(delayMs, () => this.closeIdle());
   }
 
   private closeIdle(): void {
@@ -134,9 +137,11 @@ export class PeerClient implements Peers {
     this.forgetDeparted();
     const idleSinceMs = this.options.clock.monoMs() - LINK_IDLE_MS;
     const open = [...this.links.values()].filter(({ connection }) => connection.isOpen);
-    for (const link of open.sort((a, b) => b.lastCallMs - a.lastCallMs).slice(LINKS_KEPT))
-      if (link.isBusy || link.lastCallMs > idleSinceMs) this.watchIdle();
-      else link.connection.drop("idle");
+    const surplus = open.sort((a, b) => b.lastCallMs - a.lastCallMs).slice(LINKS_KEPT);
+    const idle = surplus.filter((link) => !link.isBusy && link.lastCallMs <= idleSinceMs);
+    if (idle.length > CLOSED_AT_ONCE_MAX) this.watchIdle(CLOSE_PAUSE_MS);
+    else if (idle.length < surplus.length) this.watchIdle();
+    for (const link of idle.slice(0, CLOSED_AT_ONCE_MAX)) link.connection.drop("idle");
   }
 
   private expire(): void {
