@@ -128,9 +128,7 @@ export class MockMembers {
 
   #welcome(body: Uint8Array): Uint8Array {
     const members = [readRequest(body).member, ...this.#mocks.map(({ member }) => member)];
-    this.#layouts ??= LayoutState.first(
-      assignLayout({ version: 1, q: this.#partitions, n: 3, members }),
-    );
+    this.#layouts ??= settledLayouts(members, this.#partitions);
     const cluster = { clusterId: this.#clusterId, clusterSecret: this.#clusterSecret };
     const life = { beforeMs: 0, startedMs: Date.now(), nowMs: Date.now() };
     return JOIN_ANSWER.encode({ life, of: { kind: "formed", ...cluster, layouts: this.#layouts } });
@@ -172,4 +170,11 @@ export class MockMembers {
     });
     ports.datagrams.send(real.peerAddress, this.#writer.finish(heartbeats));
   }
+}
+
+/** A first layout that all members have already reported on, so that the state does not change during the bench. */
+function settledLayouts(members: readonly LayoutMember[], q: number): LayoutState {
+  let state = LayoutState.first(assignLayout({ version: 1, q, n: 3, members }));
+  for (const { id } of members) state = state.report(id, { ack: 1, sync: 1, syncAck: 1 });
+  return state;
 }

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterSummary, Job } from "../../src/quorum/administration.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
-import { freePorts } from "../support/clusters.ts";
+import { asks, freePorts } from "../support/clusters.ts";
 import { inMs, printTable, rangeText } from "../support/figures.ts";
 import { MockMembers } from "./real-mocks.ts";
 import type { ProbedSecond } from "./real-probe.ts";
@@ -47,6 +47,8 @@ export async function printLargeView({ others, seconds, profile }: ViewOptions):
     mocks.isDown = true;
     startMs = Date.now();
     node.restart();
+    await node.until("see the others down", async () => (await node.get<ClusterSummary>("/v1/cluster"))?.nodes.down === MEMBERS - 1);
+    await node.until("end syncing", async () => /^hutch_syncing(\{.*\})? 0$/m.test((await (await asks(`${node.url}/metrics`))?.text()) ?? ""));
   }
   const upCount = others === "up" ? MEMBERS : 1;
   const countUp = async (): Promise<number | undefined> =>
