@@ -47,8 +47,13 @@ export async function printLargeView({ others, seconds, profile }: ViewOptions):
     mocks.isDown = true;
     startMs = Date.now();
     node.restart();
-    await node.until("see the others down", async () => (await node.get<ClusterSummary>("/v1/cluster"))?.nodes.down === MEMBERS - 1);
-    await node.until("end syncing", async () => /^hutch_syncing(\{.*\})? 0$/m.test((await (await asks(`${node.url}/metrics`))?.text()) ?? ""));
+    await node.until(
+      "see the others down",
+      async () => (await node.get<ClusterSummary>("/v1/cluster"))?.nodes.down === MEMBERS - 1,
+    );
+    await node.until("end syncing", async () =>
+      /^hutch_syncing(\{.*\})? 0$/m.test((await (await asks(`${node.url}/metrics`))?.text()) ?? ""),
+    );
   }
   const upCount = others === "up" ? MEMBERS : 1;
   const countUp = async (): Promise<number | undefined> =>
