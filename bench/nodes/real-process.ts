@@ -1,4 +1,4 @@
-/** One `hutch serve` on loopback with the default settings, as a child process. */
+/** One `hutch serve` on loopback with the default settings except `pass-over-after`, as a child process. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { spawnServer } from "../support/cleanup.ts";
@@ -7,6 +7,8 @@ import { type Ports, asks } from "../support/clusters.ts";
 export const HOST = "127.0.0.1";
 export const CLUSTER = "bench";
 const MAIN = join(import.meta.dir, "..", "..", "src", "cli", "main.ts");
+/** The time for which a join waits for a node that is down. The default is five minutes. */
+const PASS_OVER_AFTER = "10s";
 const POLL_MS = 250;
 const WAIT_MS_MAX = 90_000;
 const LOG_CHARS_SHOWN = 4000;
@@ -39,6 +41,7 @@ export class RealNode {
       ...[process.execPath, ...runtime, MAIN, "serve", "--node-id", name, "--cluster", CLUSTER],
       ...["--listen", `${HOST}:${ports.client}`, "--peer", `${HOST}:${ports.peer}`],
       ...["--data-dir", this.dataDir, "--seeds", seeds.join(), "--host", name],
+      ...["--pass-over-after", PASS_OVER_AFTER],
     ];
     this.#child = this.#spawn();
   }
