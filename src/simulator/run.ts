@@ -34,10 +34,10 @@ export interface RunOptions {
   /** The cluster key that encrypts traffic between nodes. A plan is valid with and without one. */
   readonly key?: Uint8Array;
   /**
-   * Acts on the cluster beside the plan's changes, and records its faults in `troubles`. The clients stop when it ends,
-   * and the plan's duration is its time limit.
+   * Lets the run's time pass, acts on the cluster meanwhile, and records its faults in `troubles`. The clients stop
+   * when it returns, or after the plan's duration.
    */
-  readonly script?: (cluster: SimCluster, troubles: Troubles) => Promise<void>;
+  readonly script?: (cluster: SimCluster, troubles: Troubles) => void;
 }
 
 const LOOK_AT_HINTS_EVERY_MS = 500;
@@ -115,7 +115,7 @@ class Run {
     this.watchHints();
     this.watch.begin();
     if (this.script === undefined) cluster.world.run(plan.durationMs);
-    else cluster.world.runUntil(this.script(cluster, nemesis.troubles), plan.durationMs);
+    else this.script(cluster, nemesis.troubles);
     this.isOver = true;
     changes.end();
     nemesis.end();
