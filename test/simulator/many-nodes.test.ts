@@ -1,6 +1,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { MeasuredCluster } from "../../bench/nodes/measured-cluster.ts";
 import { runScenario } from "../../bench/nodes/scenario.ts";
+import { Handover } from "../../src/cluster/layout/handover.ts";
 import { SEEDS_ASKED_MAX } from "../../src/cluster/membership/formation.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../src/cluster/peers/peer-client.ts";
 import { ClusterView } from "../../src/cluster/view/cluster-view.ts";
@@ -24,7 +25,8 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
       const { cluster, traffic } = measured();
       expect(traffic.openLinks).toBe(NODES * (NODES - 1));
       const { local } = cluster.clusterOf(0);
-      measured().idle(2 * LINK_IDLE_MS + 10_000);
+      // The first round of anti-entropy uses the links within the first minute.
+      measured().idle(3 * LINK_IDLE_MS + 10_000);
       expect(traffic.openLinks).toBe(NODES * LINKS_KEPT);
       for (const other of local.view.others) expect(local.peers.versionsOf(other)).toBeDefined();
 
@@ -70,6 +72,15 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
     },
     TIMEOUT_MS,
   );
+
+  test("scans no run of empty partitions when it drops those of other nodes", () => {
+    const { cluster } = measured();
+    const { local, antiEntropy } = cluster.clusterOf(0);
+    using snapshots = spyOn(local.store, "snapshot");
+    cluster.world.runUntil(new Handover(local, antiEntropy).dropForeign());
+    expect(snapshots.mock.calls.length).toBeGreaterThan(0);
+    expect(snapshots.mock.calls.length).toBeLessThan(4);
+  }, TIMEOUT_MS);
 
   test(
     "needs two requests between nodes for a PUT, and one for a GET",

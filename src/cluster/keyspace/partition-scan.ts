@@ -11,7 +11,7 @@
  */
 import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
 import { HINT_KEY_MARK } from "../../causality/retention.ts";
-import { internalKeyOf } from "../../ring/partition.ts";
+import { internalKeyOf, partitionIn } from "../../ring/partition.ts";
 import type {
   EntryIterator,
   ScanIterator,
@@ -133,6 +133,18 @@ export class PartitionScan extends EntryScan<ScanIterator> {
   /** A copy of the key at which the next page begins; `undefined` after the last page. */
   get position(): Uint8Array | undefined {
     return this.iterator.position;
+  }
+
+  /**
+   * After the last page of a forward scan: the partition of the snapshot's next entry of any kind, or `Infinity`. The
+   * partitions before it need no scan.
+   */
+  get nextUsedPartition(): number {
+    const { lower, upper } = this.ranges.at(-1)!;
+    // An empty range is not sought, so nothing is known.
+    if (compareBytes(lower, upper!) >= 0) return 0;
+    const key = this.iterator.reachedKey;
+    return key === undefined ? Infinity : partitionIn(key);
   }
 
   get isIncomplete(): boolean {

@@ -66,6 +66,8 @@ export class Handover {
   private readonly shipments = new Semaphore(SHIPMENTS_MAX);
   private readonly stranded: StrandedRecords;
   private hasDropped = false;
+  /** The running drop has seen no key between the last partition that it read and this one. */
+  private emptyBelow = 0;
   /** The hints that must be delivered before the handover for a layout version. */
   private awaited = { version: 0, hintsUpToMs: 0 };
   private isStopped = false;
@@ -209,6 +211,7 @@ export class Handover {
     // A shipped SSTable that became visible after the drop would survive it.
     const installing = store.ingestion.whenVisible(store.lastSequence);
     if (installing !== undefined) await installing;
+    this.emptyBelow = 0;
     for (let partition = 0; partition < identity.q && !this.isStopped; partition++) {
       // An empty partition never waits for the disk. Its work is not charged, so clients do not delay a layout change.
       if (partition > 0 && partition % DROP_PARTITIONS === 0) await clock.sleep(0);
@@ -223,6 +226,7 @@ export class Handover {
   }
 
   private async dropPartition(partition: number): Promise<void> {
+    if (partition < this.emptyBelow) return this.node.leftOver.end(partition);
     let isForgotten = false;
     await this.dropAs(undefined, partition, EVERYTHING, (records) => {
       if (!isForgotten) this.antiEntropy.trees.forget(partition);
@@ -301,7 +305,9 @@ export class Handover {
       records.push({ key: scan.key.slice(), record: scan.value.slice() });
       bytes += scan.value.length;
     }
-    return { records, bytes, next: scan.position };
+    const next = scan.position;
+    if (next === undefined) this.emptyBelow = scan.nextUsedPartition;
+    return { records, bytes, next };
   }
 }
 

@@ -155,7 +155,7 @@ export class LayoutSpread {
    */
   async askOneDown(): Promise<boolean> {
     const { view, random } = this.node;
-    const down = view.others.filter((other) => !view.isUp(other));
+    const { down } = view;
     const node = down[random.u32() % Math.max(1, down.length)];
     return node !== undefined && (await this.send(node, "compare"));
   }

@@ -334,10 +334,7 @@ export class LocalNode {
 }
 
 /** The partitions that this node replicates in the newest layout. */
-function partitionsOwned({ self, layout: { q, n, members, owners } }: ClusterView): number[] {
-  const member = members.findIndex(({ id }) => id === self);
-  const partitions = Array.from({ length: q }, (_, partition) => partition);
-  return partitions.filter((partition) =>
-    owners.subarray(partition * n, partition * n + n).includes(member),
-  );
+function partitionsOwned(view: ClusterView): number[] {
+  const { n } = view.layout;
+  return view.held(n).filter((partition) => view.nextOwners(partition, n).includes(view.self));
 }
