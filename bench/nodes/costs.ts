@@ -80,9 +80,10 @@ function measureSize(nodes: number, { parts, partitions, showsKinds }: CostOptio
   return figures;
 }
 
-/** The first round opens the links. */
+/** The first round opens the links and creates the bucket, which gossip then spreads. */
 function warmRequests(measured: MeasuredCluster, method: "PUT" | "GET"): Cost {
   measured.requests(method, REQUESTS);
+  measured.idle(SETTLE_MS);
   return measured.requests(method, REQUESTS);
 }
 

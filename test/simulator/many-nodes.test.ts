@@ -73,14 +73,18 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
     TIMEOUT_MS,
   );
 
-  test("scans no run of empty partitions when it drops those of other nodes", () => {
-    const { cluster } = measured();
-    const { local, antiEntropy } = cluster.clusterOf(0);
-    using snapshots = spyOn(local.store, "snapshot");
-    cluster.world.runUntil(new Handover(local, antiEntropy).dropForeign());
-    expect(snapshots.mock.calls.length).toBeGreaterThan(0);
-    expect(snapshots.mock.calls.length).toBeLessThan(4);
-  }, TIMEOUT_MS);
+  test(
+    "scans no run of empty partitions when it drops those of other nodes",
+    () => {
+      const { cluster } = measured();
+      const { local, antiEntropy } = cluster.clusterOf(0);
+      using snapshots = spyOn(local.store, "snapshot");
+      cluster.world.runUntil(new Handover(local, antiEntropy).dropForeign());
+      expect(snapshots.mock.calls.length).toBeGreaterThan(0);
+      expect(snapshots.mock.calls.length).toBeLessThan(4);
+    },
+    TIMEOUT_MS,
+  );
 
   test(
     "needs two requests between nodes for a PUT, and one for a GET",
