@@ -43,9 +43,9 @@ export class MeasuredCluster {
   readonly cluster: SimCluster;
   readonly traffic = new Traffic();
 
-  constructor(nodes: number, partitions = partitionsFor(nodes), seed = 1) {
-    const flags = flagsFor(partitions);
-    this.cluster = new SimCluster(seed, { nodes, flags, wrapPeers: this.traffic.wrap });
+  constructor(nodes: number, partitions = partitionsFor(nodes), more: Flags = {}) {
+    const flags = { ...flagsFor(partitions), ...more };
+    this.cluster = new SimCluster(1, { nodes, flags, wrapPeers: this.traffic.wrap });
   }
 
   form(): Cost {

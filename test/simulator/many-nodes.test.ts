@@ -14,7 +14,8 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
   let formed: MeasuredCluster | undefined;
   function measured(): MeasuredCluster {
     if (formed !== undefined) return formed;
-    formed = new MeasuredCluster(NODES, PARTITIONS);
+    // A scheduled round of anti-entropy would reopen links at a random time.
+    formed = new MeasuredCluster(NODES, PARTITIONS, { repairIntervalMs: "7d" });
     formed.form();
     return formed;
   }
@@ -25,8 +26,7 @@ describe(`a cluster of ${NODES} whole nodes`, () => {
       const { cluster, traffic } = measured();
       expect(traffic.openLinks).toBe(NODES * (NODES - 1));
       const { local } = cluster.clusterOf(0);
-      // The first round of anti-entropy uses the links within the first minute.
-      measured().idle(3 * LINK_IDLE_MS + 10_000);
+      measured().idle(2 * LINK_IDLE_MS + 10_000);
       expect(traffic.openLinks).toBe(NODES * LINKS_KEPT);
       for (const other of local.view.others) expect(local.peers.versionsOf(other)).toBeDefined();
 
