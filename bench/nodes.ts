@@ -1,6 +1,6 @@
 /**
  * Many nodes: bun bench/nodes.ts [--sizes 10,30,100] [--only PART,...] [--partitions N] [--kinds]
- *                                [--nodes 100] [--down 0] [--seed 1]
+ *                                [--nodes 100] [--down 2] [--seed 1]
  *
  *   idle, requests, join, restart   the cost of each in simulated clusters of whole nodes (`nodes/costs.ts`)
  *   scenario                        `--nodes` form, grow while `--down` are down, and restart (`nodes/scenario.ts`)
@@ -25,7 +25,7 @@ const { values: options } = parseArgs({
     only: { type: "string", default: PARTS.join() },
     partitions: { type: "string" },
     nodes: { type: "string", default: "100" },
-    down: { type: "string", default: "0" },
+    down: { type: "string", default: "2" },
     seed: { type: "string", default: "1" },
     seconds: { type: "string", default: "120" },
     profile: { type: "string" },

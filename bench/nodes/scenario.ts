@@ -23,8 +23,8 @@ const VIRTUAL_MS_MAX = 1_200_000;
 const SERVE_MS = 10_000;
 const STEP_MS_MAX = 120_000;
 const NODES_PER_JOINER = 10;
-/** The checkers give the replicas a minute to converge, so anti-entropy has to run within that time. */
-const KNOBS = { repairIntervalMs: "40s" };
+/** Anti-entropy runs within the minute that the checkers allow, and the joins wait less than the default. */
+const KNOBS = { repairIntervalMs: "40s", passOverAfterMs: "20s" };
 const WORKLOAD = { ...DEFAULT_WORKLOAD, keysPerBucket: 100, pauseMsMax: 400 };
 
 /** @param tell is called at the end of each stage */
