@@ -213,6 +213,8 @@ export interface LayoutSummary {
   readonly spread: SpreadSummary;
   /** The effect of the staged changes; present only if changes are staged. */
   readonly preview?: PreviewSummary;
+  /** The members that a layout change has passed over, and that have not caught up yet. Absent if there are none. */
+  readonly passedOver?: readonly string[];
 }
 
 export interface LayoutNode {

@@ -115,7 +115,9 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
 export function drawOutagePlan(seed: number): Plan {
   const prng = new Prng(`outages/${seed}`);
   const hasFaults = seed % 2 === 1;
-  const nodes = prng.pick([3, 4, 5, 5]);
+  const small = prng.pick([3, 4, 5, 5]);
+  // Above eight nodes, progress is spread through an aggregator.
+  const nodes = seed % 10 >= 8 ? 10 : small;
   const plan = drawPlan(seed, {
     nodes,
     durationMs: 25_000,
@@ -126,7 +128,7 @@ export function drawOutagePlan(seed: number): Plan {
   const hasMajorities = plan.buckets.every(({ n = 3 }) => n >= 3);
   let size = nodes;
   const changes = plan.changes.map((change): Change => {
-    const kind = possibleKind(change.kind, size);
+    const kind = possibleKind(change.kind, size, Math.max(6, nodes + 1));
     const away = size >= 5 && prng.chance(0.2) ? 2 : 1;
     size += Number(kind === "join") - Number(kind === "leave");
     // A replaced node is a second missing replica of some partitions.
@@ -139,9 +141,9 @@ export function drawOutagePlan(seed: number): Plan {
 }
 
 /** A change that the size of the cluster rules out would only wait, and use up the run. */
-function possibleKind(kind: ChangeKind, size: number): ChangeKind {
+function possibleKind(kind: ChangeKind, size: number, sizeMax: number): ChangeKind {
   if (kind === "leave" && size <= 3) return "join";
-  return kind === "join" && size >= 6 ? "leave" : kind;
+  return kind === "join" && size >= sizeMax ? "leave" : kind;
 }
 
 function drawSize(prng: Prng, isChanging: boolean): { nodes: number; racks: number } {

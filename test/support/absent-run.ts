@@ -50,6 +50,8 @@ function cutOffMember(seed: number): void {
   cluster.world.run(4000);
   for (const key of KEYS) expectStatus(write(cluster, away, `own-${key}`, "ONE"), 204, key);
   joinWithout(cluster, away);
+  const { passedOver } = cluster.json<{ passedOver?: string[] }>(near, "/v1/cluster/layout");
+  if (passedOver?.join() !== NAMES[away]) throw new Error(`the layout reports ${passedOver}`);
   for (const key of KEYS) {
     const { status } = cluster.request(near, `/v1/kv/b/old-${key}`, { method: "DELETE" });
     expectStatus(status, 204, `the delete of old-${key}`);

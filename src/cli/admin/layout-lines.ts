@@ -44,6 +44,7 @@ export function layoutLines(
     ...labelled("", (spread.without ?? []).map(lossText)),
     ...labelled("conflict", conflicts.map(conflictText)),
     ...labelled("change", change === null ? [] : changeLines(change)),
+    ...labelled("absent", absentLines(layout.passedOver ?? [])),
     ...labelled("staged", staged.map(stagedText)),
   ];
   if (preview !== undefined) return [...lines, "", ...previewLines(layout, width, isAll)];
@@ -87,6 +88,14 @@ function lossText({ dc, copies, quorums }: DcLoss): string {
 function conflictText(conflict: Readonly<Record<string, unknown>>): string {
   const { version, contents } = conflict as { version: number; contents: readonly unknown[] };
   return styled("red", `version ${version} was made ${contents.length} times, differently`);
+}
+
+function absentLines(passedOver: readonly string[]): string[] {
+  if (passedOver.length === 0) return [];
+  return [
+    styled("yellow", `a layout change has passed over ${passedOver.map(visible).join(", ")}`),
+    "their partitions have fewer replicas and keep their tombstones: start, remove or replace them",
+  ];
 }
 
 function changeLines(change: ChangeSummary): string[] {

@@ -32,6 +32,7 @@ export function describeLayout(
       partitions: copies.get(id)!,
     }))
     .sort((a, b) => byName(a.id, b.id));
+  const passedOver = [...state.absences.keys()].map((id) => view.nameOf(id)).sort(byName);
   return {
     version: layout.version,
     q: layout.q,
@@ -43,6 +44,7 @@ export function describeLayout(
       contents: contents.map((content) => describeContent(content, view)),
     })),
     change: progress ?? null,
+    ...(passedOver.length > 0 && { passedOver }),
     // A node's current zone counts, not its zone when the layout was made.
     spread: spreadOf(layout, ({ id, zone }) => view.members.get(id)?.record.zone ?? zone),
     ...(preview && {

@@ -141,6 +141,7 @@ export const ADMIN_SCHEMAS = {
     objections: list(objectOf<Objection>({ code: TEXT, detail: TEXT })),
   }),
   Layout: objectOf<LayoutSummary>({
+    passedOver: optional(TEXTS),
     version: INTEGER,
     q: INTEGER,
     n: INTEGER,

@@ -52,6 +52,12 @@ describe("hutch layout", () => {
     ]);
   });
 
+  test("members that a change has passed over are named, with the remedy", () => {
+    const lines = layoutLines({ ...settled, passedOver: ["n2"] }, WIDE).map(Bun.stripANSI);
+    expect(lines[2]).toBe("absent    a layout change has passed over n2");
+    expect(lines[3]).toContain("start, remove or replace");
+  });
+
   test("a layout that is settled: who carries what, and how far the copies are apart", () => {
     expect(layoutLines(settled, WIDE)).toEqual([
       "layout    version 6, 16 partitions, 2 replicas of each",
