@@ -23,6 +23,11 @@ const KIND_RUNS: readonly OwnRun[] = [
   "first attempts",
   "slow node",
   "deep store",
+  "absent",
+  "absent strong",
+  "layout spread",
+  "prefix deletions",
+  "quotas",
 ];
 const SEEDS_END = 2 ** 31;
 
