@@ -97,7 +97,7 @@ describe("exit codes", () => {
     expect(words(69)).toBe(
       "absence-unproven clock-skew internal session-unsatisfied shutting-down unavailable wrong-cluster",
     );
-    expect(words(74)).toBe("data-corrupt disk-full");
+    expect(words(74)).toBe("data-corrupt disk-full quota-exceeded");
     expect(words(75)).toBe(
       "body-timeout cache-full overloaded rate-limited read-timeout write-indeterminate",
     );

@@ -63,6 +63,11 @@ interface Write {
   isAcknowledged?(answer: Answer): boolean;
 }
 
+/** A bucket's document without its size, which follows the writes. */
+function propertiesIn(text: string): string {
+  return JSON.stringify({ ...JSON.parse(text), size: undefined });
+}
+
 export class KindChangeRun {
   readonly cluster: SimCluster;
   readonly #prng: Prng;
@@ -129,7 +134,7 @@ export class KindChangeRun {
     const setting = (body: object): RequestInit => ({ method: "PUT", body: JSON.stringify(body) });
     if (from !== undefined && cluster.request(0, path, setting(from)).status !== 200)
       throw new Violation(`${what}: the bucket cannot be made`);
-    const before = cluster.request(0, path).text;
+    const before = propertiesIn(cluster.request(0, path).text);
     const proposer = this.#prng.below(3);
     this.#arm(fault, proposer);
     const change = cluster
@@ -141,12 +146,12 @@ export class KindChangeRun {
     if (!cluster.isUp(proposer)) keys.push(this.#writeWithout(proposer, bucket, what));
     this.#recover(fault);
 
-    const shown = cluster.present.map((index) => cluster.request(index, path).text);
+    const shown = cluster.present.map((index) => propertiesIn(cluster.request(index, path).text));
     if (new Set(shown).size > 1) throw new Violation(`${what}: the nodes differ: ${shown.join()}`);
     const status = typeof answer === "string" ? 504 : answer.status;
     if (status >= 400 && status !== 504 && shown[0] !== before)
       throw new Violation(`${what}: refused with ${status}, but the bucket is ${shown[0]}`);
-    if (status === 200 && shown[0] !== (answer as Answer).text)
+    if (status === 200 && shown[0] !== propertiesIn((answer as Answer).text))
       throw new Violation(`${what}: acknowledged, but the bucket is ${shown[0]}`);
     const wasCache = [before, shown[0]!].some((text) => !text.includes('"cache":null'));
     const mayLoseCached = wasCache && (fault !== "none" || to === undefined);

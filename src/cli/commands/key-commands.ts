@@ -62,9 +62,8 @@ export const KEY_COMMANDS: Commands = {
   delete: (program) =>
     clientCommand(program, "delete <BUCKET/KEY>", "delete a key, or all keys with a prefix")
       .description(
-        "Deletes a key. Deleting an absent key succeeds. With BUCKET alone and --prefix or --all, " +
-          "asks first, and then follows a job on the node that deletes those keys. The job keeps " +
-          "keys that are written after its start, and goes on after Ctrl-C or a restart.",
+        "Deletes a key, even an absent one. With BUCKET and --prefix or --all, asks first, and " +
+          "follows a job that keeps later writes and outlasts Ctrl-C.",
       )
       .option("--prefix <TEXT>", "delete all keys of BUCKET with this prefix")
       .option("--all", "delete all keys of BUCKET")

@@ -25,6 +25,7 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   "damage is not absence": "no request fails from corruption while other replicas exist",
   "no ghosts": "a node that has left the cluster does not run",
   "copies apart": "every partition has its replicas on different nodes",
+  "passed over": "a layout change completes beside members that stay down",
   availability: "a layout change alone fails no request",
   L1: "all replicas converge",
   L2: "the Merkle trees of equal replicas match each other and a full scan",

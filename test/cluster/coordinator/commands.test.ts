@@ -16,7 +16,11 @@ import { Scripts } from "../../../src/redis/scripts.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
 import { codeOf } from "../../support/one-node.ts";
 
-const EVERYTHING = { requirePrefix: () => undefined, requireBucket: () => undefined };
+const EVERYTHING = {
+  requirePrefix: () => undefined,
+  requireBucket: () => undefined,
+  audited: (_: string, work: () => Promise<any>) => work(),
+};
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

@@ -275,7 +275,14 @@ test("a page reads nothing behind the hints of its target, be it large or damage
   const behind = new Uint8Array([0, 0, ...utf8("demo\0large")]);
   await store.apply(new WriteBatch().put(behind, stateOf("v".repeat(MIB / 2))));
   await store.flush();
-  const blobs = world.disk.list("").filter((name) => name.endsWith(".blob"));
+  // The blob that is open for the next large values is still empty.
+  const blobs = world.disk.list("").filter((name) => {
+    if (!name.endsWith(".blob")) return false;
+    const file = world.disk.open(name, "read");
+    const bytes = file.size();
+    file.close();
+    return bytes > 0;
+  });
   expect(blobs).toHaveLength(1);
   damageOf(world.disk).flipBit(blobs[0]!, 8 * 20);
   expect(textOf(only(world, D))).toBe("v");
