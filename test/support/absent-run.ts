@@ -35,6 +35,8 @@ export function runAbsentScenarios(seed: number): string {
     cutOffMember(seed);
     staleCoordinator(seed);
     missingMajority(seed);
+    onlyReplica(seed);
+    missedReplicationFactor(seed);
     return "";
   } catch (thrown) {
     return messageOf(thrown);
@@ -125,10 +127,48 @@ function missingMajority(seed: number): void {
   for (const key of written) expectStatus(read(cluster, other, key, "QUORUM"), 200, key);
 }
 
-function formed(seed: string, nodes: number): SimCluster {
+/** A member that is down has the only replica of some keys, which must never look absent. */
+function onlyReplica(seed: number): void {
+  const cluster = formed(`only replica/${seed}`, 3, { n: 1 });
+  const [away, near] = [seed % 3, (seed + 1) % 3];
+  for (const key of KEYS) expectStatus(write(cluster, near, key, "QUORUM"), 204, key);
+  cluster.crash(away);
+  cluster.add();
+  cluster.world.run(8000);
+  if (!cluster.clusterOf(near).view.isChanging) throw new Error("the join has not waited");
+  for (const key of KEYS) expectNotMissing(cluster, near, key);
+  cluster.restart(away, { rejoin: "rebuild" });
+  cluster.quiesce();
+  for (const key of KEYS) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
+}
+
+/** A member is cut off, accepts writes, and misses that the bucket goes from four replicas to three. */
+function missedReplicationFactor(seed: number): void {
+  const cluster = formed(`missed n/${seed}`, 4, { n: 4 });
+  const [away, near] = [seed % 4, (seed + 1) % 4];
+  cut(cluster, [away]);
+  cluster.world.run(4000);
+  for (const key of KEYS) expectStatus(write(cluster, away, key, "ONE"), 204, key);
+  const { status, text } = cluster.request(near, "/v1/buckets/b", {
+    method: "PATCH",
+    body: `{"n":3}`,
+  });
+  if (status >= 300) throw new Error(`the change of n is refused: ${text}`);
+  const isChanging = (): boolean => cluster.clusterOf(near).view.isChanging;
+  cluster.waitFor("n changes", () => !isChanging(), CHANGE_MS_MAX);
+  cluster.heal();
+  cluster.quiesce();
+  const hasEnded = (): boolean => cluster.clusterOf(near).layouts.current.absences.size === 0;
+  cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
+  const { n } = cluster.json<{ n: number }>(away, "/v1/buckets/b");
+  if (n !== 3) throw new Error(`the member that has returned uses n = ${n}`);
+  for (const key of KEYS) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
+}
+
+function formed(seed: string, nodes: number, properties = {}): SimCluster {
   const cluster = new SimCluster(seed, { nodes, flags: FLAGS, clocks: CLOCKS }).form();
   const headers = { "Content-Type": "application/json" };
-  const init = { method: "PUT", headers, body: JSON.stringify({ strict: true }) };
+  const init = { method: "PUT", headers, body: JSON.stringify({ strict: true, ...properties }) };
   const { status, text } = cluster.request(0, "/v1/buckets/b", init);
   if (status >= 300) throw new Error(`the bucket is refused: ${text}`);
   cluster.world.run(1000);
