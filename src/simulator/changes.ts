@@ -18,6 +18,7 @@ const LOSSES: readonly ChangeKind[] = ["remove", "fence", "replace", "wipe", "da
 const DEPARTURES: readonly ChangeKind[] = ["leave", "remove", "fence", "replace", "wipe"];
 /** The replication factor. No node leaves if fewer would remain. */
 const N = 3;
+/** No node joins a cluster of this size. A plan with outages limits its joins itself. */
 const NODES_MAX = 6;
 const LOOK_EVERY_MS = 100;
 const LIFE_MS_MIN = 1000;
@@ -73,7 +74,9 @@ export class Changes {
     if (index === undefined) return;
     this.underWay.add(change);
     const act = (): Promise<void> =>
-      kind === "join" ? this.join() : this.carryOutAt(kind, index, prng);
+      kind === "join"
+        ? this.join(outage === undefined ? NODES_MAX : Infinity)
+        : this.carryOutAt(kind, index, prng);
     if (outage === undefined) await act();
     else {
       const others = this.cluster.present.filter((i) => i !== index);
@@ -123,7 +126,7 @@ export class Changes {
       const free = cluster.present.filter(
         (i) => cluster.isStarted(i) && !troubles.held.has(i) && !this.leaving.has(i),
       );
-      const isReady = outage === undefined || this.mayBeginOutage(kind);
+      const isReady = outage === undefined || this.mayBeginOutage(outage);
       if (free.length > 0 && isReady && this.mayBegin(kind)) return prng.pick(free);
       await cluster.sleep(LOOK_EVERY_MS);
     }
@@ -142,9 +145,12 @@ export class Changes {
     return troubles.held.size === 0 && this.leaving.size === 0 && this.isCalm();
   }
 
-  private mayBeginOutage(kind: ChangeKind): boolean {
-    if (kind === "join" && this.cluster.present.length >= NODES_MAX) return false;
-    return this.troubles.held.size === 0 && this.isCalm();
+  private mayBeginOutage({ mustComplete }: Outage): boolean {
+    const { cluster } = this;
+    if (this.troubles.held.size > 0 || !this.isCalm()) return false;
+    // A member that is still catching up is a second missing replica, for which the change has to wait.
+    const hasAbsences = (i: number): boolean => cluster.clusterOf(i).view.state.absences.size > 0;
+    return !mustComplete || !cluster.present.some(hasAbsences);
   }
 
   private isCalm(): boolean {
@@ -157,9 +163,9 @@ export class Changes {
     );
   }
 
-  private async join(): Promise<void> {
+  private async join(nodesMax: number): Promise<void> {
     const { cluster } = this;
-    if (cluster.present.length >= NODES_MAX) return;
+    if (cluster.present.length >= nodesMax) return;
     const index = this.cluster.add();
     this.troubles.begins("join", `of ${cluster.names[index]}`);
     await this.until(() => this.isMember(index));

@@ -17,3 +17,11 @@ test("a layout change completes while a member is away, and all checkers hold", 
   expect(violations).toEqual([]);
   expect(faults["change completed"]).toBeGreaterThan(0);
 }, 60_000);
+
+test("the next change completes after the returning member has caught up: seed 700044", () => {
+  const plan = drawOutagePlan(700044);
+  const changes = plan.changes.slice(0, 2);
+  const { violations, faults } = runPlan({ ...plan, durationMs: 9000, changes });
+  expect(violations).toEqual([]);
+  expect(faults["change completed"]).toBe(2);
+}, 60_000);
