@@ -9,7 +9,7 @@ import { hasLosses, knownWithout } from "./contents.ts";
 import type { SimCluster } from "./cluster.ts";
 import { SimOperator } from "./operator.ts";
 import { Outages } from "./outages.ts";
-import type { Change, ChangeKind } from "./plan.ts";
+import type { Change, ChangeKind, Outage } from "./plan.ts";
 import type { Troubles } from "./troubles.ts";
 
 /** The changes that lose the data of a disk. */
