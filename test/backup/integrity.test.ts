@@ -199,30 +199,28 @@ for (const { title, isS3, args } of INTERRUPTED)
     expect(await source.listed("copy")).toEqual(await source.listed("users"));
   });
 
-test.concurrent(
-  "three nodes give a whole backup or none after a pause, and a whole one with a dead node",
-  async () => {
-    await using site = new Site();
-    const cluster = await site.cluster("cluster");
-    const store = site.storeAt(cluster.url(0));
-    await store.fill("users", 200);
-    await store.put("small/key", "value");
-    const expectWhole = async (place: string): Promise<void> => {
-      expect((await store.restore(place, ["--dry-run"])).counts.unchanged).toBe(201);
-    };
+// Beside the three saves above, the nodes of this cluster stall on two cores and refuse its first writes.
+test("three nodes give a whole backup or none after a pause, and a whole one with a dead node", async () => {
+  await using site = new Site();
+  const cluster = await site.cluster("cluster");
+  const store = site.storeAt(cluster.url(0));
+  await store.fill("users", 200);
+  await store.put("small/key", "value");
+  const expectWhole = async (place: string): Promise<void> => {
+    expect((await store.restore(place, ["--dry-run"])).counts.unchanged).toBe(201);
+  };
 
-    for (const index of [0, 1, 2]) await cluster.kill(index, "SIGSTOP");
-    const saving = store.run("snapshot", "save", site.path("paused"));
-    await Bun.sleep(PAUSE_MS);
-    for (const index of [0, 1, 2]) await cluster.kill(index, "SIGCONT");
-    if ((await saving).exitCode === 0) await expectWhole(site.path("paused"));
-    else {
-      expectExit(await saving, 69);
-      expect(existsSync(site.path("paused", MANIFEST))).toBe(false);
-    }
+  for (const index of [0, 1, 2]) await cluster.kill(index, "SIGSTOP");
+  const saving = store.run("snapshot", "save", site.path("paused"));
+  await Bun.sleep(PAUSE_MS);
+  for (const index of [0, 1, 2]) await cluster.kill(index, "SIGCONT");
+  if ((await saving).exitCode === 0) await expectWhole(site.path("paused"));
+  else {
+    expectExit(await saving, 69);
+    expect(existsSync(site.path("paused", MANIFEST))).toBe(false);
+  }
 
-    await cluster.kill(2);
-    await store.save(site.path("degraded"));
-    await expectWhole(site.path("degraded"));
-  },
-);
+  await cluster.kill(2);
+  await store.save(site.path("degraded"));
+  await expectWhole(site.path("degraded"));
+});
