@@ -144,13 +144,9 @@ const COMPARISONS: readonly Comparison[] = [
 
 type Round = Readonly<Record<EngineName, Figures>>;
 
-/** The round whose ratio is the median one, and the range of all. */
 function rowOf({ what, figure, peer, goal }: Comparison, rounds: readonly Round[]): RatioRow {
-  const pairs = rounds.map((round) => ({ own: round.hutch[figure], other: round[peer][figure] }));
-  pairs.sort((a, b) => a.own / a.other - b.own / b.other);
-  const { own, other } = pairs[pairs.length >> 1]!;
-  const [lowest, highest] = [pairs[0]!, pairs.at(-1)!].map((pair) => pair.own / pair.other);
-  return { what, own, peer, peerRate: other, goal, lowest, highest };
+  const pairs = rounds.map((round) => [round.hutch[figure], round[peer][figure]] as const);
+  return { what, rounds: pairs, peer, goal };
 }
 
 async function compare(): Promise<void> {

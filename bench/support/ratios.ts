@@ -1,49 +1,42 @@
 /** The one way that benches print: rates, and the ratio to the peer measured in the same run. */
-export interface RatioRow {
-  readonly what: string;
-  /** Operations a second. */
-  readonly own: number;
-  readonly peer: string;
-  readonly peerRate: number;
-  /** The ratio to reach, where there is one. */
-  readonly goal?: number | undefined;
-  /** The least and the greatest ratio of several rounds, where there were some. */
-  readonly lowest?: number | undefined;
-  readonly highest?: number | undefined;
-}
+import { asRatio, median, perSecond, printTable, rangeText } from "./figures.ts";
 
-/** Both rates of one round. */
+/** Both rates of one round, in operations a second. */
 export type RatePair = readonly [own: number, peerRate: number];
 
-/** The round whose ratio is the median one. */
+export interface RatioRow {
+  readonly what: string;
+  readonly rounds: readonly RatePair[];
+  readonly peer: string;
+  /** The ratio to reach, where there is one. */
+  readonly goal?: number | undefined;
+}
+
 export function medianRow(
   what: string,
   rounds: readonly RatePair[],
   peer: string,
   goal?: number,
 ): RatioRow {
-  const ordered = rounds.toSorted((a, b) => a[0] / a[1] - b[0] / b[1]);
-  const [own, peerRate] = ordered[ordered.length >> 1]!;
-  const [lowest, highest] = [ordered[0]!, ordered.at(-1)!].map(([ours, theirs]) => ours / theirs);
-  return { what, own, peer, peerRate, goal, lowest, highest };
+  return { what, rounds, peer, goal };
+}
+
+/** Each rate is its own median, and the ratio is the median of the rounds' ratios. */
+export function ratioCells({ what, rounds, peer, goal }: RatioRow): Record<string, string> {
+  const ownRates = rounds.map(([own]) => own);
+  const peerRates = rounds.map(([, peerRate]) => peerRate);
+  const ratios = rounds.map(([own, peerRate]) => own / peerRate);
+  return {
+    what,
+    hutch: rangeText(ownRates, perSecond),
+    peer,
+    "peer's rate": rangeText(peerRates, perSecond),
+    ratio: rangeText(ratios, asRatio),
+    goal: goal === undefined ? "" : `${goal}x`,
+    reached: goal === undefined ? "" : median(ratios) >= goal ? "yes" : "MISSED",
+  };
 }
 
 export function printRatios(subject: string, rows: readonly RatioRow[]): void {
-  const table = rows.map((row) => {
-    const ratio = row.own / row.peerRate;
-    return {
-      what: row.what,
-      hutch: Math.round(row.own).toLocaleString("en"),
-      peer: row.peer,
-      "peer's rate": Math.round(row.peerRate).toLocaleString("en"),
-      ratio: `${ratio.toFixed(2)}x`,
-      ...(row.lowest !== undefined && {
-        rounds: `${row.lowest.toFixed(2)} to ${row.highest!.toFixed(2)}`,
-      }),
-      goal: row.goal === undefined ? "" : `${row.goal}x`,
-      reached: row.goal === undefined ? "" : ratio >= row.goal ? "yes" : "MISSED",
-    };
-  });
-  console.log(`\n${subject}`);
-  console.log(Bun.inspect.table(table, { colors: false }));
+  printTable(subject, rows.map(ratioCells));
 }
