@@ -67,7 +67,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has completed no round of anti-entropy for {{ $value | humanizeDuration }}"
-          description: A round should take repair-interval (one hour by default). Tombstones are garbage-collected only after a round.
+          description: A round should take repair-interval (one hour by default). Replicas that have missed writes may stay stale meanwhile.
           runbook_url: docs/operations.md#repair-behind
       - alert: HutchHandoverStuck
         expr: hutch_handover_partitions > hutch_handover_partitions_done and delta(hutch_handover_partitions_done[30m]) == 0
