@@ -6,7 +6,7 @@
  *   --minutes 10       for each bug             --jobs 2       processes
  *   --seeds 1          how many seeds at most; with `--only` and `--seed` this repeats one run, and tells all of it
  *
- * Prints a table, of which docs/testing.md has the most telling rows. The exit code is 1 where a bug was not found or a run without one is broken.
+ * Prints a table of the bugs. The exit code is 1 where a bug was not found or a run without one is broken.
  */
 import { parseArgs } from "node:util";
 import { BUGS, type OwnRun, type PlantedBug } from "../test/planted/bugs.ts";

@@ -8,7 +8,7 @@
  *   --seed 1
  *   --evidence DIR  where the data go in which something is missing
  *
- * Prints what it did as a table for docs/testing.md; exits with 1 and the seed at the first loss, with 69 where the machine cannot.
+ * Prints what it did as a table; exits with 1 and the seed at the first loss, with 69 where the machine cannot.
  */
 import { parseArgs } from "node:util";
 import { PowerLossDisk, sweepPowerLossDisks } from "../test/nemesis/power-loss-disk.ts";

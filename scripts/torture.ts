@@ -6,7 +6,7 @@
  *   --kills 1000           SIGKILLs of the real program under load
  *   --seed N               where the seeds begin
  *
- * Prints what it did as a table for docs/testing.md; exits with 1 and the seed at the first loss.
+ * Prints what it did as a table; exits with 1 and the seed at the first loss.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -2,6 +2,7 @@
 import { wallMsOfHlc } from "../causality/hlc.ts";
 import { type Holdings, checkAcknowledged } from "../checkers/acknowledged.ts";
 import { Amnesty } from "../checkers/amnesty.ts";
+import { checkAtMostOnce } from "../checkers/at-most-once.ts";
 import {
   checkAnswered,
   checkDamage,
@@ -12,7 +13,6 @@ import {
 import { checkCausality } from "../checkers/causality.ts";
 import { type DotBook, checkClocks, checkDots, nameDots } from "../checkers/dots.ts";
 import type { History, Operation, Violation } from "../checkers/history.ts";
-import { checkMintedOnce } from "../checkers/minted-once.ts";
 import { checkQuorumReads, checkSessions, checkSessionWrites } from "../checkers/order.ts";
 import { checkProgress } from "../checkers/progress.ts";
 import { checkVersions } from "../checkers/versions.ts";
@@ -58,7 +58,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
       departures: changes.departures,
       outagesMs: changes.outages.beganMs,
     }),
-    ...checkMintedOnce(history, book),
+    ...checkAtMostOnce(history, book),
     ...checkDots(history, book),
     ...checkClocks(history),
     ...checkSessions(history, amnesty),

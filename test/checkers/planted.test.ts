@@ -20,7 +20,7 @@ import type { HeldRecord, NodeContents } from "../../src/checkers/copies.ts";
 import { DotBook, checkClocks, checkDots } from "../../src/checkers/dots.ts";
 import type { History, Operation, Violation } from "../../src/checkers/history.ts";
 import { checkLinearizable, checkRegister } from "../../src/checkers/linearizable.ts";
-import { checkMintedOnce } from "../../src/checkers/minted-once.ts";
+import { checkAtMostOnce } from "../../src/checkers/at-most-once.ts";
 import { checkQuorumReads, checkSessionWrites, checkSessions } from "../../src/checkers/order.ts";
 import { checkProgress } from "../../src/checkers/progress.ts";
 import { checkVersions } from "../../src/checkers/versions.ts";
@@ -196,7 +196,7 @@ const HISTORIES: readonly Planted[] = [
       putX(story);
       const book = new DotBook();
       for (const dot of [`${A}.1`, `${isBad ? A : B}.2`]) book.note(dot, "x", "b/k");
-      return checkMintedOnce(story.history, book);
+      return checkAtMostOnce(story.history, book);
     },
   },
   {

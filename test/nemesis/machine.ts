@@ -3,8 +3,8 @@
  *
  *   down --start--> up --kill--> down          up --stop--> stopped --wake--> up
  *
- * A process that ends by itself is started again. Where a fault of its disk explains that, it is as it should be (failed sync ends the
- * node); where none does, it is a violation.
+ * A process that ends by itself is started again. Where a fault of its disk explains that, it is as it should be (fail-stop on
+ * fsync errors); where none does, it is a violation.
  */
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,9 @@
 /** The vocabulary of `hutch sim`: the invariants, each with a sentence for people, and kinds as options. */
 
-/** By the names that violations carry. */
+/**
+ * By the identifiers that violations carry. `hutch sim --json` prints these, so they must not change. docs/rules.md
+ * relates them to the names of the invariants.
+ */
 export const INVARIANTS: Readonly<Record<string, string>> = {
   S1: "an acknowledged write is in the final state",
   S2: "no read returns a value that was never written or whose write failed",

@@ -1,6 +1,6 @@
 /**
- * Rebalancing: hands partitions over to their new replicas during a layout change, and drops them afterwards (write to
- * both layouts, hand over from a quorum).
+ * Rebalancing: hands partitions over to their new replicas during a layout change, and drops them afterwards (joint
+ * quorum, complete handover).
  *
  *   run           Pushes the missing records of each local partition to each node that replicates it in the newest
  *                 layout but not in the read layout. If the replica set shrinks, it pushes to each remaining replica,

@@ -1,5 +1,5 @@
 /**
- * Decides whether this node may rejoin with its data (longest absence). A node that was down for longer than
+ * Decides whether this node may rejoin with its data (maximum downtime). A node that was down for longer than
  * `max-absence` while others ran may hold keys whose tombstones have been garbage-collected. A cluster that was stopped
  * as a whole restarts normally: only the time that other nodes ran without this one counts, by their own clocks. If no
  * other node responds, the node starts.

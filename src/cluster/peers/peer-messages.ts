@@ -46,7 +46,7 @@ export interface ReadMessage extends Traced {
   readonly knownDigest: Uint8Array;
 }
 
-/** A state to merge into the replica's own. It creates no version, and is idempotent (twice is once). */
+/** A state to merge into the replica's own. It creates no version (idempotent replication). */
 export interface MergeMessage extends Traced {
   readonly kind: "merge";
   readonly internalKey: Uint8Array;

@@ -1,5 +1,5 @@
 /**
- * The actor under which a replica assigns dots (new name after amnesia). An actor is never used again once a write that
+ * The actor under which a replica assigns dots (unique dots). An actor is never used again once a write that
  * was coordinated under it has been lost.
  *
  *   renew     Data was dropped. Later dots are assigned under a new actor.

@@ -5,7 +5,7 @@
  *   coordinator   for a write without a context: the first serving replica in ring order
  *                 with a context: this node if it is a serving replica, and otherwise the first
  *                 if no replica is reachable and the level is sloppy: the first healthy fallback node
- *   another node  forward the whole write; that node coordinates it and never forwards it again (minted once)
+ *   another node  forward the whole write; that node coordinates it and never forwards it (at-most-once versioning)
  *   this node     read a quorum if the write depends on it -> assign the version -> replicate -> respond at W
  *
  * A coordinator that has certainly not stored the write is skipped, even if it is this node. A forwarded write whose

@@ -4,7 +4,7 @@
  *   plan     The recipients are the replicas of all active layouts that are up. For each one that is down, the next
  *            healthy fallback node gets a hint. If none is left, or the request is strict, the hint goes into the
  *            write's own local batch.
- *   start    All are sent at once, before the local sync has returned (a new name after amnesia makes that safe).
+ *   start    All are sent at once, before the local sync has returned (unique dots).
  *   done     Settles at W, when W is no longer reachable, or at the deadline. Requests in flight continue.
  *
  * A replica that refuses the connection is down whatever gossip says, and a fallback node replaces it at once. A

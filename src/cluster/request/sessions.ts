@@ -1,4 +1,4 @@
-/** Read-your-writes and monotonic reads for client sessions (session). A token of "" means no session. */
+/** Read-your-writes and monotonic reads for clients (session guarantees). A token of "" means no session. */
 import type { Record } from "../../causality/record.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
 import {

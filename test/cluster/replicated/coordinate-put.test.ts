@@ -1,7 +1,7 @@
 /**
  * Writes on several nodes: who mints, what happens when the minter does not answer, what is read first. Invariants:
  *
- *   - one client operation is minted once, by an owner that serves, or by the first healthy fallback where no owner can
+ *   - a write gets one version, from a serving replica or else from the first healthy fallback node
  *   - writes without a context that follow each other leave one value, through whichever nodes they come
  *   - a write goes to a second minter only where the first surely has not taken it, or where two dots of it do no harm; never a conditional one
  *   - 503 is said only while nothing of the write can be anywhere; after a doubt the answer is 504
@@ -32,7 +32,7 @@ const kindTo =
   (sent: { readonly to: ManyNode; readonly request: PeerRequest }): boolean =>
     sent.to === to && sent.request.kind === kind;
 
-test("one write is minted once, whichever node takes it", async () => {
+test("a write gets one version, whichever node receives it", async () => {
   const nodes = await start(5);
   for (const [i, node] of nodes.entries()) {
     await cluster.run(node.put("k", `v${i}`));

@@ -329,7 +329,7 @@ async function exported(from: ManyNode, key: string): Promise<ExportedKey> {
   throw new Error(`no key "${key}"`);
 }
 
-test("import: any node brings the state to the owners; nothing is minted; twice is once", async () => {
+test("import: any node sends the state to the replicas, idempotently and without a new version", async () => {
   const [a] = await start(5);
   await cluster.run(a!.put("k", "v"));
   await cluster.pass(50);

@@ -9,7 +9,7 @@
 import type { DotBook } from "./dots.ts";
 import { type History, type Violation, placeOf } from "./history.ts";
 
-export function checkMintedOnce(history: History, book: DotBook): Violation[] {
+export function checkAtMostOnce(history: History, book: DotBook): Violation[] {
   return history.operations.flatMap((write) => {
     if (write.kind !== "put") return [];
     const byActor = Map.groupBy(book.dotsOf(write.value), (dot) => dot.split(".")[0]!);

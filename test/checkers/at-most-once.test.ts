@@ -1,10 +1,10 @@
-/** A write that one node has minted twice, and writes that may have two dots. */
+/** A write to which one node has assigned two dots, and writes that may have two dots. */
 import { describe, expect, test } from "bun:test";
 import { DotBook } from "../../src/checkers/dots.ts";
-import { checkMintedOnce } from "../../src/checkers/minted-once.ts";
+import { checkAtMostOnce } from "../../src/checkers/at-most-once.ts";
 import { A, B, Story, seen } from "../support/story.ts";
 
-describe("a write is minted once by one minter", () => {
+describe("a coordinator assigns at most one dot to a write", () => {
   const blame = (...dots: readonly string[]): string[] => {
     const story = new Story();
     story.put("x", dots[0]!, seen({}));
@@ -12,7 +12,7 @@ describe("a write is minted once by one minter", () => {
     const book = new DotBook();
     for (const dot of dots) book.note(dot, "x", "b/k");
     for (const dot of [`${A}.90`, `${A}.91`]) book.note(dot, "(deleted)", "b/k");
-    return checkMintedOnce(story.history, book).map(
+    return checkAtMostOnce(story.history, book).map(
       ({ invariant, message, key }) => `${invariant} ${key}: ${message.split("one node: ")[1]}`,
     );
   };
@@ -23,7 +23,7 @@ describe("a write is minted once by one minter", () => {
     expect(blame(`${A}.1`, `${B}.2`, `${A}.3`)).toEqual([`minted once b/k: ${A}.1 and ${A}.3`]);
   });
 
-  test("two minters, or two lives of one, may each have minted it", () => {
+  test("two coordinators, or two incarnations of one, may each assign a dot", () => {
     const otherLife = A.replace(/1$/, "2");
     expect(blame(`${A}.1`, `${B}.2`, `${otherLife}.3`)).toEqual([]);
   });
