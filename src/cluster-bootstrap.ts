@@ -175,7 +175,7 @@ export class ClusterBootstrap implements PeerHandler {
     if (seeds.length === 0 && identity.hasOthers)
       throw new HutchError(
         "data-refused",
-        "Cannot start: the list of the cluster's other nodes is lost with what was damaged; want " +
+        "Cannot start: the list of the cluster's other nodes is lost with what was damaged; pass " +
           "--seeds with the peer address of another node",
       );
     if (seeds.length === 0)

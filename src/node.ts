@@ -158,8 +158,8 @@ function refuseGone(layouts: LayoutState | undefined, self: string): void {
   if (version === undefined) return;
   throw new HutchError(
     "data-refused",
-    `Cannot start: this node left the cluster with layout version ${version}; want an ` +
-      "empty data directory, with which it joins anew",
+    `Cannot start: this node left the cluster with layout version ${version}; start it with an ` +
+      "empty data directory to join again",
   );
 }
 

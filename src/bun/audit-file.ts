@@ -67,7 +67,7 @@ function opened(path: string): number {
   if (stat.isFile() && (mode & OTHERS_MODE) === 0) return file;
   closeSync(file);
   const why = stat.isFile()
-    ? `users other than its owner have access to it (mode ${mode.toString(8)}); want 600: chmod 600 ${path}`
+    ? `users other than its owner have access to it (mode ${mode.toString(8)}); run chmod 600 ${path}`
     : "it is no file";
   throw new HutchError("bad-config", `Cannot append to "${path}": ${why}`);
 }

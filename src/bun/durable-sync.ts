@@ -103,7 +103,7 @@ class FullSync implements SyncCalls {
 
 function failureOf(errno: number): Error {
   const code = getSystemErrorName(-errno);
-  const message = `F_FULLFSYNC failed with ${code}; want a working local file system, such as APFS`;
+  const message = `F_FULLFSYNC failed with ${code}; use a working local file system, such as APFS`;
   return Object.assign(new Error(message), { code });
 }
 

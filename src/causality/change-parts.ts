@@ -53,8 +53,8 @@ export function changeParts(before: Record, change: Change, setting: ChangeSetti
   if (pieces.plain.some(({ payload }) => !isDead(payload, setting.nowMs)))
     throw wrongType(
       pieces.parts.length === 0
-        ? "a PUT has written it whole, want a DELETE first (PATCH changes what PATCH has made)"
-        : "a PUT has written it whole beside the changes, want a DELETE first (GET shows both)",
+        ? "a PUT has written it whole; DELETE it first (PATCH changes what PATCH has made)"
+        : "a PUT has written it whole beside the changes; DELETE it first (GET shows both)",
     );
   const draft = new Draft(pieces, namesIn(change), setting);
   for (const step of change) draft.do(step);

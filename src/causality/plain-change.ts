@@ -97,4 +97,4 @@ function changed(value: unknown, step: ChangeStep): unknown {
   }
 }
 
-const unfit = (why: string): HutchError => wrongType(`${why}, want another change, or a PUT`);
+const unfit = (why: string): HutchError => wrongType(`${why}; send a different change, or use PUT`);

@@ -133,7 +133,7 @@ function valueFromJson(json: unknown, largeOf?: LargeOf): DottedValue<Payload> {
   const { large } = found;
   if (large !== undefined && largeOf === undefined)
     throw new DecodeError(
-      "Cannot read exported key: exports have no values that lie in chunks, want it put by itself",
+      "Cannot read exported key: exports have no values that lie in chunks; write the value with its own PUT",
     );
   const counter = positiveInteger(found["counter"], "counter");
   const payload: Payload = {

@@ -36,7 +36,7 @@ export async function encodeContent<Content extends Uint8Array | string>(
   const stream = streamOf(CompressionStream, format);
   if (stream !== undefined) return collected(streamed(value).pipeThrough(stream));
   throw new ValueError(
-    `Cannot write the value as "${contentEncoding}": this runtime does not compress so; want gzip or deflate`,
+    `Cannot write the value as "${contentEncoding}": this runtime does not compress so; use gzip or deflate`,
   );
 }
 

@@ -108,7 +108,7 @@ export class Incoming {
     const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
     if (isEncoded && options.range !== undefined)
       throw new ValueError(
-        `Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; want all of it`,
+        `Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; read all of it`,
       );
     this.headers = headers;
     this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;
@@ -218,7 +218,7 @@ export class Incoming {
     answer.cancel();
     throw new RequestError(
       "precondition-failed",
-      `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; want to begin anew`,
+      `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; download it again`,
       { status: response.status, retry: "safe" },
     );
   }

@@ -104,6 +104,6 @@ export function unfinished(status: DeletionStatus): HutchError {
   const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
   return new HutchError(
     "unavailable",
-    `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; want a new one`,
+    `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`,
   );
 }

@@ -187,7 +187,7 @@ async function valueIn<Value, Input>(
 ): Promise<Value> {
   if (json.large === true)
     throw new ValueError(
-      `Cannot read the value among others: it has ${json.size} bytes; want download()`,
+      `Cannot read the value among others: it has ${json.size} bytes; use download()`,
     );
   return codec.decode(await decodeContent(bytesOf(json, status), json.contentEncoding));
 }

@@ -56,7 +56,7 @@ export class Upload implements OutgoingBody {
     if (this.#failure !== undefined) return this.#failure;
     if (this.isRepeatable || !(thrown instanceof RequestError) || thrown.retry === "no")
       return thrown;
-    const detail = `${thrown.message}; a stream can be sent only once: want ${better}`;
+    const detail = `${thrown.message}; a stream can be sent only once; use ${better}`;
     return new RequestError(thrown.code, detail, { ...thrown, cause: thrown });
   }
 
@@ -70,7 +70,7 @@ export class Upload implements OutgoingBody {
         this.#moved(bytes),
       );
     this.#failure = new ValueError(
-      "Cannot send a stream from a browser: want a File or Blob, such as `await new Response(stream).blob()`",
+      "Cannot send a stream from a browser; use a File or Blob, such as `await new Response(stream).blob()`",
     );
     throw this.#failure;
   }

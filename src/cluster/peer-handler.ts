@@ -122,7 +122,7 @@ export class NodePeerHandler {
     if (!handoff.admits(target, targetIncarnation))
       throw new HutchError(
         "unavailable",
-        `Cannot keep a hint for node "${target}": it is alive again, want the write sent to it`,
+        `Cannot keep a hint for node "${target}": it is alive again; send the write to it`,
       );
     await node.hints.add(target, internalKey, record, side);
     return { kind: "stored", isDurable: node.config.isDurable };
@@ -153,7 +153,7 @@ export class NodePeerHandler {
   ): Promise<Uint8Array> {
     const answerer = this.topics[topic];
     if (answerer === undefined)
-      throw new HutchError("not-implemented", `Cannot respond to ${topic}: want a later version`);
+      throw new HutchError("not-implemented", `Cannot respond to ${topic}; upgrade this node`);
     try {
       return await answerer(body, from, budgetMs);
     } catch (cause) {

@@ -155,7 +155,7 @@ function fileSettings(file: ConfigFile, findings: Findings): GivenSetting[] {
 
 function meantName(file: ConfigFile, name: string, findings: Findings): void {
   findings.errors.push(
-    `${file.path}: ${name}: unknown key; want ${MEANT_NAMES.get(name)}, which names a file`,
+    `${file.path}: ${name}: unknown key; use ${MEANT_NAMES.get(name)}, which names a file`,
   );
   if (SECRET_NAMES.includes(name) && file.isReadableByOthers)
     findings.errors.push(
@@ -187,7 +187,7 @@ function variableSettings(
 function reportVariable(name: string, findings: Findings): void {
   const wanted = MEANT_NAMES.get(name.slice("HUTCH_".length).replaceAll("_", "-").toLowerCase());
   if (wanted !== undefined) {
-    findings.errors.push(`${name}: unknown variable; want ${wanted}, which names a file`);
+    findings.errors.push(`${name}: unknown variable; use ${wanted}, which names a file`);
     return;
   }
   const meant = nearest(name.slice("HUTCH_".length), keyByName.keys());

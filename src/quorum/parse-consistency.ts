@@ -62,7 +62,7 @@ export function parseConsistency(text: string): ConsistencyRequest {
   if (word === "ANY") {
     throw new HutchError(
       "not-implemented",
-      `Cannot use consistency "${word}": the level is reserved and not built yet, want ONE, QUORUM or ALL`,
+      `Cannot use consistency "${word}": the level is reserved and not built yet; use ONE, QUORUM or ALL`,
     );
   }
   if (!trimmed.includes("=") && trimmed !== "sloppy") {
@@ -115,7 +115,7 @@ export function consistencyFor(
     request.level === "STRONG" &&
     kindOf(properties).name !== "strong"
   )
-    throw refused(text, 'the bucket is not strong, want {"strong":true} on an empty one');
+    throw refused(text, 'the bucket is not strong; set {"strong":true} on an empty bucket');
   if (request.kind === "level")
     return levelConsistency(request.level, effectiveN, properties.strict);
   return countsConsistency(text, request.counts, properties, effectiveN);
@@ -125,7 +125,7 @@ export function consistencyFor(
 export function checkDefaultConsistency(text: string, n: number, strict: boolean): void {
   const request = parseConsistency(text);
   if (request.kind === "level" && request.level === "STRONG")
-    throw refused(text, 'it is the level of strong buckets, want {"strong":true}');
+    throw refused(text, 'it is the level of strong buckets; set {"strong":true}');
   if (request.kind === "level") return;
   countsAgree(text, request.counts, n, n, strict);
   const { r, w } = request.counts;
@@ -176,7 +176,7 @@ function countsAgree(
   for (const key of ANSWER_KEYS) {
     if (counts[key] > n) throw refused(text, `"${key}" is ${counts[key]}, want 1..${n}`);
   }
-  if (strict && counts.sloppy === true) throw refused(text, "the bucket is strict, want sloppy=?0");
+  if (strict && counts.sloppy === true) throw refused(text, "the bucket is strict; use sloppy=?0");
 }
 
 /** A partial count cannot exceed its total, as in two primary replicas among one response. */

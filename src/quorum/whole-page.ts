@@ -22,6 +22,6 @@ export async function wholePage(
   if (!page.isPartial) return page;
   throw new HutchError(
     "unavailable",
-    `Cannot list all keys of bucket "${bucket}": a part of it cannot be read, want its replicas up`,
+    `Cannot list all keys of bucket "${bucket}": a part of it cannot be read; retry when its replicas are up`,
   );
 }

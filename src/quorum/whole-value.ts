@@ -22,7 +22,7 @@ export function expectWhole({ large }: Pick<Sibling, "large">): void {
   if (large === undefined) return;
   throw new HutchError(
     "value-too-large",
-    `Cannot use the value here: it has ${large.sizeBytes} bytes, want a GET or a PUT of the key itself`,
+    `Cannot use the value here: it has ${large.sizeBytes} bytes; use a GET or a PUT of the key itself`,
     { data: { size: large.sizeBytes } },
   );
 }

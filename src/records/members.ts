@@ -130,7 +130,7 @@ function take(members: Members, name: string, text: string, string: string | und
 
 /** A `null` value is ambiguous, so every entry point refuses it. */
 export function valueIsNull(): HutchError {
-  return refusal("bad-request", '"value" is null: want "" for an empty one');
+  return refusal("bad-request", '"value" is null; use "" for an empty one');
 }
 
 function secondsOf(text: string): number {

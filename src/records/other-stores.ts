@@ -119,7 +119,7 @@ function ofWorkersKv(texts: Texts): Texts {
 
 function valueOf(texts: Texts): string {
   const value = texts.get("value") ?? "null";
-  if (value === "null") throw refusal('it has no "value": want "" for an empty one');
+  if (value === "null") throw refusal('it has no "value"; use "" for an empty one');
   return value;
 }
 

@@ -467,7 +467,7 @@ function limitedTo<Taken>(bytesMax: number, take: Take<Taken>): Take<Taken> {
     bytes += stored.bytes.length;
     if (bytes <= bytesMax) return take(stored, key, etag);
     throw new CommandError(
-      `ERR Cannot read more than ${bytesMax} bytes of values in one command: want fewer keys`,
+      `ERR Cannot read more than ${bytesMax} bytes of values in one command; request fewer keys`,
     );
   };
 }

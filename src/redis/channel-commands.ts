@@ -62,7 +62,7 @@ export async function aboutChannels(scope: ChannelScope, words: Words): Promise<
       expectChannel(scope, "", "", false);
       return (await world.channels.names("pattern", bucket, "")).length;
     default:
-      throw new CommandError("ERR Cannot run this form of PUBSUB: want NUMSUB, CHANNELS or NUMPAT");
+      throw new CommandError("ERR Cannot run this form of PUBSUB; use NUMSUB, CHANNELS or NUMPAT");
   }
 }
 
@@ -77,6 +77,6 @@ async function activeChannels(scope: ChannelScope, pattern: string): Promise<Rep
 
 function tooMany(): CommandError {
   return new CommandError(
-    "ERR Cannot list so many channels at once: want fewer, or a longer prefix",
+    "ERR Cannot list so many channels at once; request fewer, or use a longer prefix",
   );
 }

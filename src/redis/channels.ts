@@ -61,7 +61,7 @@ export class Channels {
   expectRoom(kind: SubscriptionKind, bucket: string, names: readonly string[]): void {
     if (this.#subscriptionCount + names.length > SUBSCRIPTIONS_MAX)
       throw new CommandError(
-        `ERR Cannot subscribe: a node takes ${SUBSCRIPTIONS_MAX} subscriptions, want another node`,
+        `ERR Cannot subscribe: a node takes ${SUBSCRIPTIONS_MAX} subscriptions; use another node`,
       );
     if (kind === "channel") return;
     const added = names.filter((name) => this.#audiences.pattern.get(bucket)?.has(name) !== true);

@@ -246,7 +246,7 @@ function outcomeOf(reply: Reply): PromiseSettledResult<Reply> {
 function notStored(error: CommandError): Abandoned {
   if (!isUnknownStep(error)) return new Abandoned(error.message);
   return new Abandoned(
-    "ERR Cannot honour WATCH yet: the node that has the key runs an older version, want it upgraded",
+    "ERR Cannot honour WATCH yet: the node that has the key runs an older version; upgrade it first",
   );
 }
 

@@ -58,7 +58,7 @@ export class Databases {
     if (this.#isRefused) refuseWithoutDatabase();
     return [...new Set(this.#node.buckets)].map((bucket) => {
       explained(
-        `flush all databases: the token may not empty bucket ${bucket}, want FLUSHDB`,
+        `flush all databases: the token may not empty bucket ${bucket}; use FLUSHDB`,
         () => {
           for (const isWrite of [true, false])
             this.#gate.callerOf(bucket).requirePrefix(new Uint8Array(0), isWrite);
@@ -76,7 +76,7 @@ export class Databases {
     const bucket = buckets[database];
     if (bucket === undefined)
       throw new CommandError(
-        `ERR DB index is out of range: want 0 to ${buckets.length - 1}, or more names in redis-buckets`,
+        `ERR DB index is out of range: use 0 to ${buckets.length - 1}, or add names to redis-buckets`,
       );
     explained(`select database ${database}: the token is not good for its bucket ${bucket}`, () =>
       this.#gate.requireBucket(bucket),
@@ -117,6 +117,6 @@ function explained(refusal: string, check: () => void): void {
 
 function refuseWithoutDatabase(): never {
   throw new CommandError(
-    "ERR Cannot use a database: the last SELECT was refused, want one that succeeds",
+    "ERR Cannot use a database: the last SELECT was refused; select a valid database first",
   );
 }

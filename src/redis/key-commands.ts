@@ -14,8 +14,8 @@ function removeAll(room: Room, words: Words): number {
 }
 
 const NOT_COPIED = {
-  crdt: "it holds a CRDT, which the new key would lose; want GET and SET for its JSON",
-  siblings: "it has siblings, which the new key would lose; want them resolved first",
+  crdt: "it holds a CRDT, which the new key would lose; use GET and SET for its JSON",
+  siblings: "it has siblings, which the new key would lose; resolve them first",
 };
 
 export function expectCopyable({ traits }: Entry): void {

@@ -138,7 +138,7 @@ async function allKeys(bucket: BucketCommands, pattern: string): Promise<string[
   for await (const keys of pagesOf(bucket, pattern)) {
     found.push(...keys);
     if (found.length > KEYS_MAX)
-      throw new CommandError(`ERR Cannot list more than ${KEYS_MAX} keys at once: want SCAN`);
+      throw new CommandError(`ERR Cannot list more than ${KEYS_MAX} keys at once; use SCAN`);
   }
   return found;
 }

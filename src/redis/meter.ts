@@ -45,7 +45,7 @@ export class Meter {
     if (!(this.work <= this.workMax))
       throw new Abandoned(
         `ERR Cannot go on with the command, script or transaction: it takes more than ${this.workMax} units of work; ` +
-          "nothing of it is stored, want less at once",
+          "nothing of it is stored; do less at once",
       );
   }
 

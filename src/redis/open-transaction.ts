@@ -107,7 +107,7 @@ export class OpenTransaction {
     // `SELECT` takes effect at once, before it is known whether the transaction will run.
     if (watched.length > 0 && queued.some(([name]) => name!.toUpperCase() === "SELECT"))
       throw new CommandError(
-        "EXECABORT Transaction discarded: want SELECT before WATCH, not after MULTI",
+        "EXECABORT Transaction discarded: send SELECT before WATCH, not after MULTI",
       );
     const outcomes = await transactionOf(queued, host).run(watched);
     if (outcomes === undefined) return NO_LIST;

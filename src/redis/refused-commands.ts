@@ -5,34 +5,34 @@
 
 const ONE_KEY = "hutch changes one key at a time, wherever that lives";
 const NO_WAITING =
-  "no client waits inside of a command here, want to ask again or to watch the bucket";
+  "no client waits inside of a command here; poll, or watch the bucket";
 /** Matches module commands such as `JSON.SET`. */
 const OF_MODULE = /^[a-z]{1,16}\.[a-z._]{1,32}$/i;
-const NO_MODULES = "there are no modules, want a hash, or SET with the JSON as a text";
+const NO_MODULES = "there are no modules; use a hash, or SET with the JSON as a string";
 
 const REASONS: readonly (readonly [names: string, reason: string])[] = [
-  ["MSETNX", `${ONE_KEY}, want SET with NX for each`],
-  ["WATCH UNWATCH", "it needs a connection, want the Redis port, or a script"],
+  ["MSETNX", `${ONE_KEY}; use SET with NX for each key`],
+  ["WATCH UNWATCH", "it needs a connection; use the Redis port, or a script"],
   ["BLPOP BRPOP BLMOVE BRPOPLPUSH BLMPOP BZPOPMIN BZPOPMAX BZMPOP WAIT WAITAOF", NO_WAITING],
   [
     "SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE",
-    "it needs a connection of its own, want the Redis port outside MULTI, or /subscribe/CHANNEL",
+    "it needs a connection of its own; use the Redis port outside MULTI, or /subscribe/CHANNEL",
   ],
-  ["SPUBLISH SSUBSCRIBE SUNSUBSCRIBE", "there are no sharded channels, want PUBLISH and SUBSCRIBE"],
+  ["SPUBLISH SSUBSCRIBE SUNSUBSCRIBE", "there are no sharded channels; use PUBLISH and SUBSCRIBE"],
   [
     "XADD XREAD XREADGROUP XRANGE XREVRANGE XLEN XDEL XTRIM XGROUP XACK XCLAIM XAUTOCLAIM XPENDING XINFO",
     "there are no streams",
   ],
-  ["LMPOP ZMPOP", `${ONE_KEY}, want a pop of each`],
+  ["LMPOP ZMPOP", `${ONE_KEY}; pop from each key separately`],
   ["MOVE SWAPDB", "a bucket is the database here: its name is in the address"],
-  ["FUNCTION FCALL FCALL_RO", "functions are not kept, want EVAL"],
-  ["BITFIELD BITFIELD_RO", "it is not built, want SETBIT and GETBIT"],
+  ["FUNCTION FCALL FCALL_RO", "functions are not kept; use EVAL"],
+  ["BITFIELD BITFIELD_RO", "it is not built; use SETBIT and GETBIT"],
   ["GEOADD GEOPOS GEODIST GEOHASH GEOSEARCH GEOSEARCHSTORE GEORADIUS", "places are not built"],
-  ["PFADD PFCOUNT PFMERGE", "estimated counts are not built, want a set"],
+  ["PFADD PFCOUNT PFMERGE", "estimated counts are not built; use a set"],
   ["LCS ZINTERCARD SORT SORT_RO OBJECT DUMP RESTORE MIGRATE", "it is not built"],
   [
     "SAVE BGSAVE LASTSAVE SHUTDOWN REPLICAOF SLAVEOF DEBUG MONITOR SLOWLOG LATENCY MEMORY ACL",
-    "want the command line of hutch, or /v1/admin",
+    "use the command line of hutch, or /v1/admin",
   ],
 ];
 
@@ -62,10 +62,10 @@ const OF_CLIENTS = new Set(
 export function refusalInScript(name: string): string | undefined {
   const refusal = (reason: string): string => `ERR Cannot run ${name} inside a script: ${reason}`;
   if (name === "SCAN" || name === "KEYS") return scanRefusal(name);
-  if (OF_SEVERAL_KEYS.has(name)) return refusal(`${ONE_KEY}, want it sent by the client`);
+  if (OF_SEVERAL_KEYS.has(name)) return refusal(`${ONE_KEY}; send it from the client`);
   if (OF_ALL_KEYS.has(name))
-    return refusal("a script sees only the keys that it is given, want it sent by the client");
-  if (OF_CLIENTS.has(name)) return refusal("it is no command on a key, want it sent by the client");
+    return refusal("a script sees only the keys that it is given; send it from the client");
+  if (OF_CLIENTS.has(name)) return refusal("it is no command on a key; send it from the client");
   return REASON_OF.has(name) || OF_MODULE.test(name) ? refusalOf(name) : undefined;
 }
 
@@ -73,6 +73,6 @@ export function scanRefusal(name: string): string {
   return (
     `ERR Cannot run ${name} inside this script: a script may list keys only outside of MULTI and EVAL_RO, and ` +
     "only to delete listed keys with no other command; " +
-    "want SCAN from the client, then a command or a script for each key"
+    "run SCAN from the client, then a command or a script for each key"
   );
 }

@@ -114,7 +114,7 @@ export class ReplyRoom {
     const bytes = textBytesOf(reply);
     if (bytes > this.#left)
       throw new CommandError(
-        `ERR Cannot reply with more than ${REPLY_BYTES_MAX} bytes: want less at once`,
+        `ERR Cannot reply with more than ${REPLY_BYTES_MAX} bytes; request less at once`,
       );
     this.#left -= bytes;
     return reply;

@@ -281,7 +281,7 @@ export class RespConnection implements SocketClient {
     const command = commandNamed(words[0] ?? "");
     const name = command?.name ?? words[0]?.toUpperCase() ?? "";
     if (command === undefined && HTTP_WORDS.includes(name))
-      throw new ProtocolError("ERR Protocol error: this is HTTP, want the port of --listen");
+      throw new ProtocolError("ERR Protocol error: this is HTTP; use the port of --listen");
     const textBytes = lengthOf(words);
     const bytes = textBytes + words.length * WORD_BYTES;
     const isQueued = this.#transaction.isOpen && name !== "EXEC";

@@ -169,7 +169,7 @@ export class Room {
     const encoding = before.traits?.contentEncoding ?? "";
     if (encoding !== "")
       throw new CommandError(
-        `WRONGTYPE Cannot change a part of the value: it is stored with Content-Encoding ${encoding}, want SET`,
+        `WRONGTYPE Cannot change a part of the value: it is stored with Content-Encoding ${encoding}; use SET`,
       );
     this.store(key, { ...before, value });
   }

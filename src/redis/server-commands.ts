@@ -31,14 +31,14 @@ function client(words: Words): Reply {
   if (reply !== undefined) return reply;
   throw new CommandError(
     `ERR unknown subcommand '${words.length === 0 ? "" : words.text(0).slice(0, 64)}': ` +
-      "hutch keeps no list of clients, want /metrics",
+      "hutch keeps no list of clients; see /metrics",
   );
 }
 
 function config(words: Words): Reply {
   if (words.upper(0) === "GET") return new Pairs(words.from(1).flatMap((key) => [key, ""]));
   throw new CommandError(
-    "ERR Cannot run CONFIG, except CONFIG GET: want the settings of hutch serve, or the properties of the bucket",
+    "ERR Cannot run CONFIG, except CONFIG GET; use the settings of hutch serve, or the properties of the bucket",
   );
 }
 

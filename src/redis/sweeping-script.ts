@@ -75,7 +75,7 @@ export async function planSweep(
       if (listings.length >= LISTINGS_MAX)
         throw new Abandoned(
           `ERR Cannot go on with the script: it lists keys more than ${LISTINGS_MAX} times; ` +
-            "nothing is deleted, want SCAN and DEL from the client",
+            "nothing is deleted; run SCAN and DEL from the client",
         );
       listings.push(await list(thrown.words));
     }

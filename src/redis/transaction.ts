@@ -56,7 +56,7 @@ const NO_ROOM: Outcome = {
   status: "rejected",
   reason: new CommandError(
     "ERR The command has run, but its reply is dropped: " +
-      `a transaction replies with ${REPLY_BYTES_MAX} bytes at most; want less at once`,
+      `a transaction replies with ${REPLY_BYTES_MAX} bytes at most; request less at once`,
   ),
 };
 
@@ -165,8 +165,8 @@ export class Transaction {
     const step = this.#segments[0]!.steps.get(nameOf(only.queue, only.key));
     if (watched.length === 1 && step?.parts.some(({ placed }) => placed.mayWrite)) return step;
     throw new CommandError(
-      "EXECABORT Transaction discarded: hutch checks one key at a time, " +
-        "want WATCH of one key that a command on that key alone writes",
+      "EXECABORT Transaction discarded: hutch checks one key at a time; " +
+        "WATCH one key, and write it with a single-key command",
     );
   }
 }

@@ -183,7 +183,7 @@ export class SimCluster {
     // The node crashed right after its final acknowledgement, and finds at its start that it has left.
     const isGone = messageOf(thrown).includes("this node left the cluster");
     if (isGone) this.goes(index);
-    const isAbsent = messageOf(thrown).includes("want --rejoin rebuild");
+    const isAbsent = messageOf(thrown).includes("use --rejoin rebuild");
     const isExcused =
       isAbsent ||
       this.mayEnd.has(index) ||

@@ -85,7 +85,7 @@ export class DiskSnapshots {
     const why = names.includes(name)
       ? "there is one of that name"
       : names.length >= SNAPSHOTS_MAX
-        ? `there are ${SNAPSHOTS_MAX}; want one removed first`
+        ? `there are ${SNAPSHOTS_MAX}; remove one first`
         : "";
     if (why !== "")
       throw new HutchError("snapshot-conflict", `Cannot take snapshot "${name}": ${why}`);

@@ -65,7 +65,7 @@ describe("upload()", () => {
         code: "node-unreachable",
         retry: "safe-with-idempotency-key",
         message: expect.stringContaining(
-          "a stream can be sent only once: want a Blob, or a function",
+          "a stream can be sent only once; use a Blob, or a function",
         ),
       });
       expect(world.sent).toHaveLength(1);
@@ -214,7 +214,7 @@ describe("upload()", () => {
     await world.run(media.upload("film", blob, { onProgress: (...how) => told.push(how) }));
     expect([whole[0], told]).toEqual([blob, [0, 10, 30].map((done) => [done, 30])]);
     const error = await failureOf(world.run(media.upload("film", pieces("0"))));
-    expect(error.message).toStartWith("Cannot send a stream from a browser: want a File or Blob");
+    expect(error.message).toStartWith("Cannot send a stream from a browser; use a File or Blob");
   });
 });
 
@@ -499,7 +499,7 @@ describe("a value that is too large to come among others", () => {
     expect(entries[0].value).toBe("a");
     expect(entries[1]).toMatchObject({ kind: "failed", metadata: { title: "Zoo" }, etag: '"v1"' });
     expect(entries[1].error.message).toBe(
-      "Cannot read the value among others: it has 5000000 bytes; want download()",
+      "Cannot read the value among others: it has 5000000 bytes; use download()",
     );
   });
 });

@@ -99,7 +99,7 @@ test("hutch cluster --autoscale grows under load, shrinks after it, and fails no
       const range = ["--min", "5", "--max", "6"];
       expect(await scale(...range, "--exec", resize)).toMatchObject({ exitCode: 0, stderr: "" });
       expect(readFileSync(join(directory, "told"), "utf8")).toBe("3 5\n");
-      expect((await scale("--exec", resize)).stderr).toContain("want --min and --max");
+      expect((await scale("--exec", resize)).stderr).toContain("pass --min and --max");
     } finally {
       await load?.stop();
       await command.end("SIGINT");

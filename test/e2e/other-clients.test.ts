@@ -132,7 +132,7 @@ test("a pipeline does not answer without end", async () => {
   for (let i = 0; i < 80; i++) pipeline.get("long");
   const answers = await pipeline.exec({ keepErrors: true });
   expect(answers.filter(({ error }) => error === undefined)).toHaveLength(64);
-  expect(answers.at(-1)!.error).toContain("want less at once");
+  expect(answers.at(-1)!.error).toContain("request less at once");
 });
 
 test("while a node is killed counts stay exact, and each key has one creator", async () => {

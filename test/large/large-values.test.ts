@@ -83,7 +83,7 @@ describe("a value in chunks", () => {
     const batch = cluster.request(1, "/v1/batch", { method: "POST", body });
     expect(JSON.parse(batch.text).results[0].problem.code).toBe("value-too-large");
     expect(send(1, "a", { method: "PATCH", body: `{"increment":1}` }).status).toBe(409);
-    expect(cluster.request(2, "/redis/films/get/a").text).toContain("want a GET");
+    expect(cluster.request(2, "/redis/films/get/a").text).toContain("use a GET");
     const exported = cluster.request(2, "/v1/export/films").text;
     expect(exported).toContain(`"large":{"size":${text.length}}`);
     const taken = cluster.request(0, "/v1/import/films", { method: "POST", body: exported });

@@ -222,9 +222,9 @@ test("a transaction whose replies have no more room says which commands have run
 
 test("an answer that would never end is refused", async () => {
   const client = new TestClient();
-  const refusal = "-ERR Cannot reply with more than 67108864 bytes: want less at once\r\n";
+  const refusal = "-ERR Cannot reply with more than 67108864 bytes; request less at once\r\n";
   expect(await client.ask(`MGET${" a".repeat(1000)}\r\n`)).toBe(refusal);
-  const tooMuch = "units of work; nothing of it is stored, want less at once\r\n";
+  const tooMuch = "units of work; nothing of it is stored; do less at once\r\n";
   const script =
     "local a, t = redis.call('GET', KEYS[1]), {} for i = 1, 1000 do t[i] = a end return t";
   expect(await client.ask(`EVAL_RO "${script}" 1 a\r\n`)).toEndWith(tooMuch);

@@ -50,7 +50,7 @@ describe("a script", () => {
     const writingFirst = "redis.call('DEL', KEYS[1]) return redis.call('SCAN', 0)";
     for (const words of [...others.map(sweep), ["EVAL", writingFirst, "1", "old:1"]]) {
       const [reply, value] = client.ask(words, "GET old:1");
-      expect(messageOf(reply)).toContain("want SCAN from the client");
+      expect(messageOf(reply)).toContain("run SCAN from the client");
       expect(value).toBe("kept");
     }
     const endless = "while true do redis.call('KEYS', 'none') end";

@@ -67,9 +67,9 @@ for (const release of releases)
             for (const index of [0, OLD])
               expect(await ask(cluster.key(index, "b", `marked${key}`), init)).toBe("204 ");
           }
-          expect(await count(0)).toMatch(/^501 .*node \\"n3\\" runs an older program/);
+          expect(await count(0)).toMatch(/^501 .*node \\"n3\\" runs an older version/);
 
-          expect(await makeStrong(0)).toMatch(/^501 .*node \\"n3\\" runs an older program/);
+          expect(await makeStrong(0)).toMatch(/^501 .*node \\"n3\\" runs an older version/);
           expect(await makeStrong(OLD)).toMatch(/^400 /);
           for (const index of [0, 1, OLD]) expect(await claim(index)).toMatch(/^(400|501) /);
 

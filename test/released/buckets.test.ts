@@ -42,7 +42,7 @@ test.skipIf(!hasHistoryOf(RELEASE))(
         const strong = await ask(NEW, "names", { method: "PUT", body: '{"strong":true}' });
         expect([strong.status, await strong.text()]).toEqual([
           501,
-          expect.stringContaining("older program"),
+          expect.stringContaining("older version"),
         ]);
       } finally {
         await cluster.stop();

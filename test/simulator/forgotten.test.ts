@@ -120,7 +120,7 @@ describe("a node that was the first, without seeds, and has lost whom it knew", 
     cluster.mayEnd.add(0);
     cluster.restart(0, { seeds: "" });
     cluster.world.run(1000);
-    expect(String(cluster.endings.get(0))).toContain("want --seeds");
+    expect(String(cluster.endings.get(0))).toContain("pass --seeds");
     cluster.restart(0, {});
     waitStarted(cluster, 0);
     expectAtOne(cluster, 0, keys);

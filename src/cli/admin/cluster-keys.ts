@@ -25,7 +25,7 @@ const NEXT = "send SIGHUP to every node whose file has changed, then go on with 
 /** Creates a file with one new key. An existing file is not overwritten. */
 export function newKeys({ file }: KeyOptions): void {
   if (existsSync(file))
-    throw new HutchError("bad-config", `Cannot make "${file}": it is there already; want install`);
+    throw new HutchError("bad-config", `Cannot make "${file}": it is there already; use install to add a key`);
   const secret = newSecret();
   writeKeyFile(file, [secret]);
   print(`key ${nameOf(secret)} in ${file}: give every node this file and cluster-key-file`);
@@ -51,7 +51,7 @@ export function installKey(from: string | undefined, { file }: KeyOptions): void
   if (secrets.length + added.length > KEYS_MAX)
     throw new HutchError(
       "bad-config",
-      `Cannot install a key: "${file}" would have more than ${KEYS_MAX}; want one removed`,
+      `Cannot install a key: "${file}" would have more than ${KEYS_MAX}; remove one first`,
     );
   writeKeyFile(file, [...secrets, ...added]);
   print(`installed ${added.map(nameOf).join(", ")}`);
@@ -74,7 +74,7 @@ export function removeKey(name: string, { file }: KeyOptions): void {
   if (chosen === secrets[0])
     throw new HutchError(
       "bad-config",
-      `Cannot remove ${name}: it seals; want another one used first`,
+      `Cannot remove ${name}: it seals; switch to another key first`,
     );
   writeKeyFile(
     file,

@@ -61,7 +61,7 @@ async function weighAll(client: Client, options: Options): Promise<readonly Chan
   if (silent !== undefined)
     throw new HutchError(
       "unavailable",
-      `Cannot weigh the nodes: ${silent.id} does not say what it has; want it up, with this program`,
+      `Cannot weigh the nodes: ${silent.id} does not say what it has; start it, or upgrade it to this version`,
     );
   return changedWeights(nodes, wanted);
 }
@@ -83,12 +83,12 @@ export function changeFrom(options: Options): ChangeRequest {
   const weight = numberIfGiven(options, "weight", WEIGHT_MAX);
   const id = text("node");
   if (id === undefined)
-    throw new HutchError("usage", "Cannot stage a change: want --node, or --weights auto");
+    throw new HutchError("usage", "Cannot stage a change: pass --node, or --weights auto");
   const action = text("action") as ChangeRequest["action"];
   if ((action === undefined) === (weight === undefined && !hasZone))
     throw new HutchError(
       "usage",
-      "Cannot stage a change: want either --action, or --weight, --dc, --rack, --host",
+      "Cannot stage a change: pass either --action, or --weight, --dc, --rack, --host",
     );
   return { id, action, with: text("with"), weight, zone: hasZone ? zone : undefined };
 }

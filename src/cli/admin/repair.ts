@@ -22,7 +22,7 @@ export async function repair(options: Options): Promise<void> {
   if (options["dataDir"] !== undefined)
     return (await import("../inspect/repair-directory.ts")).repairDirectory(options);
   if (options["acceptLoss"] === true)
-    throw new HutchError("usage", "Cannot accept loss on a running node: want --data-dir too");
+    throw new HutchError("usage", "Cannot accept loss on a running node; pass --data-dir too");
   if (options["show"] === true || options["watch"] === true) return showRepair(options);
   if (options["all"] !== true) return startWork(await connectToOne(options), "repair", options);
   await repairAll(options);

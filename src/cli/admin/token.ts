@@ -58,7 +58,7 @@ function refuseOneFileForBoth(path: string, { out }: Options): void {
   if (typeof out !== "string" || placeOf(out) !== placeOf(path)) return;
   throw new HutchError(
     "bad-config",
-    `Cannot use --out "${out}": it is the file of tokens; want another one for the token itself`,
+    `Cannot use --out "${out}": it is the file of tokens; choose another file for the token itself`,
   );
 }
 
@@ -69,7 +69,7 @@ function refuseLoss({ out }: Options): void {
   throw new HutchError(
     "bad-config",
     `Cannot use --out "${out}": the file is not empty, and what is in it may be a token that ` +
-      "is kept nowhere else; want another name, or the file removed",
+      "is kept nowhere else; choose another name, or remove the file",
   );
 }
 
@@ -116,7 +116,7 @@ function fileFrom(options: Options): string {
   if (path !== "") return path;
   throw new HutchError(
     "usage",
-    "Cannot determine the token file: want --file, or auth-tokens in the configuration",
+    "Cannot determine the token file; pass --file, or set auth-tokens in the configuration",
   );
 }
 
@@ -145,8 +145,8 @@ function scopesFrom(options: Options): NonNullable<TokenEntry["scopes"]> {
   throw new HutchError(
     "usage",
     buckets.length === 0
-      ? "Cannot use --prefix alone: want the --bucket that it is in"
-      : "Cannot use --prefix with several buckets: want one --bucket with it",
+      ? "Cannot use --prefix alone; pass the --bucket that it is in"
+      : "Cannot use --prefix with several buckets; pass one --bucket with it",
   );
 }
 

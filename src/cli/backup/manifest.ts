@@ -80,7 +80,7 @@ export function parseManifest(text: string): Manifest {
   const { sha256, ...members }: Record<string, unknown> = Object(json);
   const { format, at, cluster, buckets, startedAt, clusterId, contents } = members;
   if (typeof format === "number" && format > FORMAT)
-    throw new HutchError("data-refused", `it has format ${format}, want a later version of hutch`);
+    throw new HutchError("data-refused", `it has format ${format}; use a later version of hutch`);
   if (!Array.isArray(buckets) || !buckets.every(isNamed)) throw damaged("it names no buckets");
   if (!isTime(at) || typeof cluster !== "string") throw damaged("it names no cluster and time");
   if ([format, sha256, contents].every((member) => member === undefined))

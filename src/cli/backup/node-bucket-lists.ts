@@ -82,7 +82,7 @@ async function expectQuorums(client: Client, silent: readonly NodeSummary[]): Pr
   const states = silent.map(({ id, state }) => `${id} (${state === "up" ? "no response" : state})`);
   throw new HutchError(
     "unavailable",
-    `Cannot list all buckets: too few replicas of some partitions responded; want more of these ` +
-      `nodes up: ${states.join(", ")}`,
+    `Cannot list all buckets: too few replicas of some partitions responded; start more of these ` +
+      `nodes: ${states.join(", ")}`,
   );
 }

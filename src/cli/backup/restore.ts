@@ -66,9 +66,9 @@ function modeOf(options: Options): RestoreMode {
   const needy = ["prefix", "as", "overwrite"].find((name) => options[name] !== undefined);
   const bucketCount = namesIn(options).length;
   if (needy !== undefined && bucketCount === 0)
-    throw new HutchError("usage", `Cannot use --${needy} for all buckets: want --bucket NAME too`);
+    throw new HutchError("usage", `Cannot use --${needy} for all buckets; pass --bucket NAME too`);
   if (options["as"] !== undefined && bucketCount > 1)
-    throw new HutchError("usage", "Cannot use --as for several buckets: want one --bucket");
+    throw new HutchError("usage", "Cannot use --as for several buckets; pass one --bucket");
   if (options["as"] !== undefined) checkBucket(String(options["as"]));
   if (options["overwrite"] === true) return "overwrite";
   return options["undelete"] === true ? "undelete" : "merge";

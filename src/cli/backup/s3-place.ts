@@ -143,7 +143,7 @@ function settingsIn(variables: Variables, address: string): Bun.S3Options {
   if (accessKeyId === undefined || secretAccessKey === undefined)
     throw new HutchError(
       "bad-config",
-      `Cannot use "${address}": no credentials, want AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
+      `Cannot use "${address}": no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
     );
   const endpoint = first("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT");
   if (endpoint !== undefined && !(/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint)))
@@ -194,7 +194,7 @@ function explained(thrown: unknown): { readonly code: ErrorCode; readonly reason
   if (MISCONFIGURED.test(name))
     return {
       code: "bad-config",
-      reason: `${said}; want an existing bucket at AWS_ENDPOINT_URL, in AWS_REGION`,
+      reason: `${said}; check that the bucket exists at AWS_ENDPOINT_URL, in AWS_REGION`,
     };
   return {
     code: "unavailable",

@@ -36,7 +36,7 @@ export async function saveSnapshot(target: string, options: Options): Promise<vo
   if ((await series.read(MANIFEST)) !== undefined)
     throw new HutchError(
       "usage",
-      `Cannot save to "${series.shown}": it holds a finished snapshot; want a new place, which ` +
+      `Cannot save to "${series.shown}": it holds a finished snapshot; choose a new location, which ` +
         "with --keep gets a dated folder for each backup",
     );
   const cluster = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster");

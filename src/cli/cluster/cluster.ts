@@ -115,7 +115,7 @@ async function runUntilStopped(
       if ("kill" in wanted) cluster.kill(wanted.kill);
       else if ("start" in wanted) await cluster.startAgain(wanted.start);
       else if (!("nodes" in wanted))
-        throw new HutchError("usage", "Cannot cut: this is one cluster, want --clusters eu,us");
+        throw new HutchError("usage", "Cannot cut: this is one cluster; start with --clusters eu,us");
       else await resize(wanted.nodes, tell);
     });
     if (limits !== undefined) void autoscale(cluster, limits, (count) => resize(count, () => {}));
@@ -196,7 +196,7 @@ function tellMissing(dataDir: string, plans: readonly NodePlan[]): void {
   if (missing.length === 0) return;
   note(
     `hutch: not started, with data in "${dataDir}": ${missing.join(", ")}; where they have not left ` +
-      `the cluster, keys lack replicas: want --nodes ${missing.at(-1)!.slice(1)}, or --fresh`,
+      `the cluster, keys lack replicas; pass --nodes ${missing.at(-1)!.slice(1)}, or --fresh`,
   );
 }
 

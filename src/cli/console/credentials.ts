@@ -62,7 +62,7 @@ let hasWarned = false;
 function warnOfReadable(url: string): void {
   if (hasWarned || !travelsReadable(url)) return;
   hasWarned = true;
-  note("hutch: the token can be read on its way: want an https:// address");
+  note("hutch: the token can be read on its way; use an https:// address");
 }
 
 /** Whether traffic to this URL leaves the machine unencrypted. */
@@ -85,7 +85,7 @@ export function tokenFrom(options: Options): string {
 function givenToken({ token, tokenFile }: Options): string {
   if (typeof token === "string") {
     note(
-      "hutch: a token on the command line can be read by others; want --token-file or HUTCH_TOKEN",
+      "hutch: a token on the command line can be read by others; use --token-file or HUTCH_TOKEN",
     );
     return token;
   }

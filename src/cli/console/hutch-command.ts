@@ -201,7 +201,7 @@ export class HutchCommand extends Command {
     const dashed = args.find((word) => LONG_DASH.test(word));
     if (dashed !== undefined)
       return new TypingMistake(
-        `"${dashed}" begins with a long dash, want two short ones`,
+        `"${dashed}" begins with a long dash; type two hyphens`,
         dashed.replace(LONG_DASH, "--"),
       );
     // Without a command of its own the group took the first word for an argument of its usual one.

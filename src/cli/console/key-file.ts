@@ -40,7 +40,7 @@ export function readSecretFile(path: string): string {
       throw new HutchError(
         "bad-config",
         `Cannot use "${path}": users other than its owner may read it (mode ${mode.toString(8)}); ` +
-          `want 600: chmod 600 ${path}`,
+          `run chmod 600 ${path}`,
       );
     return textByMark(readFileSync(path));
   } catch (cause) {

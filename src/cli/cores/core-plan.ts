@@ -122,6 +122,6 @@ function checkPorts({ listen, peer }: Config, last: number): void {
   throw new HutchError(
     "bad-config",
     `--cores: the nodes need ports ${clients.first} to ${clients.last} for clients and ` +
-      `${peers.first} to ${peers.last} for each other; want listen and peer further apart, below ${PORT_MAX}`,
+      `${peers.first} to ${peers.last} for each other; set listen and peer further apart, below ${PORT_MAX}`,
   );
 }

@@ -84,7 +84,7 @@ export function requireSharedPorts(platform: string): void {
   throw new HutchError(
     "bad-config",
     `Cannot use --cores on "${platform}": only Linux lets several nodes share a port; ` +
-      "want --cores 1, or `hutch cluster` for nodes with a port each",
+      "use --cores 1, or `hutch cluster` for nodes with a port each",
   );
 }
 

@@ -40,7 +40,7 @@ export function newDeployment(options: Options): Deployment {
   if (port === peerPort)
     throw new HutchError(
       "bad-config",
-      `Cannot use port ${port} for clients and peers: want --port and --peer-port to differ`,
+      `Cannot use port ${port} for clients and peers; set --port and --peer-port to different ports`,
     );
   const founders = machines.length;
   const expected = numberIfGiven(options, "expectNodes", LAYOUT_MEMBERS_MAX, founders) ?? founders;
@@ -59,7 +59,7 @@ export function changedDeployment(stored: Deployment, options: Options): Deploym
     throw new HutchError(
       "bad-config",
       `Cannot use --machines: the cluster already has ${known.join()}; ` +
-        "want --add for another machine, or another directory for another cluster",
+        "use --add for another machine, or another directory for another cluster",
     );
   const fixed = { port: "port", peerPort: "peerPort", expectNodes: "partitions" } as const;
   for (const [option, field] of Object.entries(fixed))
@@ -67,7 +67,7 @@ export function changedDeployment(stored: Deployment, options: Options): Deploym
       throw new HutchError(
         "bad-config",
         `Cannot use ${flagOf(option)}: the cluster was created with ${field} ${stored[field]}; ` +
-          "want the option left out, or another directory for another cluster",
+          "omit the option, or use another directory for another cluster",
       );
   const added = typeof options["add"] === "string" ? parseMachines(options["add"]) : [];
   const machines = [...stored.machines, ...added.filter((m) => !known.includes(showMachine(m)))];
@@ -84,7 +84,7 @@ export function readDeployment(path: string): Deployment {
     if (!hasCounts || typeof machines !== "string" || !(written instanceof Object))
       throw new HutchError(
         "bad-config",
-        "a field is missing or invalid; want the file from a copy",
+        "a field is missing or invalid; restore the file from a backup",
       );
     return { machines: parseMachines(machines), founders, port, peerPort, partitions, written };
   });

@@ -49,7 +49,7 @@ export function init(directory: string, options: Options): void {
   const deployment = stored ? changedDeployment(stored, options) : firstOne(directory, options);
   if (stored === undefined) createOperatorFolder(directory, deployment, nowMs);
   for (const { name } of deployment.machines.slice(stored?.machines.length ?? 0))
-    refuseFilled(join(directory, name), "want another name for the machine");
+    refuseFilled(join(directory, name), "choose another name for the machine");
   const secrets = readSecrets(directory, nowMs);
   // An interrupted run must find its new machines in the file, or it would refuse their folders.
   writeDeployment(path, deployment);
@@ -74,11 +74,11 @@ function firstOne(directory: string, options: Options): Deployment {
   if (options["machines"] === undefined || options["add"] !== undefined || options["renew"])
     throw new HutchError(
       "usage",
-      `Cannot find a cluster in "${directory}": want the directory of an earlier \`hutch init\`, or ` +
+      `Cannot find a cluster in "${directory}"; pass the directory of an earlier \`hutch init\`, or ` +
         "--machines a=ADDRESS,b=ADDRESS,c=ADDRESS without --add and --renew for a new cluster",
     );
   const deployment = newDeployment(options);
-  refuseFilled(directory, "want a new or empty directory");
+  refuseFilled(directory, "choose a new or empty directory");
   return deployment;
 }
 

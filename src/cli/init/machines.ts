@@ -37,11 +37,11 @@ function parseMachine(text: string): Machine {
     throw refused(text, "want NAME=ADDRESS, separated by commas, as in a=10.0.0.1,b=10.0.0.2");
   if (!LABEL.test(name))
     throw refused(text, "want a name of 1 to 63 lower-case letters, digits and inner dashes");
-  if (RESERVED.has(name)) throw refused(text, `${RESERVED.get(name)}; want another name`);
+  if (RESERVED.has(name)) throw refused(text, `${RESERVED.get(name)}; choose another name`);
   const host = hostOf(address);
   if (host === undefined) throw refused(text, addressAdvice(address));
   if (isEverywhere(host) || /^(?:22[4-9]|2[3-5]\d)(?:\.\d+){3}$|^ff[\da-f]{2}:/.test(host))
-    throw refused(text, "that is not one machine; want the address at which the others reach it");
+    throw refused(text, "that is not one machine; use the address at which the others reach it");
   if (/^fe[89ab][\da-f]:|^::ffff:/.test(host))
     throw refused(text, "want an IPv6 address that is neither link-local nor IPv4-mapped");
   return { name, host };
@@ -80,14 +80,14 @@ export function checkTogether(machines: readonly Machine[]): void {
 
 function conflictOf(machine: Machine, earlier: Machine): string | undefined {
   const other = `"${showMachine(earlier)}"`;
-  if (machine.name === earlier.name) return `${other} has the same name; want another one`;
-  if (machine.host === earlier.host) return `${other} has the same address; want another one`;
+  if (machine.name === earlier.name) return `${other} has the same name; choose another one`;
+  if (machine.host === earlier.host) return `${other} has the same address; choose another one`;
   if (machine.name === earlier.host || machine.host === earlier.name)
-    return `it and ${other} would have one name in both certificates; want another name`;
+    return `it and ${other} would have one name in both certificates; choose another name`;
   if (isLoopback(machine.host) !== isLoopback(earlier.host))
-    return `it and ${other} cannot reach each other; want loopback addresses for all or for none`;
+    return `it and ${other} cannot reach each other; use loopback addresses for all or for none`;
   if (isIPv6(machine.host) !== isIPv6(earlier.host))
-    return `it and ${other} cannot reach each other; want IPv6 addresses for all or for none`;
+    return `it and ${other} cannot reach each other; use IPv6 addresses for all or for none`;
   return undefined;
 }
 

@@ -78,7 +78,7 @@ export function readSecrets(directory: string, nowMs: number): Secrets {
   if (!certificate.checkPrivateKey(authority.key))
     throw new HutchError(
       "bad-config",
-      `Cannot use "${at("ca-key.pem")}": it is not the key of ca.pem; want both from one copy of the folder`,
+      `Cannot use "${at("ca-key.pem")}": it is not the key of ca.pem; take both from one copy of the folder`,
     );
   const token = (name: TokenName): string => readSecretFile(at(`${name}.token`)).trim();
   const tokens = {

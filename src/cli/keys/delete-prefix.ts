@@ -42,9 +42,9 @@ function checkOptions(bucket: string, options: Options): void {
     throw new HutchError("usage", `Cannot delete by prefix: ${why}`);
   };
   if (MODES.filter((name) => options[name] !== undefined).length > 1)
-    refuse("want only one of --prefix, --all, --follow and --cancel");
-  if (bucket.includes("/")) refuse(`"${visible(bucket)}" names a key, want a bucket alone`);
-  if (options["prefix"] === "") refuse("--prefix is empty, want --all for the whole bucket");
+    refuse("pass only one of --prefix, --all, --follow and --cancel");
+  if (bucket.includes("/")) refuse(`"${visible(bucket)}" names a key; pass only the bucket`);
+  if (options["prefix"] === "") refuse("--prefix is empty; use --all for the whole bucket");
   if (options["context"] !== undefined || options["consistency"] !== undefined)
     refuse("--context and --consistency are for one key");
   if (options["dryRun"] === true && (options["follow"] ?? options["cancel"]) !== undefined)

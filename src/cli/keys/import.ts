@@ -318,7 +318,7 @@ function rowOf(folder: string, path: string, line: number): Row {
   try {
     const { size } = statSync(whole);
     if (size > FILE_BYTES_MAX)
-      return refusedRow(line, "value-too-large", `it has ${size} bytes, want \`hutch put --file\``);
+      return refusedRow(line, "value-too-large", `it has ${size} bytes; use \`hutch put --file\``);
     return recordOf(whole, path, line);
   } catch (error) {
     return refusedRow(line, "bad-request", systemReason(error));

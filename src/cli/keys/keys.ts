@@ -132,7 +132,7 @@ export async function patchKey(address: string, change: string, options: Options
 export async function deleteKey(address: string, options: Options): Promise<void> {
   if (isAboutPrefix(options)) return deletePrefix(address, options);
   if (options["dryRun"] === true || options["detach"] === true)
-    throw new HutchError("usage", "Cannot take --dry-run or --detach: want --prefix or --all");
+    throw new HutchError("usage", "Cannot take --dry-run or --detach; pass --prefix or --all too");
   const { bucket, key } = splitAddress(address);
   showWritten(await connect(options).delete(bucket, key, writeOptions(options)), options);
   if (key.includes("*")) tellNoWildcard(bucket, key);

@@ -55,7 +55,7 @@ export class StatefulSet {
     if (this.#namespace !== "") return;
     throw new HutchError(
       "usage",
-      `Cannot find the statefulset "${name}": want its --namespace, as this is no pod`,
+      `Cannot find the statefulset "${name}"; pass its --namespace when running outside a pod`,
     );
   }
 

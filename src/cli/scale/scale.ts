@@ -40,7 +40,7 @@ function limitedQuestion(options: Options, isActing: boolean): ScaleQuestion {
   const limitOf = (name: "min" | "max", usual: number): number => {
     if (options[name] !== undefined) return wholeNumber(options, name, NODES_MAX);
     if (!isActing) return usual;
-    throw new HutchError("usage", "Cannot resize a cluster without limits: want --min and --max");
+    throw new HutchError("usage", "Cannot resize a cluster without limits; pass --min and --max");
   };
   const [min, max] = [limitOf("min", 1), limitOf("max", NODES_MAX)];
   if (min > max) throw refusedOption(options, "min", `at most --max, which is ${max}`);
@@ -50,7 +50,7 @@ function limitedQuestion(options: Options, isActing: boolean): ScaleQuestion {
 function handFrom(options: Options): Hand | undefined {
   const { exec, kubernetes } = options;
   if (exec !== undefined && kubernetes !== undefined)
-    throw new HutchError("usage", "Cannot take both --exec and --kubernetes: want one of them");
+    throw new HutchError("usage", "Cannot take both --exec and --kubernetes; pass only one of them");
   if (exec !== undefined) return commandHand(options);
   return kubernetes === undefined ? undefined : kubernetesHand(options);
 }

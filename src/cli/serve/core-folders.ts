@@ -65,6 +65,6 @@ export function tooFew(dataDir: string, wanted: number, found: number): HutchErr
   return new HutchError(
     "data-refused",
     `Cannot start ${wanted === 1 ? "one node" : `${wanted} nodes`} on "${dataDir}": it has the data of ` +
-      `${found}; want --cores ${found}, and then \`hutch leave NODE\` for each that is to go`,
+      `${found}; start with --cores ${found}, then run \`hutch leave NODE\` for each node to remove`,
   );
 }

@@ -70,7 +70,7 @@ function peerTlsOf({ nodeId, peerCert, peerKey, peerCa }: Config): ExpiringTls |
   throw new HutchError(
     "bad-config",
     `Cannot use peer-cert "${peerCert}": it names ${named}, and this node is "${nodeId}" ` +
-      "(node-id); other nodes would refuse it, want the certificate of this node",
+      "(node-id); other nodes would refuse it; use the certificate of this node",
   );
 }
 

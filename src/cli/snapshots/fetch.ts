@@ -78,6 +78,6 @@ async function refuseOccupied(
   if (foreign === undefined) return present;
   throw new HutchError(
     "data-dir-unusable",
-    `Cannot fetch into "${target.shown}": it contains "${foreign}"; want an empty or new directory`,
+    `Cannot fetch into "${target.shown}": it contains "${foreign}"; choose an empty or new directory`,
   );
 }

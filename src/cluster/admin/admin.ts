@@ -145,7 +145,7 @@ export class Admin {
     const { name } = this.#node.config.self;
     throw new HutchError(
       "key-not-found",
-      `Cannot accept "${id}": ${name} holds nothing back under it; want ?node=NAME of the one that does`,
+      `Cannot accept "${id}": ${name} holds nothing back under it; pass ?node=NAME with the node that does`,
     );
   }
 

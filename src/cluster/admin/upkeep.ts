@@ -77,7 +77,7 @@ function unlessPostponed(done: string, postponed: number): string {
   throw new HutchError(
     "unavailable",
     `Cannot verify ${postponed} of the tables: the disk is full, or too many files are open; ` +
-      `want that mended, and the scrub again (of the others: ${done})`,
+      `fix that and run the scrub again (of the others: ${done})`,
   );
 }
 

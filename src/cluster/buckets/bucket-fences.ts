@@ -116,6 +116,6 @@ export class BucketFences {
 export function kindIsChanging(bucket: string): HutchError {
   return new HutchError(
     "unavailable",
-    `Cannot use bucket "${bucket}": its kind is being changed, want the request repeated`,
+    `Cannot use bucket "${bucket}": its kind is being changed; retry the request`,
   );
 }

@@ -304,13 +304,13 @@ export class Buckets {
   /** Throws `too-many-buckets` where the bucket cannot get these properties. */
   expectRoom(name: string, explicit: Partial<BucketProperties>): void {
     if (!this.hasRoomFor(name, explicit)) {
-      const reason = `${LISTED_BUCKETS_MAX} buckets are listed, want one deleted; it takes writes without this request`;
+      const reason = `${LISTED_BUCKETS_MAX} buckets are listed; delete one first (the bucket accepts writes without this request)`;
       throw tooManyBuckets("list", name, reason);
     }
     const configured = this.table.where(isConfigured);
     if (configured.size < CONFIGURED_BUCKETS_MAX || configured.has(name) || areDefaults(explicit))
       return;
-    const reason = `${CONFIGURED_BUCKETS_MAX} buckets have properties, want one deleted or reset to the defaults`;
+    const reason = `${CONFIGURED_BUCKETS_MAX} buckets have properties; delete one, or reset one to the defaults`;
     throw tooManyBuckets("set the properties of", name, reason);
   }
 
@@ -319,7 +319,7 @@ export class Buckets {
     const deletions = this.table.where(isForgettable);
     if (deletions.size < DELETED_BUCKETS_MAX || deletions.has(name)) return;
     if (deletions.values().some(({ hlc }) => hlc < settledHlc)) return;
-    const reason = `${DELETED_BUCKETS_MAX} buckets were deleted within gc-delay, want the request repeated later`;
+    const reason = `${DELETED_BUCKETS_MAX} buckets were deleted within gc-delay; retry later`;
     throw tooManyBuckets("delete", name, reason);
   }
 

@@ -63,14 +63,14 @@ export class CacheReports {
     if (down !== undefined)
       throw new HutchError(
         "unavailable",
-        `Cannot flush the cache "${bucket}": node "${down}" does not respond, want it up or removed`,
+        `Cannot flush the cache "${bucket}": node "${down}" does not respond; start it or remove it first`,
       );
     this.caches.flush(bucket);
     const silent = await this.firstSilent(concatBytes(FLUSH, utf8(bucket)));
     if (silent !== undefined)
       throw new HutchError(
         "write-indeterminate",
-        `Cannot tell whether the cache "${bucket}" is empty: node "${silent}" did not respond, want a retry`,
+        `Cannot tell whether the cache "${bucket}" is empty: node "${silent}" did not respond; retry the request`,
       );
   }
 

@@ -255,7 +255,7 @@ export class BucketAdmin {
       });
     } catch (cause) {
       if (!(cause instanceof HutchError)) throw cause;
-      const message = `Bucket "${name}" has its new kind but its old n, want the request repeated`;
+      const message = `Bucket "${name}" has its new kind but its old n; retry the request`;
       throw new HutchError(cause.code, `${cause.message}. ${message}`, { cause, retry: "safe" });
     }
   }
@@ -263,7 +263,7 @@ export class BucketAdmin {
   private async expectCacheable(name: string): Promise<void> {
     await expectMembers(this.node, CACHE_VERSION, "make the bucket a cache");
     if (!(await isProvenEmpty(this.listing, this.node.bucket(name))))
-      throw notEmpty(`make bucket "${name}" a cache: it holds keys, want a new bucket`);
+      throw notEmpty(`make bucket "${name}" a cache: it holds keys; use a new bucket`);
   }
 
   private expectRoom(name: string, { bytesMax }: CacheProperties): void {
@@ -289,7 +289,7 @@ export class BucketAdmin {
       );
     if (caches.some(({ bucket, keys }) => bucket === name && keys > 0))
       throw notEmpty(
-        `make the cache "${name}" a bucket that keeps its keys: it holds some, want it deleted ` +
+        `make the cache "${name}" a bucket that keeps its keys: it holds some; delete it ` +
           "first, which empties it",
       );
   }
@@ -328,7 +328,7 @@ export class BucketAdmin {
     throw new HutchError(
       "link-conflict",
       `Cannot link bucket "${name}": key "${utf8Text(key) ?? hex(key)}" holds a large value, whose chunks ` +
-        "stay in this cluster; want it deleted, or written again under the lower limit",
+        "stay in this cluster; delete the key, or write it again under the lower limit",
     );
   }
 
@@ -351,7 +351,7 @@ export class BucketAdmin {
     throw new HutchError(
       "bucket-not-empty",
       `Cannot change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
-        "that are not garbage-collected yet (gc-delay); want a new bucket",
+        "that are not garbage-collected yet (gc-delay); use a new bucket",
     );
   }
 
@@ -359,11 +359,11 @@ export class BucketAdmin {
   private expectFixedN(name: string, before: BucketProperties, wanted: BucketProperties): void {
     if (!wanted.strong || this.layouts === undefined) return;
     if (wanted.n !== before.n && this.hasLayoutN(name))
-      throw notStrong(`its n was changed before; want "n" set first, while "strong" is false`);
+      throw notStrong(`its n was changed before; set "n" first, while "strong" is false`);
     if (before.n === this.node.bucket(name).properties.n) return;
     throw new HutchError(
       "layout-conflict",
-      `Cannot make bucket "${name}" strong: its n is changing, want that finished first`,
+      `Cannot make bucket "${name}" strong: its n is changing; wait until that has finished`,
       { retry: "safe" },
     );
   }
@@ -416,10 +416,10 @@ export class BucketAdmin {
     if (bucket.properties.links.length > 0)
       throw new HutchError(
         "link-conflict",
-        `Cannot delete bucket "${name}": it is linked to other clusters, want "links" set to []`,
+        `Cannot delete bucket "${name}": it is linked to other clusters; set "links" to [] first`,
       );
     if (bucket.kind.isDurable && !(await isProvenEmpty(this.listing, bucket)))
-      throw notEmpty(`delete bucket "${name}": it holds keys, want them deleted first`);
+      throw notEmpty(`delete bucket "${name}": it holds keys; delete them first`);
     const settledMs = Math.max(0, this.node.nowMs() - config.gcDelayMs);
     buckets.expectRoomForDeletion(name, hlcOfWallMs(settledMs));
     await this.exchange.expectRoomEverywhere(name);

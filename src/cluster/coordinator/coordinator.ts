@@ -317,7 +317,7 @@ export class Coordinator implements Mechanism {
     throw new HutchError(
       "bad-request",
       `Cannot ${what} bucket "${bucketName}": it is a cache, which has no list of its keys; ` +
-        "want them read one by one, or kept in another bucket",
+        "read them one by one, or keep them in another bucket",
     );
   }
 
@@ -436,6 +436,6 @@ function expectSessions({ name, kind }: Bucket): void {
   throw new HutchError(
     "bad-session",
     `Cannot use a session with bucket "${name}": it is a ${kind.name}, where every read returns the last write; ` +
-      "want no X-Session",
+      "omit X-Session",
   );
 }

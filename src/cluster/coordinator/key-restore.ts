@@ -81,7 +81,7 @@ export class KeyRestore {
     key: Uint8Array,
   ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined> {
     if (!this.#node.bucket(bucket).kind.isDurable)
-      throw new HutchError("bad-request", "Cannot save a key of a cache: want a GET of it");
+      throw new HutchError("bad-request", "Cannot save a key of a cache; read it with GET");
     const state = withoutExpiredLarge(await this.#read(bucket, key), this.#node.nowMs());
     if (state.length === 0) return undefined;
     return { record: recordToJson(state), large: largeValuesOf(state) };
@@ -284,12 +284,12 @@ export function isOlderNode(thrown: unknown): boolean {
 function refuseUnfit({ kind, properties }: Bucket, saved: Record): void {
   const { links, readOnly } = properties;
   if (!kind.isDurable)
-    throw new HutchError("bad-request", "Cannot restore keys into a cache: want another bucket");
+    throw new HutchError("bad-request", "Cannot restore keys into a cache; use another bucket");
   if (links.length === 0) return;
   if (readOnly) throw isReadOnly();
   if (largeValuesOf(saved).length > 0)
     throw new HutchError(
       "value-too-large",
-      "Cannot restore a large value into a linked bucket: want the bucket unlinked, or another one",
+      "Cannot restore a large value into a linked bucket; unlink the bucket, or use another one",
     );
 }

@@ -127,7 +127,7 @@ class Proposer {
     const what = this.#change.allowed === "nothing" ? "keys or tombstones" : "keys";
     throw new HutchError(
       "bucket-not-empty",
-      this.#message(member, `holds ${what} of it, want a new bucket`),
+      this.#message(member, `holds ${what} of it; use a new bucket`),
     );
   }
 
@@ -137,13 +137,13 @@ class Proposer {
     else if (thrown.code === "not-implemented")
       return new HutchError(
         thrown.code,
-        this.#message(member, "runs an older program, want it upgraded"),
+        this.#message(member, "runs an older version; upgrade it first"),
       );
     return this.#unavailable(member, `has failed to respond (${messageOf(thrown)})`);
   }
 
   #unavailable(member: NodeId, state: string): HutchError {
-    return new HutchError("unavailable", this.#message(member, `${state}, want every node up`));
+    return new HutchError("unavailable", this.#message(member, `${state}; retry when every node is up`));
   }
 
   #message(member: NodeId, state: string): string {

@@ -89,7 +89,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     if (job !== undefined && job.state !== "running") return job;
     throw new HutchError(
       "unavailable",
-      `Cannot cancel the deletion "${id}": its node could not record that, want a retry`,
+      `Cannot cancel the deletion "${id}": its node could not record that; retry the request`,
     );
   }
 
@@ -102,7 +102,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     throw new HutchError(
       "bad-request",
       `Cannot delete a prefix of bucket "${bucketName}": it is a cache, which has no list of its keys; ` +
-        "want the empty prefix, which flushes it, or the keys deleted one by one",
+        "use the empty prefix, which flushes it, or delete the keys one by one",
     );
   }
 
@@ -150,6 +150,6 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
 function tooMany(): HutchError {
   return new HutchError(
     "overloaded",
-    `Cannot begin the deletion: this node runs ${DELETIONS_RUNNING_MAX} already, want one ended or cancelled`,
+    `Cannot begin the deletion: this node runs ${DELETIONS_RUNNING_MAX} already; wait for one to finish, or cancel one`,
   );
 }

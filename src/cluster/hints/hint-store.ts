@@ -236,7 +236,7 @@ export class HintStore {
     if (this.addTo(batch, target, internalKey, record, side) === "added") return this.apply(batch);
     throw new HutchError(
       "unavailable",
-      `Cannot keep a hint for node "${target}": a limit is reached, want a node with space for hints`,
+      `Cannot keep a hint for node "${target}": a limit is reached; use a node with space for hints`,
     );
   }
 

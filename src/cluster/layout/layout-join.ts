@@ -128,7 +128,7 @@ export class LayoutJoin {
     if (view.isUp(old.id))
       throw new HutchError(
         "node-alive",
-        `Cannot replace node "${replaces}": it is up; want it stopped first`,
+        `Cannot replace node "${replaces}": it is up; stop it first`,
         { retry: "safe" },
       );
     return old.id;
@@ -180,7 +180,7 @@ export class LayoutJoin {
 export function nameTaken(name: string): HutchError {
   return new HutchError(
     "duplicate-node-id",
-    `Cannot let the node in: another one is called "${name}"; want another name, the data ` +
+    `Cannot let the node in: another one is called "${name}"; use another name, the data ` +
       `directory that belongs to it, or --replace ${name} if that one is lost for good`,
   );
 }

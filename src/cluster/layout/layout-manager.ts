@@ -151,8 +151,8 @@ export class LayoutManager {
     if (version !== next.version)
       throw new HutchError(
         "layout-conflict",
-        `Cannot apply layout version ${version}: the next one is ${next.version}; want the ` +
-          "staged changes looked at again",
+        `Cannot apply layout version ${version}: the next one is ${next.version}; review the ` +
+          "staged changes again",
         { retry: "safe", data: { version: next.version } },
       );
     const proposal = { layout: next, lost: this.current.lost };
@@ -182,7 +182,7 @@ export class LayoutManager {
       throw new HutchError(
         "layout-conflict",
         `Cannot revert: bucket "${copies.bucket}" is on its way from ${copies.before} to ` +
-          `${copies.n} replicas; want that finished, and n changed back`,
+          `${copies.n} replicas; wait until that has finished, then change n back`,
       );
     await this.adopt({ layout: current.nextAs(current.readLayout), lost: [] }, false);
   }
@@ -198,7 +198,7 @@ export class LayoutManager {
       throw new HutchError(
         "layout-conflict",
         `Cannot change n of bucket "${change.bucket}": another change of n or of the ring is ` +
-          "staged or under way; want that finished first",
+          "staged or under way; wait until that has finished",
         { retry: "safe", data: { version: newest.version } },
       );
     await this.adopt({ layout: current.nextAs(newest, change), lost: [] }, false);
@@ -229,7 +229,7 @@ export class LayoutManager {
     throw new HutchError(
       "layout-conflict",
       `Cannot apply the layout: another change came first, as version ${layout.version}; ` +
-        "want the change staged again on top of it",
+        "stage the change again on top of it",
       { retry: "safe", data: { version: layout.version } },
     );
   }

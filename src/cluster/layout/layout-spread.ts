@@ -122,8 +122,8 @@ export class LayoutSpread {
     if (await this.announce(state)) return;
     throw new HutchError(
       "layout-conflict",
-      "Cannot apply the layout: this node is not a member yet, and no member has responded; want it " +
-        "applied again, or at a member",
+      "Cannot apply the layout: this node is not a member yet, and no member has responded; apply it " +
+        "again, or apply it on a member",
       { retry: "safe" },
     );
   }

@@ -66,7 +66,7 @@ export class RingChange implements Mechanism {
     if (isAboutLayouts || !this.layouts.isRemoved(from)) return;
     throw new HutchError(
       "unavailable",
-      "Cannot respond: the node left the cluster; want an empty data directory, with which it may join anew",
+      "Cannot respond: the node left the cluster; start it with an empty data directory to join again",
     );
   }
 
@@ -90,7 +90,7 @@ export class RingChange implements Mechanism {
     this.layouts.differs(from);
     throw new HutchError(
       "unavailable",
-      "Cannot respond: the layout changed while the node was down; want it to use layout version " +
+      "Cannot respond: the layout changed while the node was down; update it to layout version " +
         `${current.newest.version} first`,
     );
   }

@@ -122,15 +122,15 @@ export class FarCluster {
   #objection({ cluster, conflicts, nowMs }: Greeting): string {
     const { identity, config, buckets } = this.#node;
     if (equalBytes(cluster, identity.clusterId))
-      return "it is this cluster, or a copy of it; want one that was founded by itself";
+      return "it is this cluster, or a copy of it; link to a cluster that was created separately";
     if (this.#known !== undefined && !equalBytes(cluster, this.#known))
       return `cluster ${hex(cluster)} responds where ${hex(this.#known)} did; set the links again if that is meant`;
     if (Math.abs(nowMs - this.#node.nowMs()) > config.driftMaxMs + GREET_TIMEOUT_MS)
-      return "its clock and ours are too far apart; want both set by NTP";
+      return "its clock and ours are too far apart; synchronize both with NTP";
     const own = buckets.get(this.bucket).properties.conflicts;
     return own === conflicts
       ? ""
-      : `"conflicts" is ${own} here and ${conflicts} there, want the same`;
+      : `"conflicts" is ${own} here and ${conflicts} there; set the same value on both`;
   }
 
   #become(state: FarState, why: string): void {

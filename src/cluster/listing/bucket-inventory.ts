@@ -128,7 +128,7 @@ export class BucketInventory {
       if (code === "not-implemented")
         throw new HutchError(
           "not-implemented",
-          `Cannot list all buckets yet: node "${view.nameOf(id)}" runs an older program, want it upgraded`,
+          `Cannot list all buckets yet: node "${view.nameOf(id)}" runs an older version; upgrade it first`,
           { cause: thrown },
         );
       survey.hasDamage ||= code === "data-corrupt";

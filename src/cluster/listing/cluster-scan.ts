@@ -60,7 +60,7 @@ export class ClusterScan implements KeyScan {
     if (!this.hasGap) return undefined;
     return new HutchError(
       "unavailable",
-      "Cannot read all keys: too few replicas of some partitions can respond, want a quorum of each",
+      "Cannot read all keys: too few replicas of some partitions can respond; retry when a quorum of each is up",
     );
   }
 

@@ -47,7 +47,7 @@ async function hasHint(
       if (!isWhole)
         throw new HutchError(
           "unavailable",
-          `Cannot tell whether bucket "${name}" is empty: hints are damaged, want them healed first`,
+          `Cannot tell whether bucket "${name}" is empty: hints are damaged; retry when they are repaired`,
         );
     }
   return false;

@@ -48,7 +48,7 @@ export function mustRebuild(absence: Absence): boolean {
     "data-refused",
     `Cannot start: ${since}, and more than ${durationText(limitMs)} (max-absence) is too ` +
       "long to come back with old data, " +
-      "which may hold what has been deleted since; want --rejoin rebuild, which compares all " +
+      "which may hold what has been deleted since; use --rejoin rebuild, which compares all " +
       "of it with the other nodes before it serves, " +
       `or an empty data directory and --replace with this node's name`,
     { data: { lastAliveMs, limitMs } },

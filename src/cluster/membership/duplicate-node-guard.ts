@@ -43,7 +43,7 @@ export class DuplicateNodeGuard {
     this.node.events.failed.tell(
       new HutchError(
         "duplicate-node-id",
-        "Cannot go on: a later process is this node now; want one process for each data directory",
+        "Cannot go on: a later process is this node now; run only one process for each data directory",
       ),
     );
   }

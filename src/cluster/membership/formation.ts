@@ -162,7 +162,7 @@ export class Formation {
       if (reason === undefined && isFirstSeed && asked.length === seeds.length) {
         if (await this.isOnlyMine(seeds[0]!)) return this.found(fresh);
         reason =
-          `${seeds[0]}: this address reaches this node here, and may reach another one elsewhere; want the first ` +
+          `${seeds[0]}: this address reaches this node here, and may reach another one elsewhere; give the first ` +
           `seed as others reach it, such as ${self.peerAddress} (advertise)`;
       }
       if (round % LOG_EVERY_ROUNDS === 0) {
@@ -287,7 +287,7 @@ export function checkNewcomer(
   if (refusal === undefined) return;
   throw new HutchError(
     "forbidden",
-    `Cannot let node "${name}" in: ${refusal.message}; want its own peer-cert`,
+    `Cannot let node "${name}" in: ${refusal.message}; give the node its own peer-cert`,
   );
 }
 

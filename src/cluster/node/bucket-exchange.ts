@@ -102,8 +102,8 @@ export class BucketExchange implements Mechanism {
       if (theirs === undefined || theirs.some((entry) => entry.name === name)) return;
       throw new HutchError(
         "not-implemented",
-        `Cannot change bucket "${name}" yet: node "${view.nameOf(other)}" runs an older program, ` +
-          `which knows at most ${OLD_TABLE_ENTRIES_MAX} buckets; want it upgraded`,
+        `Cannot change bucket "${name}" yet: node "${view.nameOf(other)}" runs an older version, ` +
+          `which knows at most ${OLD_TABLE_ENTRIES_MAX} buckets; upgrade it first`,
       );
     };
     await Promise.all(this.others.map(check));

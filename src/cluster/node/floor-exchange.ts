@@ -164,7 +164,7 @@ export class FloorExchange {
         if (!(cause instanceof HutchError) || cause.code !== "not-implemented") return undefined;
         throw new HutchError(
           "not-implemented",
-          `Cannot restore yet: node "${view.nameOf(other)}" runs an older version, want it upgraded`,
+          `Cannot restore yet: node "${view.nameOf(other)}" runs an older version; upgrade it first`,
           { cause },
         );
       }

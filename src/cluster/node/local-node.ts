@@ -208,7 +208,7 @@ export class LocalNode {
     if (bucket.unknown === "") return bucket;
     throw new HutchError(
       "unavailable",
-      `Cannot serve bucket "${name}" here: ${bucket.unknown}, want a node of the version that has set it`,
+      `Cannot serve bucket "${name}" here: ${bucket.unknown}; use a node of the version that set it`,
     );
   }
 

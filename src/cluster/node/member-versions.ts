@@ -28,7 +28,7 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
   if (old !== undefined)
     throw new HutchError(
       "not-implemented",
-      `Cannot ${what} yet: node "${old.name}" runs an older program, want it upgraded`,
+      `Cannot ${what} yet: node "${old.name}" runs an older version; upgrade it first`,
     );
   const silent = versions.find(({ max }) => max === undefined);
   if (silent !== undefined)

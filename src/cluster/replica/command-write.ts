@@ -44,12 +44,12 @@ export function runCommand(
   if (current.newestLive?.isMerged === true)
     throw new HutchError(
       "wrong-type",
-      "Cannot run the command: the key holds a value that PATCH changes, want a PATCH, or a DEL first",
+      "Cannot run the command: the key holds a value that PATCH changes; use PATCH, or DEL the key first",
     );
   if (entry.traits?.form === "siblings" && !mayDropOthers(current.siblings, entry))
     throw new HutchError(
       "wrong-type",
-      "Cannot run the command: it would drop the siblings of the key; want SET or DEL first, or an lww bucket",
+      "Cannot run the command: it would drop the siblings of the key; run SET or DEL first, or use an lww bucket",
     );
   const { bytes: value, contentType, expiresAtMs, traits } = entry;
   expectRoomFor(value.length, { valueBytesMax }, ", and a list, hash or set is one value");

@@ -345,7 +345,7 @@ export class Replica {
     const siblings = siblingCount(before);
     return new HutchError(
       "too-many-siblings",
-      `Cannot add a sibling: the key has ${siblings}, want a write with the context of a read`,
+      `Cannot add a sibling: the key has ${siblings}; write with the context of a read`,
       { data: { siblings, siblingsMax: place.bucket.properties.siblingsMax, context } },
     );
   }

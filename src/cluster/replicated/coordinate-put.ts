@@ -479,7 +479,7 @@ function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {
   return new HutchError(
     "unavailable",
     `Cannot run the command: node "${view.nameOf(node)}" has the key and is up, but this node cannot reach it; ` +
-      "want another node, or a strong bucket",
+      "use another node, or a strong bucket",
   );
 }
 

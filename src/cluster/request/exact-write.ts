@@ -97,7 +97,7 @@ function describedAs(
   if (kind !== "string" && decodeValue({ bytes, contentType }).kind !== kind)
     throw new HutchError(
       "wrong-type",
-      `Cannot change the key: it would no longer be a Redis ${kind}, want a Redis command or a PUT`,
+      `Cannot change the key: it would no longer be a Redis ${kind}; use a Redis command or a PUT`,
     );
   return { contentType: JSON_TYPES.test(contentType) ? contentType : JSON_TYPE, meta };
 }

@@ -88,7 +88,7 @@ export class WriteForwarding {
     if ((versions.of(node) ?? 0) >= COMMAND_VERSION) return;
     throw new HutchError(
       "not-implemented",
-      `Cannot run the command yet: node "${view.nameOf(node)}" runs an older program, want it upgraded`,
+      `Cannot run the command yet: node "${view.nameOf(node)}" runs an older version; upgrade it first`,
     );
   }
 

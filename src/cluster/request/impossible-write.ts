@@ -23,18 +23,18 @@ export function refuseImpossibleWrite(
   if (isManifest({ meta }) && (!kind.isDurable || properties.links.length > 0))
     throw new HutchError(
       "value-too-large",
-      "Cannot store the large value: its bucket is a cache or linked by now, want another bucket",
+      "Cannot store the large value: its bucket is a cache or linked by now; use another bucket",
     );
   if (properties.readOnly) throw isReadOnly();
   if (kind.name === "strong" && consistency.level !== "STRONG")
     throw new HutchError(
       "bad-consistency",
-      "Cannot write to a strong bucket at another level: want STRONG, or no X-Consistency",
+      "Cannot write to a strong bucket at another level; use STRONG, or omit X-Consistency",
     );
   if (!kind.isDurable && consistency.dw > 0)
     throw new HutchError(
       "bad-consistency",
-      'Cannot write durably to a cache: it is in memory only, want no "dw"',
+      'Cannot write durably to a cache: it is in memory only; omit "dw"',
     );
   if (!isExpirySane(expiry))
     throw new HutchError("bad-ttl", "Cannot store the value: its expiry is not within 10 years");

@@ -149,8 +149,8 @@ export class WatchedNodes {
       if (thrown instanceof HutchError && thrown.code === "not-implemented")
         throw new HutchError(
           "not-implemented",
-          `Cannot watch yet: node "${view.nameOf(node)}" runs a program that does not know how, ` +
-            "want it upgraded",
+          `Cannot watch yet: node "${view.nameOf(node)}" runs a program that does not know how; ` +
+            "upgrade it first",
         );
       if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
       throw thrown;

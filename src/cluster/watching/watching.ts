@@ -37,13 +37,13 @@ export class Watching {
     if (agoMs < -driftMaxMs)
       throw new HutchError(
         "bad-request",
-        `Cannot watch since ${roughly(-agoMs)} from now: want a time that is over`,
+        `Cannot watch since ${roughly(-agoMs)} from now; use a time in the past`,
       );
     if (agoMs <= gcDelayMs) return marker;
     throw new HutchError(
       "too-old",
       `Cannot watch since ${roughly(agoMs)} ago: tombstones are kept for ` +
-        `${formatDurationMs(gcDelayMs)}, want 0 for all that is there`,
+        `${formatDurationMs(gcDelayMs)}; use 0 for everything that is stored`,
       { data: { gcDelayMs } },
     );
   }

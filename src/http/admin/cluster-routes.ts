@@ -53,7 +53,7 @@ const CHANGE = z
   )
   .refine(
     (change) => (change.action === "replace") === (change.with !== undefined),
-    "want with for replace, and for nothing else",
+    'set "with" for the action replace, and only for it',
   );
 
 const STAGE_BODY = z.strictObject({ changes: z.array(CHANGE).min(1).max(NODES_MAX) });

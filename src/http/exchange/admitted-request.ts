@@ -13,7 +13,7 @@ const WAITING_BODY_BYTES_MAX = 1024 * 1024;
 const PATIENCE_MS_MAX = 1000;
 
 const DETAIL =
-  "Cannot take the request: the node is overloaded; nothing was done, want a retry after a pause";
+  "Cannot take the request: the node is overloaded; nothing was done; retry after a pause";
 const { status, title } = PROBLEM_KINDS.overloaded;
 /** Without its closing brace. */
 const DOCUMENT = JSON.stringify({

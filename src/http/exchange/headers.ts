@@ -178,7 +178,7 @@ function refusePart(exchange: Exchange): void {
   if (range === null) return;
   throw new HutchError(
     "bad-request",
-    `Cannot take a part of a body, "${range.slice(0, 64)}": want the whole, without Content-Range`,
+    `Cannot take a part of a body, "${range.slice(0, 64)}"; send the whole body, without Content-Range`,
   );
 }
 
@@ -224,7 +224,7 @@ function expiryOf(exchange: Exchange): Expiry {
   const ttl = exchange.option("x-ttl", "ttl", "bad-ttl");
   const expiresAt = exchange.option("x-expires-at", "expires-at", "bad-ttl");
   if (ttl !== undefined && expiresAt !== undefined) {
-    throw new HutchError("bad-ttl", "Cannot use both X-TTL and X-Expires-At: want at most one");
+    throw new HutchError("bad-ttl", "Cannot use both X-TTL and X-Expires-At; send only one of them");
   }
   if (ttl !== undefined) return parseTtl(ttl);
   if (expiresAt === undefined) return DEFAULT_EXPIRY;
@@ -241,7 +241,7 @@ function refuseMetadata(exchange: Exchange): void {
   if (metadataOf(exchange).length > 0)
     throw new HutchError(
       "bad-request",
-      "Cannot keep metadata with a change: want X-Meta-... with a PUT, or a field of the value",
+      "Cannot keep metadata with a change; send X-Meta-... with a PUT, or use a field of the value",
     );
 }
 

@@ -113,7 +113,7 @@ async function answerHere(exchange: Exchange, routes: readonly Route[]): Promise
     if (route === undefined || !isOfOneNode(route))
       throw new HutchError(
         "not-implemented",
-        `Cannot respond for another node: want a later version`,
+        `Cannot respond for another node; upgrade this node`,
       );
     // These handlers do not look at the framework's context.
     return await route.handle(exchange, {} as Parameters<Handler>[1]);

@@ -145,7 +145,7 @@ function tokenOf(header: string): string {
 function unauthenticated(): HutchError {
   return new HutchError(
     "unauthenticated",
-    'Cannot let the request in: want the header "Authorization: Bearer TOKEN" ' +
+    'Cannot let the request in; send the header "Authorization: Bearer TOKEN" ' +
       "with a token that is known and not expired",
   );
 }

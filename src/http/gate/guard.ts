@@ -81,8 +81,8 @@ export class Guard {
     if (origin === null || origin === this.#lastAllowed || this.#origins.has(origin)) return;
     throw new HutchError(
       "forbidden",
-      `Cannot change anything for a page of "${origin.slice(0, 64)}": want the node's own, ` +
-        "or an origin of allowed-origins",
+      `Cannot change anything for a page of "${origin.slice(0, 64)}"; use the node's own origin, ` +
+        "or one listed in allowed-origins",
     );
   }
 }
@@ -116,6 +116,6 @@ function refuseChunks(exchange: RequestContext): void {
   if (!exchange.head.isChunked) return;
   throw new HutchError(
     "bad-request",
-    `Cannot take a chunked body with ${exchange.request.method}: want none`,
+    `Cannot take a chunked body with ${exchange.request.method}; send no body`,
   );
 }

@@ -231,7 +231,7 @@ export function bytesOf(
     if (text.isWellFormed()) return utf8(text);
     throw new HutchError(
       code,
-      `"${name}" has half a character, which has no bytes: want "${name}B64"`,
+      `"${name}" has half a character, which has no bytes; use "${name}B64"`,
     );
   }
   const bytes = fromBase64url(encoded!) ?? fromBase64(encoded!);
@@ -302,7 +302,7 @@ function noRoom({ services }: Exchange): HutchError {
   return new HutchError(
     "value-too-large",
     `Cannot respond with more than ${services.limits.batchAnswerBytesMax} bytes of values in ` +
-      "one batch: want this one asked for in another",
+      "one batch; request this one in another batch",
   );
 }
 

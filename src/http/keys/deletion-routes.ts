@@ -186,7 +186,7 @@ function jobIn({ status, body }: PassedAnswer, node: string): DeletionJson {
   if (status === 200) return DELETION.parse(JSON.parse(utf8Text(body) ?? ""));
   throw new HutchError(
     "unavailable",
-    `Cannot reach the deletion: its node "${node}" has responded with HTTP ${status}, want a retry`,
+    `Cannot reach the deletion: its node "${node}" has responded with HTTP ${status}; retry the request`,
   );
 }
 

@@ -194,7 +194,7 @@ class ReadingCaller extends TokenCaller {
     if (isWrite)
       throw new HutchError(
         "forbidden",
-        "Cannot write by GET without an Authorization header: want one with any text, or POST",
+        "Cannot write by GET without an Authorization header; send one with any value, or use POST",
       );
     return super.grantFor(isWrite);
   }

@@ -251,7 +251,7 @@ class Import {
     const { kv } = this.#exchange.services;
     const run = this.#mode === "write" ? kv.importWrite?.bind(kv) : kv.importMerge.bind(kv);
     if (run === undefined)
-      throw new HutchError("bad-request", "Cannot write an exported record: want only values");
+      throw new HutchError("bad-request", "Cannot write an exported record; send only values");
     return { key: exported.key, run: () => run(this.#bucket, exported) };
   }
 
@@ -267,7 +267,7 @@ class Import {
     if (isChange && (metadataOf(members.meta).length > 0 || members.contentEncoding))
       throw new HutchError(
         "bad-request",
-        'Cannot keep "meta" or "contentEncoding" with a patch: want them with a value',
+        'Cannot keep "meta" or "contentEncoding" with a patch; send them with a value',
       );
     const value = isChange ? changeOf(members.patch!) : bytesOf(members, "value", "bad-request");
     expectStorable(value, this.#properties, this.#bucket);
@@ -331,7 +331,7 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
 
 function expiryOf({ ttl, expiresAt }: Members, nowMs: number): Expiry {
   if (ttl !== undefined && expiresAt !== undefined)
-    throw new HutchError("bad-ttl", "Cannot use both ttl and expiresAt: want at most one");
+    throw new HutchError("bad-ttl", "Cannot use both ttl and expiresAt; send only one of them");
   if (ttl !== undefined) return parseTtl(String(ttl));
   return expiresAt === undefined ? DEFAULT_EXPIRY : parseExpiresAt(expiresAt, nowMs);
 }

@@ -131,7 +131,7 @@ async function keysBelow(exchange: Exchange, base: string): Promise<string[]> {
     if (names.length > KEYS_MAX)
       throw new HutchError(
         "value-too-large",
-        `Cannot list more than ${KEYS_MAX} keys at once: want GET /v1/kv/${bucket}`,
+        `Cannot list more than ${KEYS_MAX} keys at once; use GET /v1/kv/${bucket}`,
       );
   } while (cursor !== "");
   return names;

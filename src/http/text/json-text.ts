@@ -141,7 +141,7 @@ class Builder implements JsonListener {
     if (this.#refusesRounding && typeof value === "number" && !isDouble(literal))
       throw new HutchError(
         "bad-request",
-        `Cannot take the number ${literal.slice(0, 32)}: it would not keep its digits, want it as a text`,
+        `Cannot take the number ${literal.slice(0, 32)}: it would not keep its digits; send it as a string`,
       );
     if (value === undefined) this.#longStrings.push({ ...this.#places.at(-1)!, literal });
     this.#put(

@@ -43,7 +43,7 @@ export class Query {
     for (const [given, value] of this.#parameters) {
       if (given !== name) continue;
       if (found !== undefined) {
-        throw new HutchError(code, `Cannot read the query: "${name}" is given twice, want once`);
+        throw new HutchError(code, `Cannot read the query: "${name}" is given twice; give it once`);
       }
       found = value;
     }

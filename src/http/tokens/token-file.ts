@@ -98,7 +98,7 @@ function jsonOf(text: string): unknown {
     const kind = kindOfFile(text);
     const isOther = !["", "a file of tokens"].includes(kind);
     const why = isOther ? `it is ${kind}` : withoutQuotes(messageOf(thrown));
-    throw refuse(`${why}; want the file that \`hutch token create --file\` writes`);
+    throw refuse(`${why}; use the file that \`hutch token create --file\` writes`);
   }
 }
 

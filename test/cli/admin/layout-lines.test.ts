@@ -146,8 +146,8 @@ describe("hutch layout stage", () => {
   });
 
   test("nothing to change, or too much at once, is a usage error", () => {
-    expect(() => changeFrom({ node: "n4" })).toThrow("want either");
-    expect(() => changeFrom({ node: "n4", action: "leave", weight: "2" })).toThrow("want either");
+    expect(() => changeFrom({ node: "n4" })).toThrow("pass either");
+    expect(() => changeFrom({ node: "n4", action: "leave", weight: "2" })).toThrow("pass either");
     expect(() => changeFrom({ node: "n4", weight: "heavy" })).toThrow("--weight");
   });
 });

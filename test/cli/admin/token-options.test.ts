@@ -52,7 +52,7 @@ test("what is given several times means all of it", () => {
     ],
   });
   const unclear = { role: ["read"], bucket: ["a", "b"], prefix: ["eu/"] };
-  expect(() => rolesAndPlaces(unclear)).toThrow("want one --bucket with it");
+  expect(() => rolesAndPlaces(unclear)).toThrow("pass one --bucket with it");
   expect(existsSync(several)).toBe(false);
 });
 

@@ -57,7 +57,7 @@ describe("planCores()", () => {
       { peer: "0.0.0.0:6999", insecureBindPublic: "true" },
       { listen: "127.0.0.1:65534" },
     ])
-      expect(() => planned(flags)).toThrow("want listen and peer further apart");
+      expect(() => planned(flags)).toThrow("set listen and peer further apart");
   });
 });
 
@@ -78,7 +78,7 @@ describe("data of several nodes in one directory", () => {
     fill("core1");
     expect(loneFolder(directory)).toBe(join(directory, "core1"));
     fill("core3");
-    expect(() => loneFolder(directory)).toThrow("it has the data of 2; want --cores 2");
+    expect(() => loneFolder(directory)).toThrow("it has the data of 2; start with --cores 2");
   });
 
   test("the data of a lone node stay where they are when others come", () => {

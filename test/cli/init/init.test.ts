@@ -152,7 +152,7 @@ test("a refused later run changes nothing, and a lost secret is not created agai
   run({ machines });
   fs.rmSync(at("operator/ca.pem"));
   const before = files();
-  expect(() => run({ machines: "a=10.0.0.9" })).toThrow("want --add");
+  expect(() => run({ machines: "a=10.0.0.9" })).toThrow("use --add");
   expect(() => run({ add: "a=10.0.0.9" })).toThrow("same name");
   expect(() => run({ expectNodes: "100" })).toThrow("partitions 256");
   expect(() => run({ add: "d=10.0.0.4" })).toThrow("ca.pem");

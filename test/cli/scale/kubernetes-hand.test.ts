@@ -195,7 +195,7 @@ describe("StatefulSet", () => {
   test("cannot be found where nobody says in which namespace", () =>
     withAccount({}, (account) => {
       const place = { api: kubernetes.url, name: "hutch", namespace: "", account };
-      expect(() => new StatefulSet(place)).toThrow(/want its --namespace/);
+      expect(() => new StatefulSet(place)).toThrow(/pass its --namespace/);
     }));
 
   test("says what an answer was that is none of a StatefulSet", async () => {

@@ -127,7 +127,7 @@ describe("a seed that is each node itself founds nothing", () => {
     for (const seeds of [["localhost:7101"], ["localhost:7101", B], ["127.0.0.1:7101", B, C]]) {
       const { clusters, logged } = await clustersOf({ nodes: [A, B, C], seeds });
       expect(clusters).toEqual([]);
-      expect(logged[0]).toContain("want the first seed as others reach it, such as 10.0.0.1:7101");
+      expect(logged[0]).toContain("give the first seed as others reach it, such as 10.0.0.1:7101");
     }
   });
 
