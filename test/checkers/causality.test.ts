@@ -114,7 +114,7 @@ describe("causality", () => {
     expect(blame(burnt, amnestyOf(burnt))).toEqual([]);
   });
 
-  test("a hole that a writer was told of is none: its minter had not found a single dot", () => {
+  test("a hole that a writer was told of is none: its coordinator had not found a single dot", () => {
     const gone = `${A}.5`;
     const story = (after: Seen, fields: Partial<Operation> = {}): string[] => {
       const told = new Story(BLIND);

@@ -57,7 +57,7 @@ describe("contexts", () => {
   });
 });
 
-test("operations of a key are in the order of their starts, whoever began them", () => {
+test("operations of a key are in the order of their starts, whichever client began them", () => {
   const told = new Story();
   told.put("late", "", seen({}), { startMs: 50 });
   told.put("early", "", seen({}), { startMs: 10 });

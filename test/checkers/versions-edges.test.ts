@@ -62,14 +62,14 @@ describe("S1: what has replaced a version", () => {
     expect(after(PLAIN, both, { versions: [X, Y] })).toEqual(["S4"]);
   });
 
-  test("a deletion without a context has replaced what its minter held, in every bucket", () => {
+  test("a deletion without a context has replaced what its coordinator held, in every bucket", () => {
     const story = new Story(BLIND);
     story.put("x", `${A}.1`, KNOWS_X);
     story.delete(`${B}.2`, KNOWS_BOTH);
     expect(story.blame([], KNOWS_BOTH, { isTombstone: true })).toEqual([]);
   });
 
-  test("single dots of a context are replaced where the minter held them", () => {
+  test("single dots of a context are replaced where the coordinator held them", () => {
     const given = seen({}, 0, [`${A}.1`]);
     expect(after(PLAIN, { given }, { versions: [X, Y] })).toEqual([]);
     expect(after(PLAIN, { given, seen: KNOWS_BOTH }, { versions: [X, Y] })).toEqual(["S4"]);
@@ -89,7 +89,7 @@ describe("S1: what has replaced a version", () => {
     expect(lost([503, 200], { startMs: 2031 })).toEqual(["S1"]);
   });
 
-  test("a write that took long enough for a second minter may have been minted until it was answered", () => {
+  test("a write that took long enough for a second coordinator may have got its version at any time before its response", () => {
     const lost = (endMs: number, startMs: number): string[] =>
       lostX(PLAIN, { startMs: 1000, endMs }, { startMs });
     expect(lost(1049, 1000)).toEqual(["S1"]);

@@ -28,7 +28,7 @@ describe("versions", () => {
     expect(story(undefined).blame(...state)).toEqual(["S1"]);
   });
 
-  test("S1: a put without a context replaces what its minter held, and nothing later", () => {
+  test("S1: a put without a context replaces what its coordinator held, and nothing later", () => {
     const story = (): Story => {
       const told = new Story();
       told.put("x", `${A}.1`, seen({ [A]: 1 }));
@@ -83,7 +83,7 @@ describe("versions", () => {
     expect(read("future")).toEqual(["S2"]);
   });
 
-  test("S3: what was deleted does not come back to whoever knows of the deletion", () => {
+  test("S3: what was deleted does not come back to a client that knows of the deletion", () => {
     const story = (): Story => {
       const told = new Story();
       told.put("x", `${A}.1`, seen({ [A]: 1 }));

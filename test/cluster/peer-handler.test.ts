@@ -275,7 +275,7 @@ test("the memory of a write comes with it, and is told to any node that asks", a
   expect(await ask(b!, message)).toMatchObject({ kind: "record", state: "present" });
 });
 
-test("coordinate mints once here and forwards to nobody; a node that may not mint refuses", async () => {
+test("coordinate assigns one version here and does not forward; a node that may not coordinate refuses", async () => {
   const [a, b, , d] = await start(4);
   cluster.setPhase("syncing", b!);
   const message = {
@@ -292,7 +292,7 @@ test("coordinate mints once here and forwards to nobody; a node that may not min
   expect(cluster.countSent("coordinate")).toBe(0);
 });
 
-test("handoff, repair and merge mint nothing", async () => {
+test("handoff, repair and merge assign no versions", async () => {
   const [a] = await start(3);
   for (const purpose of ["write", "repair", "handoff"] as const)
     await ask(a!, mergeOf(stateOf("v"), { purpose }));

@@ -233,7 +233,7 @@ describe("loadConfig()", () => {
     expect([config.n, origins.n, config.nodeId]).toEqual([SETTINGS.n.default, "default", "n7"]);
   });
 
-  test("host is a name for placement, and whoever wants to listen there is told so", () => {
+  test("host is a name for placement, and a user who sets it as a listen address is told so", () => {
     for (const host of ["0.0.0.0", "::", "[::]"])
       expect(errorsOf({ flags: { host } })).toEqual([expect.stringContaining("set listen to")]);
     const { config, warnings } = load({ environment: { HUTCH_HOST: "10.0.0.5" } });

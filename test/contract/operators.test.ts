@@ -50,7 +50,7 @@ describe("GET /ui", () => {
     }
   });
 
-  test("is not sent again to whoever has it, and is nowhere else", async () => {
+  test("is not sent again to a client that has it, and is nowhere else", async () => {
     const etag = (await page()).headers.get("ETag") ?? "";
     const again = await call("GET", "/ui", { headers: { "If-None-Match": etag } });
     expect([again.status, again.text]).toEqual([304, ""]);

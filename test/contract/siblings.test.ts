@@ -84,7 +84,7 @@ describe("contexts", () => {
     expect(await values(path)).toEqual(["all"]);
   });
 
-  test("of a PUT without a context the token covers what the minter held, plus the write", async () => {
+  test("of a PUT without a context the token covers what the coordinator held, plus the write", async () => {
     const path = fresh("demo");
     await put(path, "a");
     const context = contextOf(await put(path, "b"));

@@ -57,7 +57,7 @@ test("everything that this machine can do in namespaces: no violation, and nothi
   expect(struck(said, "kill")).toBeGreaterThan(0);
 });
 
-test("a run that is killed in the middle leaves nothing, whoever is killed and how", async () => {
+test("a run that is killed in the middle leaves nothing, whichever process is killed and how", async () => {
   const leave = async (signal: NodeJS.Signals): Promise<void> => {
     const child = begin("--minutes", "5", "--out", join(out, signal));
     await untilSaid(child.stdout, "clients and faults begin");

@@ -94,7 +94,7 @@ test("unstorage: its http driver has a whole storage, with expiry, lists and cle
   expect([await storage.getKeys(), await storage.hasItem("other")]).toEqual([[], false]);
 });
 
-test("unstorage: what has no type is a text, whoever wrote it", async () => {
+test("unstorage: what has no type is a string, whichever client wrote it", async () => {
   const storage = createStorage({
     driver: httpDriver({ base: `${cluster.url(0)}/unstorage/app` }),
   });

@@ -481,7 +481,7 @@ describe("the pause guard", () => {
 });
 
 describe("differences", () => {
-  test("another layout or other buckets are told to whoever can fetch them, again and again", () => {
+  test("another layout or other buckets are reported to the component that can fetch them, again and again", () => {
     const membership = subject();
     const newer = { version: 2, layoutVersion: 2, bucketsHash: 1 };
     expect(hear(membership, 1, [record(1, newer)], 10).stale).toEqual([

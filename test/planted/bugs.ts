@@ -489,7 +489,7 @@ const FURTHER: readonly PlantedBug[] = [
   },
   {
     name: "delete-ignores-context",
-    what: "A delete removes all that its minter holds, also what its client has never seen.",
+    what: "A delete removes all that its coordinator holds, also what its client has never seen.",
     edits: [
       {
         file: "cluster/replica/write-decision.ts",
@@ -520,7 +520,7 @@ const FURTHER: readonly PlantedBug[] = [
   },
   {
     name: "retry-minted-anew",
-    what: "A retry under its Idempotency-Key is refused where it differs from the first attempt, and minted again where it does not.",
+    what: "A retry under its Idempotency-Key is refused where it differs from the first attempt, and gets a new version where it does not.",
     edits: [
       {
         file: "cluster/replica/replica.ts",
@@ -672,7 +672,7 @@ const MERGING: readonly PlantedBug[] = [
   },
   {
     name: "retry-minted-unasked",
-    what: "A minter that does not know an Idempotency-Key does not wait for what the others say of it.",
+    what: "A coordinator that does not know an Idempotency-Key does not wait for what the others say of it.",
     foundBy: "merging",
     edits: [
       {

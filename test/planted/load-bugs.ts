@@ -16,7 +16,7 @@ export const LOAD: readonly PlantedBug[] = [
   },
   {
     name: "slow-node-mints",
-    what: "A node that stands aside keeps its place among the minters.",
+    what: "A node that stands aside keeps its place among the coordinators.",
     foundBy: "slow node",
     edits: [
       {
@@ -40,7 +40,7 @@ export const LOAD: readonly PlantedBug[] = [
   },
   {
     name: "aside-and-minting",
-    what: "A node that stands aside mints the commands of nodes that have not heard of it.",
+    what: "A node that stands aside coordinates the commands of nodes that have not heard of it.",
     foundBy: "slow node",
     edits: [
       {

@@ -107,7 +107,7 @@ describe("assignLayout", () => {
     );
   });
 
-  test("equal nodes in racks of equal size differ by one partition at most, as owners and as minters", () => {
+  test("equal nodes in racks of equal size differ by one partition at most, as replicas and as coordinators", () => {
     for (const [nodes, racks] of [
       [3, 1],
       [10, 1],
@@ -127,7 +127,7 @@ describe("assignLayout", () => {
     }
   });
 
-  test("a node with twice the weight owns and mints twice as much", () => {
+  test("a node with twice the weight stores and coordinates twice as much", () => {
     const members = Array.from({ length: 8 }, (_, at) => memberOf(at, {}, at < 4 ? 2 : 1));
     const layout = assignLayout({ version: 1, q: 1024, n: 3, members });
     for (const [places, share] of [

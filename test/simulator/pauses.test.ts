@@ -122,7 +122,7 @@ test("a machine for which no time passed, as where it is moved, is heard again a
   }
 });
 
-describe("a minter whose machine sleeps does not write over what was acknowledged meanwhile (seed 752000149)", () => {
+describe("a coordinator whose machine sleeps does not write over what was acknowledged meanwhile (seed 752000149)", () => {
   const ALL = { "X-Consistency": "ALL" };
   const PATH = "/v1/kv/b/k";
 

@@ -12,6 +12,6 @@ test("what was shown or acknowledged is shown from then on, also where one copy 
   for (const seed of [1, 2]) expect(runUneven(seed)).toBe("");
 }, 60_000);
 
-test("what was deleted is never shown again, whoever has missed it while it was forgotten", () => {
+test("what was deleted is never shown again, whichever node missed the deletion while its tombstone was garbage-collected", () => {
   for (const seed of [1, 2]) expect(runDeletions(seed)).toBe("");
 }, 60_000);

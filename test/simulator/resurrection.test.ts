@@ -174,7 +174,7 @@ describe("those who come back", () => {
     expectAll(cluster, kept);
   });
 
-  test("a node restored from a snapshot mints under no name that it has used since", () => {
+  test("a node restored from a snapshot assigns versions under no name that it has used since", () => {
     const cluster = formed("names");
     cluster.world.runUntil(cluster.stop(0), 15_000);
     const image = cluster.machines[0]!.disk.image.copy();

@@ -70,7 +70,7 @@ test("every node names the slow one, also while that does not answer, and until 
   expect([0, 1, 2].flatMap(slowAt)).toEqual([]);
 });
 
-test("where all owners of a key stand aside, unknown to each other, the first one mints", () => {
+test("where all replicas of a key stand aside, unknown to each other, the first one coordinates", () => {
   const cluster = new SimCluster("two aside", { nodes: 3 }).form();
   cluster.request(0, "/v1/buckets/pair", { method: "PUT", body: `{"n":2}` });
   cluster.world.run(1000);
@@ -101,7 +101,7 @@ test("the lease of a node ends with its restart, in which it has forgotten it", 
   expect(cluster.clusterOf(2).local.aside.lastDoubtMs).toBeGreaterThan(0);
 });
 
-test("a command that outlasts the drain of its node is minted by the next owner", () => {
+test("a command that outlasts the drain of its node is coordinated by the next replica", () => {
   const cluster = new SimCluster("late command", { nodes: 3 }).form();
   const first = cluster.ownersOf("app", "k")[0]!;
   const { aside, id, replica } = cluster.clusterOf(first).local;
@@ -134,7 +134,7 @@ test("a node that others spare the question for an earlier attempt refuses a PAT
   expect([0, 1, 2].map((node) => JSON.parse(patch(node).text))).toEqual([1, 1, 1]);
 });
 
-test("a node that stands aside mints the keys of which it is the only replica", () => {
+test("a node that stands aside coordinates the keys of which it is the only replica", () => {
   const { cluster, write, aside } = withSlowDisks(2);
   expect(aside).toEqual([2]);
   cluster.request(0, "/v1/buckets/single", { method: "PUT", body: `{"n":1}` });

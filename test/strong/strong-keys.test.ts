@@ -150,7 +150,7 @@ describe("strong keys", () => {
     expect(put(0, "job", "one", { "If-Match": etagOf(first) }).status).toBe(412);
   });
 
-  test("the keys of a dead leader are written again at once, and by whoever leads then", () => {
+  test("the keys of a dead leader are written again at once, and by the new leader", () => {
     const { cluster, send, put } = strongCluster("death");
     const before = put(0, "a", "1");
     const { lead } = JSON.parse(send(0, "a?explain=1").text);

@@ -126,7 +126,7 @@ describe("options", () => {
     });
   });
 
-  test("what happens is said to whoever draws the plans", () => {
+  test("what happens is reported to the generator of the plans", () => {
     const { draw, kinds } = request({
       nodes: "3",
       racks: "3",

@@ -59,7 +59,7 @@ test("a count through all nodes at once is exact", async () => {
   for (const client of clients) expect(await cluster.run(client("GET", "k"))).toBe("50");
 });
 
-test("the next minter goes on from what the one before has acknowledged", async () => {
+test("the next coordinator continues from what the previous one has acknowledged", async () => {
   const clients = await start(5);
   const [first] = cluster.walk("k");
   for (let i = 0; i < 3; i++) await cluster.run(clients[4]("INCR", "k"));
@@ -199,7 +199,7 @@ test("of those that run together, one that makes the value too long fails alone"
   expect(answers).toEqual([1, 2, "value-too-large", 3]);
 });
 
-test("what is too much for one turn of the minter goes on in the next", async () => {
+test("what is too much for one turn of the coordinator continues in the next", async () => {
   const [client] = await start(3);
   const length = 400_000;
   await cluster.run(client("SET", "k", "x".repeat(length)));

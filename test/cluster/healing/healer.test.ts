@@ -172,7 +172,7 @@ async function filled(): Promise<World> {
   return world;
 }
 
-test("the incarnation is renewed in the turn in which damage is known, before anything is fetched or minted", async () => {
+test("the incarnation is renewed in the turn in which damage is known, before any fetch or new version", async () => {
   const world = await filled();
   world.isReachable = false;
   await world.damage();

@@ -51,7 +51,7 @@ describe("the name of a copy", () => {
     expect([name.actor, name.mayOutlive]).toEqual([nameOf(2), true]);
   });
 
-  test("where the disk does not take a name it is owed, and nothing is minted without", () => {
+  test("where the disk does not take a name it is owed, and no version is assigned without it", () => {
     const { name, disk } = scene();
     disk.full = "no-space";
     name.renew();

@@ -98,7 +98,7 @@ test("the token of a write covers what the request's token covered and the write
   expect(await node.values("k")).toEqual(["mine3", "unseen"]);
 });
 
-test("the token of a PUT without a context covers what the minter held", async () => {
+test("the token of a PUT without a context covers what the coordinator held", async () => {
   const node = await OneNode.start();
   const { context } = await node.get("k");
   expect(context).toBe("");

@@ -33,7 +33,7 @@ test("a write is stamped above all that the state and the context hold, whatever
   expect(decideWrite([], PUT, setting).seenHlc).toBe(100);
 });
 
-test("what a sealed context covers is replaced, also what the minter has never seen", () => {
+test("what a sealed context covers is replaced, also what the coordinator has never seen", () => {
   const elsewhere = joinActor("00000000000000a1", 1);
   const context = {
     entries: [
@@ -61,7 +61,7 @@ test("what a sealed context covers is replaced, also what the minter has never s
   expect(valueCount(merge(late, after))).toBe(1);
 });
 
-test("the token of a write claims no version of its minter that the writer has not seen, replaced or not", () => {
+test("the token of a write claims no version of its coordinator that the writer has not seen, replaced or not", () => {
   const held: Record = [{ actor: ME, counterMax: 50, values: [] }, ...before];
   const tokenAfter = (entries: { actor: typeof ME; counter: number }[], dots = entries.slice(1)) =>
     decideWrite(held, PUT, {
@@ -120,7 +120,7 @@ test("a PUT that replaces what its writer did not say to have read is known as s
   ]).toEqual(Array(4).fill([false, 0]));
 });
 
-test("the short way of a write on nothing, or on its minter's own value, comes to what the long one does", () => {
+test("the short way of a write on nothing, or on its coordinator's own value, comes to what the long one does", () => {
   const value = (counter: number, changes: object = {}) => ({
     counter,
     payload: { ...tombstone(counter), isTombstone: false, value: utf8("v"), ...changes },

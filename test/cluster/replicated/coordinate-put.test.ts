@@ -48,7 +48,7 @@ test("writes without a context through different nodes leave one value on every 
   for (const owner of nodes.slice(0, 3)) expect(owner.stored("k")).toEqual(["v4"]);
 });
 
-test("a write with a context is minted by the serving owner that took it", async () => {
+test("a write with a context is coordinated by the serving replica that received it", async () => {
   const [a, b, c, d] = await start(4);
   await cluster.run(a!.put("k", "1"));
   for (const node of [b, c]) {
@@ -104,7 +104,7 @@ test("both sides of a partition write, and the conflict comes back as siblings",
   for (const node of [a, b, c]) expect(node!.stored("k")).toEqual(["both"]);
 });
 
-test("an owner that is syncing does not mint", async () => {
+test("a replica that is syncing does not coordinate", async () => {
   const [a, b] = await start(3);
   cluster.setPhase("syncing", a!);
   await cluster.run(a!.put("k", "v"));
@@ -113,7 +113,7 @@ test("an owner that is syncing does not mint", async () => {
   expect(a!.stored("k")).toEqual(["v"]);
 });
 
-test("a minter that is asked by somebody who does not know yet that it is syncing refuses, and the next one mints", async () => {
+test("a syncing replica refuses a write from a node that does not know its state yet, and the next replica coordinates", async () => {
   const [a, b, c, d] = await start(4);
   cluster.setPhase("syncing", a!);
   a!.view();
@@ -124,7 +124,7 @@ test("a minter that is asked by somebody who does not know yet that it is syncin
   expect(minted()).toBe(1);
 });
 
-test("with no owner up the first healthy fallback mints, and the next one stands in", async () => {
+test("with no replica up the first healthy fallback node coordinates, and the next one keeps a hint", async () => {
   const [a, b, c, d, e] = await start(5);
   cluster.down(a!, b!, c!);
   const { acks } = await cluster.run(e!.put("k", "v"));
@@ -135,7 +135,7 @@ test("with no owner up the first healthy fallback mints, and the next one stands
   expect(d!.hintCount(a!)).toBe(1);
 });
 
-test("what a fallback has minted reaches the owners when they are back, as one value", async () => {
+test("a write that a fallback node coordinated reaches the replicas when they are back, as one value", async () => {
   const [a, b, c, d, e] = await start(5);
   cluster.down(a!, b!, c!);
   await cluster.run(e!.put("k", "1"));
@@ -175,7 +175,7 @@ test("with too few replicas up a write is 503 at once and nothing is sent", asyn
   expect(cluster.sent).toEqual([]);
 });
 
-test("forward: a minter that refuses the connection is passed over", async () => {
+test("forward: a coordinator that refuses the connection is passed over", async () => {
   const [a, b, , d] = await start(4);
   a!.fault = "refused";
   const { acks } = await cluster.run(d!.put("k", "v"));
@@ -192,7 +192,7 @@ test.each([
   "data-corrupt",
   "unavailable",
 ] as const)(
-  "forward: a minter that says %s has not taken it, and the next one is asked",
+  "forward: a coordinator that says %s has not taken it, and the next one is asked",
   async (code) => {
     const [a, b, , d] = await start(4);
     cluster.tamper = (reply, sent) =>
@@ -205,7 +205,7 @@ test.each([
 );
 
 test.each(["lost", "cut", "mute", "garbage"] as const)(
-  "after a minter that is %s the next one mints, and readers see one value",
+  "after a coordinator that is %s the next one assigns the version, and readers see one value",
   async (fault) => {
     const [a, b, , d] = await start(4);
     cluster.intercept = (sent) => (kindTo("coordinate", a)(sent) ? fault : undefined);
@@ -218,7 +218,7 @@ test.each(["lost", "cut", "mute", "garbage"] as const)(
 );
 
 test.each(["cut", "mute", "lost"] as const)(
-  "a conditional write whose minter is %s is 504 and goes to nobody else",
+  "a conditional write whose coordinator is %s gets HTTP 504 and goes to no other node",
   async (fault) => {
     const [a, b, , d] = await start(4);
     cluster.intercept = (sent) => (kindTo("coordinate", a)(sent) ? fault : undefined);
@@ -229,21 +229,21 @@ test.each(["cut", "mute", "lost"] as const)(
   },
 );
 
-test("a conditional write may take its one minter all of its time", async () => {
+test("a conditional write may take its one coordinator all of its time", async () => {
   const [a, , , d] = await start(4);
   cluster.intercept = (sent) => (kindTo("coordinate", a)(sent) ? 800 : undefined);
   await cluster.run(d!.put("k", "v", UNLESS_THERE));
   expect(a!.coordinator.counters.minted).toBe(1);
 });
 
-test("forward: a conditional write may go on where the first minter has surely not seen it", async () => {
+test("forward: a conditional write may go on where the first coordinator has surely not seen it", async () => {
   const [a, b, , d] = await start(4);
   a!.fault = "refused";
   await cluster.run(d!.put("k", "v", UNLESS_THERE));
   expect(b!.coordinator.counters.minted).toBe(1);
 });
 
-test("after one minter that may have taken it, no later refusal makes the outcome certain", async () => {
+test("after one coordinator that may have taken it, no later refusal makes the outcome certain", async () => {
   const [a, b, c, d] = await start(4);
   for (const later of ["refused", "failed"] as const) {
     cluster.intercept = (sent) => {
@@ -264,7 +264,7 @@ test("after one minter that may have taken it, no later refusal makes the outcom
   }
 });
 
-test("nor do refusals of later minters, the node itself among them", async () => {
+test("nor do refusals of later coordinators, the node itself among them", async () => {
   const [a, b, c] = await start(3);
   cluster.intercept = (sent) => (kindTo("coordinate", a)(sent) ? "mute" : undefined);
   for (const node of [b, c]) node!.clock.skewMs = 60_000;
@@ -273,7 +273,7 @@ test("nor do refusals of later minters, the node itself among them", async () =>
   expect(minted()).toBe(1);
 });
 
-test("a node that cannot mint passes its own write on", async () => {
+test("a node that cannot assign a version forwards its own write", async () => {
   const [a, b] = await start(3);
   a!.clock.skewMs = 60_000;
   const { context } = await cluster.run(a!.put("k", "1"));
@@ -291,7 +291,7 @@ test("forward: the deadline travels, and a write that nobody finishes in time is
   expect(a!.coordinator.counters.minted).toBe(0);
 });
 
-test("a refusal of the minter comes back as it is, data and all", async () => {
+test("a refusal of the coordinator comes back as it is, data and all", async () => {
   const [a, , , d] = await start(4);
   await cluster.run(a!.put("k", "v"));
   const { etag, context } = await cluster.run(a!.get("k"));
@@ -299,7 +299,7 @@ test("a refusal of the minter comes back as it is, data and all", async () => {
   expect(error).toMatchObject({ code: "precondition-failed", data: { etag, context } });
 });
 
-test("the answer of a forwarded write is the minter's: context, state, acks, session", async () => {
+test("the response to a forwarded write is the coordinator's: context, state, acks, session", async () => {
   const [a, , , d] = await start(4);
   const result = await cluster.run(d!.put("k", "v", { session: "new" }));
   expect(valuesOf(result.state)).toEqual(["v"]);
@@ -310,7 +310,7 @@ test("the answer of a forwarded write is the minter's: context, state, acks, ses
   expect(await cluster.run(d!.values("k"))).toEqual(["w"]);
 });
 
-test("DELETE without a context removes what a quorum shows, not only what the minter has", async () => {
+test("DELETE without a context removes what a quorum shows, not only what the coordinator has", async () => {
   const [a, b, c] = await start(3);
   await b!.mintAlone("k", "elsewhere");
   await c!.mintAlone("k", "there too");
@@ -374,7 +374,7 @@ test("`*` matches a live value; a tombstone is none", async () => {
   expect(await cluster.run(a!.values("k"))).toEqual(["2"]);
 });
 
-test("an owner that has something its minter has not seen refuses the conditional write", async () => {
+test("a replica that has something the coordinator has not seen refuses the conditional write", async () => {
   const [a, b, c] = await start(3);
   cluster.intercept = ({ to, request }) =>
     to === c && request.kind === "read" ? "lost" : undefined;
@@ -424,7 +424,7 @@ test("a retry on another node is the same write", async () => {
   expect(minted()).toBe(1);
 });
 
-test("a retry is the same write when the first minter is gone", async () => {
+test("a retry is the same write when the first coordinator is gone", async () => {
   const [a, b, c] = await start(3);
   await cluster.run(a!.put("k", "v", RETRY));
   await cluster.pass(50);
@@ -505,7 +505,7 @@ test("an owner that is slow to remember does not hold the write beyond its deadl
   expect(cluster.clock.monoMs() - startMs).toBeLessThan(150);
 });
 
-test("a session's write replaces its own earlier one, wherever that was minted", async () => {
+test("a session's write replaces its own earlier one, whichever node coordinated that", async () => {
   const [a, b] = await start(3);
   cluster.down(a!);
   const first = await cluster.run(b!.put("k", "1", { session: "new" }));
@@ -537,7 +537,7 @@ test("too many siblings refuse the client's write with context and count, on any
   expect(error).toMatchObject({ code: "too-many-siblings", data: { siblings: 2 } });
 });
 
-test("a minter whose clock has jumped does not mint; the next one does", async () => {
+test("a replica whose clock has jumped does not coordinate; the next one does", async () => {
   const [a, b, , d] = await start(4);
   a!.clock.skewMs = 60_000;
   await cluster.run(d!.put("k", "v"));

@@ -155,7 +155,7 @@ test("where the lease is lost with a table, names go on above all that were used
   expect(incarnationOf(after.take())).toBeGreaterThan(incarnationOf(before.take()) + LEASE);
 });
 
-test("a fallback that restarts mints under another name", async () => {
+test("a fallback node that restarts assigns versions under another name", async () => {
   cluster = await ManyNodes.start(4);
   const [a, b, c, d] = cluster.walk("k");
   cluster.down(a!, b!, c!);

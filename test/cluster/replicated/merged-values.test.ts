@@ -100,7 +100,7 @@ describe("a repetition", () => {
     );
   });
 
-  test("is not made by the node that lost its minter: 504, and the client's own counts once", async () => {
+  test("is not made by the node that lost its coordinator: 504, and the client's own counts once", async () => {
     const [a, , , d] = await start(4);
     a!.fault = "cut";
     const error = await errorOf(cluster.run(d!.patch("k", { increment: 1 }, once)));

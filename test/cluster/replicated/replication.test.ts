@@ -265,7 +265,7 @@ test("durable counts disks; where fsync is left to the system it is 0 and dw is 
   expect(await codeOf(cluster.run(a!.put("k", "v", { level: "dw=1" })))).toBe("unavailable");
 });
 
-test("the minter's own disk fails: the others' acknowledgements count, and without them the outcome is open", async () => {
+test("the coordinator's own disk fails: the others' acknowledgements count, and without them the outcome is open", async () => {
   const watched = new Watched();
   const [a, b, c] = await start(3, watched);
   watched.failWith = {
@@ -299,7 +299,7 @@ test("nor are those in a batch that finds no room for a new segment of the log",
   expect(a!.hintCount(c!)).toBe(0);
 });
 
-test("a fallback that mints and may keep no hint has nothing to acknowledge with: 503", async () => {
+test("a fallback node that coordinates and may keep no hint has nothing to acknowledge with: 503", async () => {
   const [a, b, c, d] = await start(4);
   cluster.down(a!, b!, c!);
   await cluster.run(d!.put("k", "v", { level: "ONE" }));

@@ -186,7 +186,7 @@ function unless(etags: "*"): Pick<WriteRequest, "condition"> {
 }
 
 test.each(DEPENDENT)(
-  "a write waits until its minter has what a quorum holds, however long the others are asked: %s",
+  "a write waits until its coordinator has what a quorum holds, however long the others are asked: %s",
   async (_, minter, write, left) => {
     const { cluster } = await hole([1, 2], minter);
     for (const node of cluster.nodes) tombstonesOf(node).facts.resetOwnedSince();

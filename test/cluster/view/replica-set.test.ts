@@ -97,7 +97,7 @@ test("acting() can be asked again: the answer takes no fallback away", () => {
   expect(set.takeFallback()).toBeDefined();
 });
 
-test("minters are owners that serve, in ring order, those behind a breaker last", () => {
+test("coordinators are replicas that serve, in ring order, those behind a breaker last", () => {
   const all = worldOf({});
   expect(all.at(all.set.minters())).toEqual([0, 1, 2]);
   const some = worldOf({ phase: { 1: "syncing" }, broken: [0], self: 3 });

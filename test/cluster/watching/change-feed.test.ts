@@ -118,7 +118,7 @@ test("a change is named also where its note goes while the disk is waited for", 
   await node.close();
 });
 
-test("a node that ends answers who waits, and refuses whoever asks then", async () => {
+test("a node that ends responds to waiting requests, and refuses later ones", async () => {
   const node = await OneNode.start();
   const feed = feedOf(node);
   const { reached: since } = await feed.answer({ ...ASK, isFromNow: true });

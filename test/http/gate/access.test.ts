@@ -134,7 +134,7 @@ describe("who may do what", () => {
     expect((await get("b")).status).toBe(404);
   });
 
-  test("a route of peers does not exist here, whoever asks", async () => {
+  test("a route of peers does not exist here, for any client", async () => {
     const { send } = guarded(EVERYBODY);
     for (const path of ["/peer", "/v1/peer", "/v1/internal/replicate", "/hutch/peer"])
       for (const headers of [{}, bearer(tokenOf("boss"))])
