@@ -432,7 +432,7 @@ async function encodeContent(value, contentEncoding = "") {
   const stream = streamOf(CompressionStream, format);
   if (stream !== undefined)
     return collected(streamed(value).pipeThrough(stream));
-  throw new ValueError(`Cannot write the value as "${contentEncoding}": this runtime does not compress so; want gzip or deflate`);
+  throw new ValueError(`Cannot write the value as "${contentEncoding}": this runtime does not compress so; use gzip or deflate`);
 }
 async function decodeContent(value, contentEncoding = "") {
   const format = formatOf(contentEncoding);
@@ -594,7 +594,7 @@ class UnreadableEntry {
 }
 async function valueIn(json, codec, status) {
   if (json.large === true)
-    throw new ValueError(`Cannot read the value among others: it has ${json.size} bytes; want download()`);
+    throw new ValueError(`Cannot read the value among others: it has ${json.size} bytes; use download()`);
   return codec.decode(await decodeContent(bytesOf(json, status), json.contentEncoding));
 }
 function bytesOf({ value = "", valueB64 }, status) {
@@ -1041,7 +1041,7 @@ async function deleteByPrefix(calls, bucket, prefix, options) {
 function unfinished(status) {
   const { id, state, deleted, failed, problem } = status;
   const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
-  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; want a new one`);
+  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
 }
 
 // src/client/upload.ts
@@ -1073,7 +1073,7 @@ class Upload {
       return this.#failure;
     if (this.isRepeatable || !(thrown instanceof RequestError) || thrown.retry === "no")
       return thrown;
-    const detail = `${thrown.message}; a stream can be sent only once: want ${better}`;
+    const detail = `${thrown.message}; a stream can be sent only once; use ${better}`;
     return new RequestError(thrown.code, detail, { ...thrown, cause: thrown });
   }
   send(url, request) {
@@ -1084,7 +1084,7 @@ class Upload {
     this.movedMs = Infinity;
     if (isWhole(this.#source))
       return sendWhole(url, { ...request, body: this.#source }, (bytes) => this.#moved(bytes));
-    this.#failure = new ValueError("Cannot send a stream from a browser: want a File or Blob, such as `await new Response(stream).blob()`");
+    this.#failure = new ValueError("Cannot send a stream from a browser; use a File or Blob, such as `await new Response(stream).blob()`");
     throw this.#failure;
   }
   #moved(bytes) {
@@ -1471,7 +1471,7 @@ class Incoming {
     const { start, end, sizeBytes } = placeOf(response, first);
     const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
     if (isEncoded && options.range !== undefined)
-      throw new ValueError(`Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; want all of it`);
+      throw new ValueError(`Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; read all of it`);
     this.headers = headers;
     this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;
     this.#open = open;
@@ -1572,7 +1572,7 @@ class Incoming {
     if (isValue(response) && response.headers.get("ETag") === etag)
       return answer;
     answer.cancel();
-    throw new RequestError("precondition-failed", `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; want to begin anew`, { status: response.status, retry: "safe" });
+    throw new RequestError("precondition-failed", `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; download it again`, { status: response.status, retry: "safe" });
   }
 }
 

@@ -4,8 +4,7 @@
  */
 
 const ONE_KEY = "hutch changes one key at a time, wherever that lives";
-const NO_WAITING =
-  "no client waits inside of a command here; poll, or watch the bucket";
+const NO_WAITING = "no client waits inside of a command here; poll, or watch the bucket";
 /** Matches module commands such as `JSON.SET`. */
 const OF_MODULE = /^[a-z]{1,16}\.[a-z._]{1,32}$/i;
 const NO_MODULES = "there are no modules; use a hash, or SET with the JSON as a string";

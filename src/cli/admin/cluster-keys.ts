@@ -25,7 +25,10 @@ const NEXT = "send SIGHUP to every node whose file has changed, then go on with 
 /** Creates a file with one new key. An existing file is not overwritten. */
 export function newKeys({ file }: KeyOptions): void {
   if (existsSync(file))
-    throw new HutchError("bad-config", `Cannot make "${file}": it is there already; use install to add a key`);
+    throw new HutchError(
+      "bad-config",
+      `Cannot make "${file}": it is there already; use install to add a key`,
+    );
   const secret = newSecret();
   writeKeyFile(file, [secret]);
   print(`key ${nameOf(secret)} in ${file}: give every node this file and cluster-key-file`);

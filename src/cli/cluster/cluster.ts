@@ -115,7 +115,10 @@ async function runUntilStopped(
       if ("kill" in wanted) cluster.kill(wanted.kill);
       else if ("start" in wanted) await cluster.startAgain(wanted.start);
       else if (!("nodes" in wanted))
-        throw new HutchError("usage", "Cannot cut: this is one cluster; start with --clusters eu,us");
+        throw new HutchError(
+          "usage",
+          "Cannot cut: this is one cluster; start with --clusters eu,us",
+        );
       else await resize(wanted.nodes, tell);
     });
     if (limits !== undefined) void autoscale(cluster, limits, (count) => resize(count, () => {}));

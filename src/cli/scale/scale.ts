@@ -50,7 +50,10 @@ function limitedQuestion(options: Options, isActing: boolean): ScaleQuestion {
 function handFrom(options: Options): Hand | undefined {
   const { exec, kubernetes } = options;
   if (exec !== undefined && kubernetes !== undefined)
-    throw new HutchError("usage", "Cannot take both --exec and --kubernetes; pass only one of them");
+    throw new HutchError(
+      "usage",
+      "Cannot take both --exec and --kubernetes; pass only one of them",
+    );
   if (exec !== undefined) return commandHand(options);
   return kubernetes === undefined ? undefined : kubernetesHand(options);
 }

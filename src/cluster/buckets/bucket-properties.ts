@@ -304,7 +304,7 @@ export class Buckets {
   /** Throws `too-many-buckets` where the bucket cannot get these properties. */
   expectRoom(name: string, explicit: Partial<BucketProperties>): void {
     if (!this.hasRoomFor(name, explicit)) {
-      const reason = `${LISTED_BUCKETS_MAX} buckets are listed; delete one first (the bucket accepts writes without this request)`;
+      const reason = `${LISTED_BUCKETS_MAX} buckets are listed; delete one, or write without this request`;
       throw tooManyBuckets("list", name, reason);
     }
     const configured = this.table.where(isConfigured);

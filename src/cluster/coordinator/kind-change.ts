@@ -143,7 +143,10 @@ class Proposer {
   }
 
   #unavailable(member: NodeId, state: string): HutchError {
-    return new HutchError("unavailable", this.#message(member, `${state}; retry when every node is up`));
+    return new HutchError(
+      "unavailable",
+      this.#message(member, `${state}; retry when every node is up`),
+    );
   }
 
   #message(member: NodeId, state: string): string {

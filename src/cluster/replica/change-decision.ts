@@ -27,7 +27,9 @@ export function decideChange(
 function changed(before: Record, request: WriteRequest, setting: WriteSetting): WriteDecision {
   const { properties, context, actor, counter, nowMs } = setting;
   if (properties.conflicts === "lww")
-    throw wrongType('its bucket keeps the last write only; use a bucket with "conflicts" "siblings"');
+    throw wrongType(
+      'its bucket keeps the last write only; use a bucket with "conflicts" "siblings"',
+    );
   const after = changeParts(before, decodeChange(request.value), {
     ...setting,
     hlc: Math.max(counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1),

@@ -224,7 +224,10 @@ function expiryOf(exchange: Exchange): Expiry {
   const ttl = exchange.option("x-ttl", "ttl", "bad-ttl");
   const expiresAt = exchange.option("x-expires-at", "expires-at", "bad-ttl");
   if (ttl !== undefined && expiresAt !== undefined) {
-    throw new HutchError("bad-ttl", "Cannot use both X-TTL and X-Expires-At; send only one of them");
+    throw new HutchError(
+      "bad-ttl",
+      "Cannot use both X-TTL and X-Expires-At; send only one of them",
+    );
   }
   if (ttl !== undefined) return parseTtl(ttl);
   if (expiresAt === undefined) return DEFAULT_EXPIRY;

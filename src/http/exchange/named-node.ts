@@ -111,10 +111,7 @@ async function answerHere(exchange: Exchange, routes: readonly Route[]): Promise
   const route = routes.find((each) => each.method === method && pathPattern(each.path).test(path));
   try {
     if (route === undefined || !isOfOneNode(route))
-      throw new HutchError(
-        "not-implemented",
-        `Cannot respond for another node; upgrade this node`,
-      );
+      throw new HutchError("not-implemented", `Cannot respond for another node; upgrade this node`);
     // These handlers do not look at the framework's context.
     return await route.handle(exchange, {} as Parameters<Handler>[1]);
   } catch (thrown) {
