@@ -18,6 +18,7 @@ import { NodeMembership } from "./membership/node-membership.ts";
 import { BucketExchange } from "./node/bucket-exchange.ts";
 import type { LocalNode } from "./node/local-node.ts";
 import { MechanismList } from "./node/mechanism.ts";
+import { rememberedTopics } from "./node/remembered-versions.ts";
 import { NodePeerHandler } from "./peer-handler.ts";
 import type { PeerClient } from "./peers/peer-client.ts";
 import type { PeerReply, PeerRequest } from "./peers/peer-messages.ts";
@@ -84,6 +85,7 @@ export class ClusterNode {
       this.strain,
       this.cursors,
       this.scripts,
+      { topics: rememberedTopics(node) },
       // `node.ts` stops the channels and defines their metrics, also for a lone node.
       { topics: this.channels.topics },
     ]);

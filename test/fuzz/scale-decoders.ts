@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { PASSED_ANSWER, PASSED_REQUEST } from "../../src/cluster/admin/other-nodes.ts";
 import { SCRIPT_NEWS } from "../../src/cluster/coordinator/shared-scripts.ts";
 import { CURSOR_ANSWER, CURSOR_QUESTION } from "../../src/cluster/listing/shared-cursors.ts";
+import { REMEMBERED } from "../../src/cluster/node/remembered-versions.ts";
 import * as message from "../../src/cluster/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
@@ -73,6 +74,16 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     valid: body.map(SCRIPT_NEWS.encode),
     decode: SCRIPT_NEWS.decode,
     encode: SCRIPT_NEWS.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "remembered versions of members",
+    covers: ["cluster/node/remembered-versions.ts REMEMBERED"],
+    valid: fc
+      .array(fc.record({ id: fc.stringMatching(/^[0-9a-f]{16}$/), version: fc.nat(255) }))
+      .map(REMEMBERED.encode),
+    decode: REMEMBERED.decode,
+    encode: REMEMBERED.encode,
     refusals: ["decode"],
   }),
   decoder({

@@ -4,6 +4,7 @@
  *   the member's gossip record    announces the version of its latest process (`announcedIn`)
  *   the link's handshake          for a release that announces nothing
  *   the store                     the last announcement, for a member that was down when all other nodes restarted
+ *   the stores of other nodes     the same, for a node that has joined since (`remembered-versions.ts`)
  *
  * Invariant: a version is known for one member at a time, and the record of a later process replaces it. A downgrade or
  * the join of an older node therefore makes `allSpeak` false again, as soon as gossip or the layout shows it.
@@ -27,6 +28,12 @@ const ENTRY: Message<number> = message(u8, 1);
 const DOWNGRADED = 0;
 /** The newest protocol version of the releases that announce nothing. */
 const UNANNOUNCED_VERSION_MAX = 5;
+
+export interface Remembered {
+  readonly id: NodeId;
+  /** The stored entry, which may be `DOWNGRADED`. */
+  readonly version: number;
+}
 
 interface Parts {
   readonly store: Store;
@@ -71,14 +78,39 @@ export class AnnouncedVersions {
     return linked ?? (view.isServing(view.self) ? entry : undefined);
   }
 
+  /** The stored entries of the members of which this process has seen no gossip record. */
+  remembered(): readonly Remembered[] {
+    const { view } = this.#parts.views;
+    if (!view.isServing(view.self)) return [];
+    return view.others.flatMap((id) => {
+      const version = this.#hasRecord(id) ? undefined : this.#entryOf(id);
+      return version === undefined ? [] : [{ id, version }];
+    });
+  }
+
+  /** Stores the entries of other nodes where this node knows nothing. The lowest wins, so a downgrade does. */
+  adopt(entries: readonly Remembered[]): void {
+    const { view } = this.#parts.views;
+    for (const { id, version } of entries.toSorted((a, b) => a.version - b.version))
+      if (view.planned.has(id) && !this.#hasRecord(id) && this.#entryOf(id) === undefined)
+        this.#store(id, version);
+  }
+
+  #hasRecord(id: NodeId): boolean {
+    return (this.#parts.views.view.members.get(id)?.record.version ?? 0) > 0;
+  }
+
   #changed(id: NodeId, member: Member | undefined): void {
     if (id === this.#parts.views.view.self || member?.record.version === 0) return;
     const before = this.#entryOf(id);
     const unannounced = before === undefined ? undefined : DOWNGRADED;
     const entry = member && (announcedIn(member.record) ?? unannounced);
+    if (entry !== before) this.#store(id, entry);
     if (member === undefined) this.#entries.delete(id);
-    else this.#entries.set(id, entry);
-    if (entry === before) return;
+  }
+
+  #store(id: NodeId, entry: number | undefined): void {
+    this.#entries.set(id, entry);
     const [key, batch] = [ANNOUNCED.key(id), new WriteBatch()];
     if (entry === undefined) batch.delete(key);
     else batch.put(key, ENTRY.encode(entry));

@@ -5,6 +5,7 @@
 import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "./local-node.ts";
+import { askForRemembered } from "./remembered-versions.ts";
 
 /**
  * Throws `not-implemented` if a member does not support `version`, and `unavailable` if one has not announced its
@@ -13,6 +14,8 @@ import type { LocalNode } from "./local-node.ts";
  * @param what the requested action, for the message: "make the bucket strong"
  */
 export async function expectMembers(node: LocalNode, version: number, what: string): Promise<void> {
+  if (node.versions.allSpeak(version)) return;
+  await askForRemembered(node);
   if (node.versions.allSpeak(version)) return;
   const { peers, view } = node;
   const others = [...view.state.members.keys()].filter((other) => other !== node.id);
@@ -34,7 +37,8 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
   if (silent !== undefined)
     throw new HutchError(
       "unavailable",
-      `Cannot ${what} yet: node "${silent.name}" is down, and has not reported its version`,
+      `Cannot ${what} yet: node "${silent.name}" is down, and has not reported its version; ` +
+        "want it started, or removed if it is lost",
     );
 }
 

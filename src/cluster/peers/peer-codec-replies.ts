@@ -64,6 +64,7 @@ export const REPLY_CODES = {
   strain: 152,
   ship: 153,
   sizes: 154,
+  versions: 155,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

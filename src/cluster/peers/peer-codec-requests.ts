@@ -64,6 +64,7 @@ export const REQUEST_CODES = {
   ship: 26,
   first: 27,
   sizes: 28,
+  versions: 29,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -144,6 +144,8 @@ export const TOPIC_KINDS = {
   floors: BODY,
   /** Sorted records for a new replica to write into SSTables (`layout/ship-messages.ts`). */
   ship: BODY,
+  /** Which protocol versions does the receiver remember of members that are down (`node/remembered-versions.ts`)? */
+  versions: BODY,
   /** Where does the receiver's bucket table differ from the sender's (`node/bucket-exchange.ts`)? */
   table: BODY,
   /** A step in the change of a bucket's kind (`coordinator/kind-change.ts`). */
