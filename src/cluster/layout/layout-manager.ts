@@ -386,6 +386,8 @@ export class LayoutManager {
     await this.node.writes.olderEnded();
     if (this.isAbsent) return;
     await this.handover.dropForeign();
+    await this.save();
+    await this.votes.forgetAbsences(this.saved);
     this.droppedFor = version;
   }
 

@@ -293,6 +293,22 @@ export class LayoutVotes {
     });
   }
 
+  /**
+   * Deletes the stored vote if it names absences and its version has been decided. An older release cannot read such a
+   * vote, and could not vote after a downgrade.
+   *
+   * @param saved the layout state on disk
+   */
+  forgetAbsences(saved: LayoutState): Promise<void> {
+    const { store } = this.node;
+    return this.turns.run(async () => {
+      // Healing replaces an unreadable entry.
+      const kept = attempt(CorruptionError, () => ownEntry(store, PROMISE.start, KEPT));
+      if (kept?.vote.accepted?.proposal.absent !== undefined && kept.version < saved.nextVersion)
+        await store.apply(new WriteBatch().delete(PROMISE.start));
+    });
+  }
+
   /** A vote for an earlier version is ignored. */
   private promised(version: number): Vote {
     const kept = ownEntry(this.node.store, PROMISE.start, KEPT);
