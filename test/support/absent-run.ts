@@ -3,6 +3,7 @@
  * The scenarios bring about the moments that such plans seldom meet. Each returns what is wrong, "" for nothing.
  */
 import { messageOf } from "../../src/base/errors.ts";
+import type { Flags } from "../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
@@ -75,8 +76,13 @@ function cutOffMember(seed: number): void {
   }
 }
 
-function joinWithout(cluster: SimCluster, away: number): void {
-  cluster.add();
+/** Adds one node for each of `joining`, and waits until the change has completed on all nodes but `away`. */
+export function joinWithout(
+  cluster: SimCluster,
+  away: number,
+  joining: readonly Flags[] = [{}],
+): void {
+  for (const flags of joining) cluster.add(flags);
   const hasJoined = (i: number): boolean => {
     if (!cluster.isStarted(i)) return false;
     const { view } = cluster.clusterOf(i);
@@ -165,8 +171,9 @@ function missedReplicationFactor(seed: number): void {
   for (const key of KEYS) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
 }
 
-function formed(seed: string, nodes: number, properties = {}): SimCluster {
-  const cluster = new SimCluster(seed, { nodes, flags: FLAGS, clocks: CLOCKS }).form();
+export function formed(seed: string, nodes: number, properties = {}, own: Flags = {}): SimCluster {
+  const flags = { ...FLAGS, ...own };
+  const cluster = new SimCluster(seed, { nodes, flags, clocks: CLOCKS }).form();
   const headers = { "Content-Type": "application/json" };
   const init = { method: "PUT", headers, body: JSON.stringify({ strict: true, ...properties }) };
   const { status, text } = cluster.request(0, "/v1/buckets/b", init);
@@ -176,7 +183,11 @@ function formed(seed: string, nodes: number, properties = {}): SimCluster {
 }
 
 /** Cuts `nodes` off from all others but `spared`, also from those that join later. */
-function cut(cluster: SimCluster, nodes: readonly number[], spared: readonly number[] = []): void {
+export function cut(
+  cluster: SimCluster,
+  nodes: readonly number[],
+  spared: readonly number[] = [],
+): void {
   const others = NAMES.filter((_, i) => !nodes.includes(i) && !spared.includes(i));
   cluster.world.network.partition(
     nodes.map((i) => NAMES[i]!),

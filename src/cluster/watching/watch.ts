@@ -7,7 +7,8 @@
  * - A change is delivered at least once, as soon as such a read shows it, even if the client resumes on another node.
  * - A client never gets an older state of a key after a newer one. There is no order between keys, and changes in quick
  *   succession are coalesced.
- * - A marker follows all events that it covers. It does not advance past an unreadable key.
+ * - A marker follows all events that it covers. It does not advance past an unreadable key, or while most nodes are
+ *   unreachable.
  * - A slow client causes backpressure: at most `WAITING_MAX` keys are queued. A client that is `gc-delay` behind has to
  *   start over.
  */
@@ -54,6 +55,8 @@ export class Watch implements WatchEvents {
   /** The ETags last delivered to the client. */
   readonly #known = new Map<string, string>();
   readonly #told = new ToldStates();
+  /** The time of the last marker. A node that was not followed then has no earlier changes left to deliver. */
+  #coveredMs = 0;
   #failure: HutchError | undefined;
   #isClosed = false;
   #news = Promise.withResolvers<void>();
@@ -76,6 +79,7 @@ export class Watch implements WatchEvents {
   async open(since: Marker | undefined): Promise<void> {
     const { view } = this.#nodes.node;
     for (const node of view.planned.keys()) this.#follow(node, since?.of(node));
+    this.#coveredMs = since?.ms ?? this.#nodes.nowMs - this.#nodes.node.config.driftMaxMs;
     while (!this.#isOpened) await this.#untilWoken();
     if (this.#failure === undefined) return;
     this.close();
@@ -156,7 +160,9 @@ export class Watch implements WatchEvents {
         if (!this.#bucket.kind.isListable) return;
         markedMs = clock.monoMs();
         this.#meet();
-        yield [{ kind: "marker", marker: this.#marker().toString() }];
+        const marker = this.#marker();
+        this.#coveredMs = marker.ms;
+        yield [{ kind: "marker", marker: marker.toString() }];
       }
       yield* this.#next();
       if (!isReady && this.#isLive) {
@@ -228,18 +234,20 @@ export class Watch implements WatchEvents {
 
   /** Starts following the nodes that have joined, and stops following those that have left. */
   #meet(): void {
-    const { view } = this.#nodes.node;
-    const { ms } = this.#marker();
+    const { view, config } = this.#nodes.node;
     for (const node of this.#followers.keys())
       if (!view.planned.has(node)) this.#followers.delete(node);
     for (const node of view.planned.keys())
-      if (!this.#followers.has(node)) this.#follow(node, ms - this.#nodes.node.config.driftMaxMs);
+      if (!this.#followers.has(node)) this.#follow(node, this.#coveredMs - config.driftMaxMs);
   }
 
   #marker(): Marker {
     const followers = [...this.#followers.values()];
     const inReach = followers.filter(({ isAway }) => !isAway);
-    const ms = Math.min(...(inReach.length > 0 ? inReach : followers).map(({ toldMs }) => toldMs));
+    // An unreachable majority may pass over this node, and add nodes of which it knows nothing.
+    const limitMs = inReach.length * 2 < followers.length ? this.#coveredMs : Infinity;
+    const counted = inReach.length > 0 ? inReach : followers;
+    const ms = Math.min(limitMs, ...counted.map(({ toldMs }) => toldMs));
     const behind = followers.filter(({ toldMs }) => toldMs < ms);
     return new Marker(ms, new Map(behind.map(({ node, toldMs }) => [node, toldMs])));
   }
