@@ -1,9 +1,10 @@
 /**
  * The time and the memory of `hutch snapshot save` and `restore`:
- * bun bench/backup.ts [--keys 100000,1000000] [--rounds 3] [--places directory,s3]
+ * bun bench/backup.ts [--keys 100000,1000000] [--rounds 5] [--seconds 5] [--places directory,s3]
  *
  * A lone node holds keys with 1,000 random characters each. Every round saves them to each place and restores them
- * into a new node. The time includes the start of the command, and the memory is its peak resident set size.
+ * into a new node. A command is repeated until its runs have taken `--seconds` together. The time of a round is the mean
+ * of these runs, with the start of the command, and its memory is their highest peak resident set size.
  */
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
@@ -11,7 +12,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { HAS_S3_SERVER, S3Server } from "../test/support/s3-server.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
-import { medianBy, printTable } from "./support/figures.ts";
+import { median, printTable, rangeText } from "./support/figures.ts";
 import { freePort, type Server, startHutch } from "./support/servers.ts";
 
 const MAIN = join(import.meta.dir, "..", "src", "cli", "main.ts");
@@ -25,19 +26,23 @@ const GROWTH_GOAL = 1.2;
 const { values } = parseArgs({
   options: {
     keys: { type: "string", default: "100000,1000000" },
-    rounds: { type: "string", default: "3" },
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "5" },
     places: { type: "string", default: HAS_S3_SERVER ? "directory,s3" : "directory" },
   },
 });
 const KEY_COUNTS = values.keys.split(",").map(Number);
 const ROUNDS = Number(values.rounds);
+const SECONDS = Number(values.seconds);
 const PLACES = values.places.split(",");
 const KNOWN_PLACES = HAS_S3_SERVER ? ["directory", "s3"] : ["directory"];
 if (
-  ![...KEY_COUNTS, ROUNDS].every((count) => Number.isInteger(count) && count > 0) ||
+  ![...KEY_COUNTS, ROUNDS, SECONDS].every((count) => Number.isInteger(count) && count > 0) ||
   !PLACES.every((place) => KNOWN_PLACES.includes(place))
 ) {
-  console.log(`--keys and --rounds take positive integers, --places ${KNOWN_PLACES.join(", ")}`);
+  console.log(
+    `--keys, --rounds and --seconds take positive integers, --places ${KNOWN_PLACES.join(", ")}`,
+  );
   process.exit(64);
 }
 
@@ -48,13 +53,13 @@ interface Run {
 
 const directory = temporaryDirectory("backup");
 const s3 = PLACES.includes("s3") ? await S3Server.start(directory) : undefined;
-/** The runs of each command and place, by the number of keys. */
+/** The rounds of each command and place, by the number of keys. */
 const runs = new Map<string, Map<number, Run[]>>();
 
-async function withNode(body: (node: Server) => Promise<void>): Promise<void> {
+async function withNode<Result>(body: (node: Server) => Promise<Result>): Promise<Result> {
   const node = await startHutch(["--peer", `127.0.0.1:${freePort()}`, "--log-level", "error"]);
   try {
-    await body(node);
+    return await body(node);
   } finally {
     await node.stop();
   }
@@ -71,40 +76,50 @@ async function fill(node: Server, count: number): Promise<void> {
   }
 }
 
-/** Runs `hutch snapshot ARGS`, records its figures, and returns its standard output. */
-async function measure(what: string, keys: number, node: Server, args: string[]): Promise<string> {
+/** Runs `hutch snapshot ARGS`. */
+async function snapshot(node: Server, args: readonly string[]): Promise<Run & { stdout: string }> {
   const startMs = performance.now();
   const child = Bun.spawn([process.execPath, MAIN, "snapshot", ...args, "--url", node.url], {
     env: { ...process.env, ...s3?.environment, BUN_BE_BUN: "1", XDG_STATE_HOME: directory },
     stderr: "pipe",
   });
   const [stdout, stderr] = await Promise.all([child.stdout.text(), child.stderr.text()]);
-  if ((await child.exited) !== 0) throw new Error(`${what} failed: ${stderr}`);
+  if ((await child.exited) !== 0) throw new Error(`snapshot ${args[0]} failed: ${stderr}`);
   const seconds = (performance.now() - startMs) / 1000;
-  const rssMb = child.resourceUsage()!.maxRSS / 1e6;
+  return { seconds, rssMb: child.resourceUsage()!.maxRSS / 1e6, stdout };
+}
+
+async function measureRound(what: string, keys: number, run: () => Promise<Run>): Promise<void> {
+  let [count, totalSeconds, rssMb] = [0, 0, 0];
+  for (; totalSeconds < SECONDS; count++) {
+    const one = await run();
+    totalSeconds += one.seconds;
+    rssMb = Math.max(rssMb, one.rssMb);
+  }
+  const seconds = totalSeconds / count;
   const byKeys = runs.get(what) ?? new Map<number, Run[]>();
   runs.set(what, byKeys.set(keys, [...(byKeys.get(keys) ?? []), { seconds, rssMb }]));
-  console.log(`${what}, ${keys} keys: ${seconds.toFixed(2)} s, ${rssMb.toFixed(0)} MB`);
-  return stdout;
+  console.log(`${what}, ${keys} keys: ${count} x ${seconds.toFixed(2)} s, ${rssMb.toFixed(0)} MB`);
 }
 
 async function saveAndRestore(source: Server, keys: number, kind: string): Promise<void> {
-  const folder = join(kind === "s3" ? s3!.objects : directory, "backup");
-  const place = kind === "s3" ? "s3://backups/backup" : folder;
-  await measure(`save, ${kind}`, keys, source, ["save", place]);
-  await withNode(async (target) => {
-    const args = ["restore", place, "--yes", "--json"];
-    const report = await measure(`restore, ${kind}`, keys, target, args);
-    if (JSON.parse(report).counts.restored !== keys) throw new Error(`keys are missing: ${report}`);
+  const parent = kind === "s3" ? s3!.objects : directory;
+  let [name, place] = ["", ""];
+  const remove = (): void => rmSync(join(parent, name), { recursive: true });
+  await measureRound(`save, ${kind}`, keys, () => {
+    if (name !== "") remove();
+    // The S3 server caches its listings, so a name is not used twice.
+    name = `backup-${crypto.randomUUID()}`;
+    place = kind === "s3" ? `s3://backups/${name}` : join(parent, name);
+    return snapshot(source, ["save", place]);
   });
-  rmSync(folder, { recursive: true });
-}
-
-const median = (figures: readonly number[]): number => medianBy(figures, (figure) => figure);
-
-function withRange(figures: readonly number[], digits: number): string {
-  const [middle, least, most] = [median(figures), Math.min(...figures), Math.max(...figures)];
-  return `${middle.toFixed(digits)} (${least.toFixed(digits)} to ${most.toFixed(digits)})`;
+  await measureRound(`restore, ${kind}`, keys, async () => {
+    const run = await withNode((target) => snapshot(target, ["restore", place, "--yes", "--json"]));
+    if (JSON.parse(run.stdout).counts.restored !== keys)
+      throw new Error(`keys are missing: ${run.stdout}`);
+    return run;
+  });
+  remove();
 }
 
 function rowsOf(what: string, byKeys: ReadonlyMap<number, readonly Run[]>): object[] {
@@ -118,9 +133,9 @@ function rowsOf(what: string, byKeys: ReadonlyMap<number, readonly Run[]>): obje
     return {
       what,
       keys: keys.toLocaleString("en"),
-      seconds: withRange(seconds, 2),
+      seconds: rangeText(seconds, (figure) => figure.toFixed(2)),
       "ratio of times": keys === baseKeys ? "" : verdict,
-      "peak RSS, MB": withRange(rssMb, 0),
+      "peak RSS, MB": rangeText(rssMb, (figure) => figure.toFixed(0)),
       goal: `${RSS_MB_GOAL} MB${Math.max(...rssMb) < RSS_MB_GOAL ? "" : ", missed"}`,
     };
   });
@@ -137,6 +152,6 @@ try {
   await s3?.stop();
 }
 printTable(
-  `keys of 1 KB on a lone node: the median of ${ROUNDS} and the range`,
+  `keys of 1 KB on a lone node: the median of ${ROUNDS} rounds of at least ${SECONDS} s, and the range`,
   [...runs].flatMap(([what, byKeys]) => rowsOf(what, byKeys)),
 );

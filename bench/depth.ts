@@ -2,12 +2,12 @@
  * A node with far more data than memory: values of 1 KB, 512 MiB of memory, and a disk that gives 3,000 reads and
  * 125 MiB a second.
  *
- *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 3] [--warmup 10] [--patience 20]
+ *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 5] [--warmup 10] [--patience 20]
  *     [--expiry-gb-max 1] [--beside ../other-checkout] [--checkout ../other-checkout]
  *
  *   --rows            cold, heap, crash, collect, repair, fill, expiry, model, flush, warm; all by default
  *   --warmup          seconds of cold reads before the first round
- *   --patience        seconds after which background work is not awaited any longer
+ *   --patience        seconds after which background work is not awaited any longer, and a round of "fill" ends
  *   --expiry-gb-max   the largest store that expires as a whole: its keys take about a minute a GB to collect
  *   --beside          the version with which the warm rates are compared
  *   --checkout        the version whose nodes are measured, if not this one
@@ -52,7 +52,7 @@ const { values: options } = parseArgs({
     gb: { type: "string", default: "1,10" },
     rows: { type: "string", default: ROWS.join(",") },
     rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "3" },
+    seconds: { type: "string", default: "5" },
     warmup: { type: "string", default: "10" },
     patience: { type: "string", default: "20" },
     "expiry-gb-max": { type: "string", default: "1" },
@@ -150,8 +150,13 @@ async function shareLine(what: string, outcome: Promise<background.Outcome>): Pr
 }
 
 async function fillLines(store: BuiltStore): Promise<Line[]> {
-  const { figure, isFinished } = await background.measureFilling(store, setting);
-  const text = `${(figure / MIB).toFixed(1)}${isFinished ? "" : ` in the first ${options.patience} s`}`;
+  const outcomes: background.Outcome[] = [];
+  while (outcomes.length < rounds) outcomes.push(await background.measureFilling(store, setting));
+  const rates = outcomes.map(({ figure }) => figure / MIB);
+  const limit = outcomes.every(({ isFinished }) => isFinished)
+    ? ""
+    : ` in the first ${options.patience} s`;
+  const text = rangeText(rates, (rate) => rate.toFixed(1)) + limit;
   const goal = setting.limits.includes("disk") ? `${READ_BYTES_PER_SECOND / 2 / MIB}` : "";
   return [["filling a node, MiB/s", text, goal]];
 }
@@ -236,6 +241,6 @@ const columns = [...new Set([...table.values()].flatMap(Object.keys))];
 const blank = Object.fromEntries(columns.map((column) => [column, ""]));
 printTable(
   `Values of 1 KB; limits: ${setting.limits.join(" and ") || "NONE"}. A figure with a range is the median of ${rounds} ` +
-    "rounds. The others count bytes or are the mean of one long transfer, and were measured once.",
+    "rounds. The others were measured once.",
   [...table.values()].map((row) => ({ ...blank, ...row })),
 );

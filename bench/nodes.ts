@@ -1,11 +1,12 @@
 /**
  * Many nodes: bun bench/nodes.ts [--sizes 10,30,100] [--only PART,...] [--partitions N] [--kinds]
- *                                [--nodes 100] [--down 2] [--seed 1]
+ *                                [--nodes 100] [--down 2] [--seed 1] [--rounds 5] [--seconds 5]
  *
  *   idle, requests, join, restart   the cost of each in simulated clusters of whole nodes (`nodes/costs.ts`)
+ *   idle-cpu                        the CPU time of an idle simulated node, in rounds of `--seconds` of real time
  *   scenario                        `--nodes` form, grow while `--down` are down, and restart (`nodes/scenario.ts`)
- *   view-up, view-down              one real node among 1,000 members, idle for `--seconds`; `--profile DIRECTORY`
- *                                   writes its CPU profile (`nodes/real-view.ts`)
+ *   view-up, view-down              one real node among 1,000 members, idle for `--rounds` of `--seconds`;
+ *                                   `--profile DIRECTORY` writes its CPU profile (`nodes/real-view.ts`)
  *   real                            20 real nodes, one killed and one joining; `--restart-killed` restarts the killed
  *                                   node before the join (`nodes/real-cluster.ts`)
  *
@@ -13,11 +14,19 @@
  */
 import { parseArgs } from "node:util";
 import { COST_PARTS, printCosts } from "./nodes/costs.ts";
+import { printIdleCpu } from "./nodes/idle-cpu.ts";
 import { printRealCluster } from "./nodes/real-cluster.ts";
 import { printLargeView } from "./nodes/real-view.ts";
 import { printScenario } from "./nodes/scenario.ts";
 
-const PARTS: readonly string[] = [...COST_PARTS, "scenario", "view-up", "view-down", "real"];
+const PARTS: readonly string[] = [
+  ...COST_PARTS,
+  "idle-cpu",
+  "scenario",
+  "view-up",
+  "view-down",
+  "real",
+];
 
 const { values: options } = parseArgs({
   options: {
@@ -27,7 +36,8 @@ const { values: options } = parseArgs({
     nodes: { type: "string", default: "100" },
     down: { type: "string", default: "2" },
     seed: { type: "string", default: "1" },
-    seconds: { type: "string", default: "120" },
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "5" },
     profile: { type: "string" },
     "restart-killed": { type: "boolean", default: false },
     kinds: { type: "boolean", default: false },
@@ -53,15 +63,17 @@ const scenario = {
   seed: countOf("seed", options.seed, 0),
 };
 if (2 * scenario.down >= scenario.nodes) refuse("--down takes fewer than half of --nodes");
-const seconds = countOf("seconds", options.seconds, 2);
+const rounds = countOf("rounds", options.rounds, 1);
+const seconds = countOf("seconds", options.seconds, 1);
 const parts = new Set(options.only.split(","));
 for (const part of parts)
   if (!PARTS.includes(part)) refuse(`No part "${part}": there are ${PARTS.join(", ")}`);
 
 if (COST_PARTS.some((part) => parts.has(part)))
   printCosts({ sizes, parts, partitions, showsKinds: options.kinds });
+if (parts.has("idle-cpu")) printIdleCpu({ sizes, partitions, rounds, seconds });
 if (parts.has("scenario")) printScenario(scenario);
 for (const others of ["up", "down"] as const)
   if (parts.has(`view-${others}`))
-    await printLargeView({ others, seconds, profile: options.profile });
+    await printLargeView({ others, rounds, seconds, profile: options.profile });
 if (parts.has("real") && !(await printRealCluster(options["restart-killed"]))) process.exitCode = 1;

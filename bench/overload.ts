@@ -5,7 +5,8 @@
  *
  * The capacity is the rate of a closed loop. Then an open loop sends three times that, from clients that give up after
  * 3 s, and falls to half of it. A quiet client writes to another bucket all the time. The nodes share one core and the
- * load generator has another, so that making the load takes nothing from them.
+ * load generator has another, so that making the load takes nothing from them. The stores take turns, and each keeps
+ * its cluster for all rounds.
  */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
@@ -14,8 +15,9 @@ import { uniform } from "../src/load/key-choice.ts";
 import { Load } from "../src/load/load-generator.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
 import { Tally } from "../src/load/tally.ts";
-import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
+import type { Cluster } from "./support/clusters.ts";
 import { only, runLoad } from "./support/run-load.ts";
+import { type Row, discard, printRounds, storesOf } from "./support/stores.ts";
 
 const { values } = parseArgs({
   options: {
@@ -28,6 +30,9 @@ const { values } = parseArgs({
 const VALUE_BYTES = 100;
 const KEYS = 100_000;
 const CAPACITY_CONNECTIONS = 64;
+const CAPACITY_SECONDS = 5;
+/** The JIT compiler takes ten seconds to warm up a new node, and discards code that has rested. */
+const WARMUP_SECONDS = { first: 10, later: 3 };
 const FLOOD_CONNECTIONS = 9000;
 const PATIENCE_MS = 3000;
 const QUIET_PER_SECOND = 50;
@@ -47,7 +52,7 @@ interface Round {
   readonly leftService: number;
 }
 
-const ROWS: readonly (readonly [keyof Round, what: string, goal?: string])[] = [
+const ROWS: readonly Row<keyof Round>[] = [
   ["capacity", "capacity, PUTs a second"],
   ["offered", "sent, % of the capacity"],
   ["goodput", "succeeded, % of the capacity", "80 or more"],
@@ -86,12 +91,12 @@ function watchReadiness(cluster: Cluster): () => number {
   };
 }
 
-async function flood(cluster: Cluster): Promise<Round> {
+async function flood(cluster: Cluster, warmupSeconds: number): Promise<Round> {
   const { targets } = cluster;
   const workload = only("write", uniform(new Prng("overload"), KEYS));
   const common = { targets, protocol: cluster.protocol(VALUE_BYTES), workload };
   const closed = { ...common, connections: CAPACITY_CONNECTIONS };
-  const capacity = (await runLoad(closed, { warmupSeconds: 6, seconds: 4 })).rate;
+  const capacity = (await runLoad(closed, { warmupSeconds, seconds: CAPACITY_SECONDS })).rate;
   const open = { ...common, patienceMs: PATIENCE_MS };
   const loud = new Load({ ...open, connections: FLOOD_CONNECTIONS, ratePerSecond: 1 });
   // etcd has no buckets.
@@ -127,39 +132,19 @@ async function flood(cluster: Cluster): Promise<Round> {
   };
 }
 
-async function measure(start: () => Promise<Cluster>): Promise<Round> {
-  const cluster = await start();
-  try {
-    for (const index of cluster.targets.keys()) pin(cluster.pid(index), 0);
-    return await flood(cluster);
-  } finally {
-    await cluster.stop();
-  }
-}
-
-function cellOf(figures: readonly number[]): string {
-  const sorted = figures
-    .toSorted((a, b) => a - b)
-    .map((one) => (one < 100 ? Number(one.toFixed(1)) : Math.round(one)));
-  return `${sorted[sorted.length >> 1]} (${sorted[0]} to ${sorted.at(-1)})`;
-}
-
 if (Bun.which("taskset") === null || availableParallelism() < 2) {
   console.log("This bench needs taskset and two cores");
   process.exit(0);
 }
-const stores = Object.entries({
-  hutch: () => startHutchCluster(3, [], values.checkout),
-  ...(HAS_ETCD && { etcd: () => startEtcdCluster(3) }),
-}).filter(([name]) => name === (values.only ?? name));
-if (!HAS_ETCD) console.log("etcd is not installed: there is nothing to measure beside");
+const stores = storesOf(values);
 pin(process.pid, 1);
+const clusters: Cluster[] = [];
+for (const store of stores) clusters.push(await store.start());
+for (const cluster of clusters)
+  for (const index of cluster.targets.keys()) pin(cluster.pid(index), 0);
 const rounds = stores.map((): Round[] => []);
 for (let round = 0; round < Number(values.rounds); round++)
-  for (const [at, [, start]] of stores.entries()) rounds[at]!.push(await measure(start));
-console.log(`\n| | ${stores.map(([name]) => name).join(" | ")} | goal |`);
-console.log(`|${" --- |".repeat(stores.length + 2)}`);
-for (const [field, what, goal = ""] of ROWS) {
-  const cells = rounds.map((own) => cellOf(own.map((round) => round[field])));
-  console.log(`| ${what} | ${cells.join(" | ")} | ${goal} |`);
-}
+  for (const [at, cluster] of clusters.entries())
+    rounds[at]!.push(await flood(cluster, WARMUP_SECONDS[round === 0 ? "first" : "later"]));
+await Promise.all(clusters.map(discard));
+printRounds(stores, ROWS, rounds);

@@ -1,11 +1,12 @@
 /**
  * Three nodes of which one is stopped for 200 ms of each second, beside three nodes of etcd:
  *
- *   bun run bench slow-node [--rounds 5] [--seconds 6] [--rate 60] [--only hutch] [--checkout DIR] [--no-catch-up]
+ *   bun run bench slow-node [--rounds 5] [--seconds 5] [--rate 60] [--only hutch] [--checkout DIR]
  *
  * Each kind of request has an open loop of `--rate` a second through the two other nodes, and all loops run together.
- * The p99 is taken in a calm stretch, and again from 5 s after the first stop on. Of etcd the leader is stopped; any
- * node of hutch is the first owner of a third of the keys. The rows of `catch-up.ts` follow, from fresh clusters.
+ * The p99 is taken in a calm stretch, and again during the stops, for hutch from 5 s after the first one. Of etcd the
+ * leader is stopped; any node of hutch is the first replica of a third of the keys. hutch gets a new cluster for each
+ * round, because a node that was slow stands aside for up to 25 s longer. etcd does not adapt, and keeps its cluster.
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
@@ -14,21 +15,20 @@ import { Load } from "../src/load/load-generator.ts";
 import { KEY_TEXT, type Protocol, hutchProtocol, patchKey } from "../src/load/protocol.ts";
 import { Tally } from "../src/load/tally.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
-import { CATCH_UP_ROWS, measureCatchUp } from "./support/catch-up.ts";
-import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
+import type { Cluster } from "./support/clusters.ts";
 import { idempotentProtocol } from "./support/idempotent-protocol.ts";
 import { countProtocol } from "./support/count-protocol.ts";
-import { inMs, perSecond, rangeText } from "./support/figures.ts";
+import { inMs, rangeText } from "./support/figures.ts";
 import { only, runThrough } from "./support/run-load.ts";
+import { discard, storesOf } from "./support/stores.ts";
 
 const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "6" },
+    seconds: { type: "string", default: "5" },
     rate: { type: "string", default: "60" },
     only: { type: "string" },
     checkout: { type: "string" },
-    "no-catch-up": { type: "boolean", default: false },
   },
 });
 const VALUE_BYTES = 100;
@@ -37,7 +37,8 @@ const KEYS = 300;
 const CONNECTIONS = 32;
 /** The compiler takes ten seconds to warm hutch up; a shorter time would flatter the ratio. */
 const WARMUP_MS = { hutch: 10_000, etcd: 1000 };
-const NOTICE_MS = 5000;
+/** From the first stop until the measurement. */
+const NOTICE_MS = { hutch: 5000, etcd: 0 };
 const STOPPED_MS = 200;
 const PERIOD_MS = 1000;
 /** Of etcd the leader. */
@@ -104,7 +105,7 @@ async function talliesAfter(ms: number, loads: ReadonlyMap<string, Load>): Promi
   return tallies;
 }
 
-async function measure(cluster: Cluster): Promise<Round> {
+async function measure(cluster: Cluster, roundCount: number): Promise<Round[]> {
   const common = { targets: cluster.targets.toSpliced(SLOW, 1), connections: CONNECTIONS };
   const protocols = Object.entries(await protocolsOf(cluster));
   for (const [kind, protocol] of protocols)
@@ -117,11 +118,15 @@ async function measure(cluster: Cluster): Promise<Round> {
     loads.set(kind, load);
     await load.start();
   }
-  const calm = await talliesAfter(WARMUP_MS[cluster.name], loads);
-  const endStutter = stutter(cluster.pid(SLOW));
-  const slow = await talliesAfter(NOTICE_MS, loads);
-  await Promise.all([endStutter(), ...loads.values().map((load) => load.stop())]);
-  return { calm, slow };
+  const rounds: Round[] = [];
+  while (rounds.length < roundCount) {
+    const calm = await talliesAfter(WARMUP_MS[cluster.name], loads);
+    const endStutter = stutter(cluster.pid(SLOW));
+    rounds.push({ calm, slow: await talliesAfter(NOTICE_MS[cluster.name], loads) });
+    await endStutter();
+  }
+  await Promise.all([...loads.values()].map((load) => load.stop()));
+  return rounds;
 }
 
 function printRows(store: string, rounds: readonly Round[]): void {
@@ -137,46 +142,18 @@ function printRows(store: string, rounds: readonly Round[]): void {
   }
 }
 
-const stores = Object.entries({
-  hutch: () => startHutchCluster(3, [], values.checkout),
-  ...(HAS_ETCD && { etcd: () => startEtcdCluster(3) }),
-}).filter(([name]) => name === (values.only ?? name));
-if (!HAS_ETCD) console.log("etcd is not installed: there is nothing to measure beside");
-if (stores.length === 0) {
-  console.log(`Cannot measure "${values.only}": want hutch, or etcd where it is installed`);
-  process.exit(64);
-}
-
-/** By store. The stores take turns, each time with a fresh cluster. */
-async function roundsOf<Result>(run: (cluster: Cluster) => Promise<Result>): Promise<Result[][]> {
-  const results = stores.map((): Result[] => []);
-  for (let round = 0; round < Number(values.rounds); round++)
-    for (const [at, [, start]] of stores.entries()) {
-      const cluster = await start();
-      results[at]!.push(await run(cluster).finally(() => cluster.stop()));
-    }
-  return results;
-}
-
-const rounds = await roundsOf(measure);
+const stores = storesOf(values);
+const roundCount = Number(values.rounds);
+const rounds = stores.map((): Round[] => []);
+for (const [at, store] of stores.entries())
+  while (rounds[at]!.length < roundCount) {
+    const cluster = await store.start();
+    rounds[at]!.push(...(await measure(cluster, store.name === "hutch" ? 1 : roundCount)));
+    await discard(cluster);
+  }
 console.log(
   `One node of three is stopped for ${STOPPED_MS} ms of each second; of etcd it is the leader.\n`,
 );
 console.log("| store | request | calm p99, ms | p99 beside it, ms | ratio (goal: 2) | failed |");
 console.log(`|${" --- |".repeat(6)}`);
-for (const [at, [name]] of stores.entries()) printRows(name, rounds[at]!);
-if (!values["no-catch-up"]) {
-  const returns = await roundsOf(measureCatchUp);
-  console.log(`\n| a node comes back | ${stores.map(([name]) => name).join(" | ")} | goal |`);
-  console.log(`|${" --- |".repeat(stores.length + 2)}`);
-  const textOf = (figure: number): string => (figure < 100 ? figure.toFixed(2) : perSecond(figure));
-  for (const [field, what, goal = ""] of CATCH_UP_ROWS) {
-    const cells = returns.map((own) =>
-      rangeText(
-        own.map((round) => round[field]),
-        textOf,
-      ),
-    );
-    console.log(`| ${what} | ${cells.join(" | ")} | ${goal} |`);
-  }
-}
+for (const [at, { name }] of stores.entries()) printRows(name, rounds[at]!);

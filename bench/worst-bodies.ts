@@ -1,37 +1,44 @@
 /**
- * How long another client waits while a node takes the worst bodies that it allows, and gives the worst answers: bun bench/worst-bodies.ts [--only TEXT] [--rounds 3]
+ * How long another client waits while a node receives the worst bodies that it allows, and sends its largest responses:
  *
- * One node on loopback with default limits. Each shape is sent as large as its route allows, a few times, by curl; meanwhile this process
- * asks for a small key again and again. The figure is the longest that it waited, of the round in which that was least: what the shape itself costs is there in
- * every round, what the machine's other work costs is not. The goal is 100 ms.
+ *   bun bench/worst-bodies.ts [--only TEXT] [--rounds 5] [--seconds 5] [--short-lines-kib 2048]
+ *
+ * One node on loopback has the default limits. curl sends each shape as large as its route allows, while this process
+ * reads a small key again and again. A round sends the shapes of one group in turn, each at least once, for at least
+ * `--seconds`. Its figure is the longest wait. The goal is 100 ms for the median of the rounds.
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { DEFAULT_HTTP_LIMITS } from "../src/http/request/limits.ts";
-import { temporaryDirectory } from "./support/cleanup.ts";
-import { printTable } from "./support/figures.ts";
+import { WHOLE_VALUE_BYTES_MAX } from "../src/quorum/whole-value.ts";
+import { removeDirectory, temporaryDirectory } from "./support/cleanup.ts";
+import { inMs, median, printTable, rangeText } from "./support/figures.ts";
 import { startHutch } from "./support/servers.ts";
 
 const { values: options } = parseArgs({
   options: {
     only: { type: "string", default: "" },
-    rounds: { type: "string", default: "3" },
+    rounds: { type: "string", default: "5" },
+    "short-lines-kib": { type: "string", default: "2048" },
+    seconds: { type: "string", default: "5" },
   },
 });
 const GOAL_MS = 100;
 const ANSWER_SECONDS_MAX = 60;
 const MIB = 1024 * 1024;
 const SIBLINGS = 16;
-/** An import may have any number of lines; with so many it takes seconds. */
-const MANY_LINES_BYTES = 2 * MIB;
-const { batchBytesMax, importLineBytesMax, jsonBytesMax, valueBytesMax } = DEFAULT_HTTP_LIMITS;
+/** An import may have any number of lines; with the default it takes seconds. */
+const MANY_LINES_BYTES = Number(options["short-lines-kib"]) * 1024;
+const { batchBytesMax, importLineBytesMax, jsonBytesMax } = DEFAULT_HTTP_LIMITS;
+/** A larger value is streamed in chunks, which `bench large` measures. */
+const valueBytesMax = WHOLE_VALUE_BYTES_MAX;
 
 interface Shape {
   readonly name: string;
   /** `METHOD /path`. */
   readonly line: string;
   readonly body?: () => string | Uint8Array;
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: () => Readonly<Record<string, string>>;
 }
 
 /** `before`, as many `pieces` as fit into `bytes`, `after`. */
@@ -70,14 +77,15 @@ const properties = (name: string, body: () => string): Shape => ({
 
 const RECORD =
   '{"key":"k","record":{"v":1,"entries":[{"actor":"aaaaaaaaaaaaaaaaaaaaaaaa","counterMax":9,"values":[{"counter":9';
-const SHAPES: readonly Shape[] = [
-  { name: "nothing much", line: "GET /v1/kv/small" },
-  {
-    name: "value: zeros",
-    line: "PUT /v1/kv/big/value",
-    body: () => new Uint8Array(valueBytesMax),
-    headers: { "Idempotency-Key": "one" },
-  },
+const NOTHING_MUCH: Shape = { name: "nothing much", line: "GET /v1/kv/small" };
+const VALUE: Shape = {
+  name: "value: zeros",
+  line: "PUT /v1/kv/big/value",
+  body: () => new Uint8Array(valueBytesMax),
+  // A key that the node has seen would get the first response again, without a write.
+  headers: () => ({ "Idempotency-Key": crypto.randomUUID() }),
+};
+const BATCHES: readonly Shape[] = [
   batchOf("empty objects", '{"ops":[', "{},", "{}]}"),
   batchOf("empty lists", '{"ops":[', "[],", "[]]}"),
   batchOf("numbers", '{"ops":[', "1,", "1]}"),
@@ -107,6 +115,8 @@ const SHAPES: readonly Shape[] = [
     const ops = Array.from({ length: 1000 }, () => '{"op":"get","bucket":"pages","key":"0"}');
     return `{"ops":[${ops.join()}]}`;
   }),
+];
+const IMPORTS: readonly Shape[] = [
   lines("metadata", "write", () =>
     names(importLineBytesMax, '{"key":"k","value":"","meta":{', "}}"),
   ),
@@ -119,6 +129,8 @@ const SHAPES: readonly Shape[] = [
   lines("lines of an empty object", "write", () => filled(MANY_LINES_BYTES, "", "{}\n", "")),
   lineOf("one line of spaces", "write", "", " ", ""),
   lineOf("one line that is too long", "write", "", "x", "xxxxxxxxxx".repeat(10)),
+];
+const JSON_BODIES: readonly Shape[] = [
   properties("names", () => names(jsonBytesMax, "{", "}")),
   properties("anything", () => filled(jsonBytesMax, '{"cache":[', "{},", "{}]}")),
   properties("a long level", () => filled(jsonBytesMax, '{"consistency":"', "r=1,", '"}')),
@@ -127,22 +139,34 @@ const SHAPES: readonly Shape[] = [
     line: "POST /v1/cluster/layout/preview",
     body: () => filled(jsonBytesMax, '{"changes":[', "{},", "{}]}"),
   },
+];
+const PAGES: readonly Shape[] = [
   { name: "page of 16 MiB", line: "GET /v1/kv/pages?values=1" },
   {
     name: "page of 16 MiB, as lines",
     line: "GET /v1/kv/pages?values=1",
-    headers: { Accept: "application/x-ndjson" },
+    headers: () => ({ Accept: "application/x-ndjson" }),
   },
   { name: "export", line: "GET /v1/export/pages" },
+  { name: "a long cursor", line: `GET /v1/kv/pages?cursor=${"A".repeat(4096)}` },
+];
+const SIBLING_READS: readonly Shape[] = [
   { name: `${SIBLINGS} siblings of 1 MiB`, line: "GET /v1/kv/siblings/k" },
   {
     name: "the same as multipart",
     line: "GET /v1/kv/siblings/k",
-    headers: { Accept: "multipart/mixed" },
+    headers: () => ({ Accept: "multipart/mixed" }),
   },
   { name: "export of the same", line: "GET /v1/export/siblings" },
-  { name: "a long cursor", line: `GET /v1/kv/pages?cursor=${"A".repeat(4096)}` },
 ];
+const GROUPS: Readonly<Record<string, readonly Shape[]>> = {
+  "a value of 16 MiB": [VALUE],
+  "batches of 16 MiB": BATCHES,
+  "JSON bodies of 1 MiB": JSON_BODIES,
+  "imports: a line of 32 MiB, or many short lines": IMPORTS,
+  "pages and exports of 16 values of 1 MiB": PAGES,
+  [`a key with ${SIBLINGS} siblings of 1 MiB, and its export`]: SIBLING_READS,
+};
 
 async function send(url: string, line: string, body?: string | Uint8Array): Promise<void> {
   const [method = "", path = ""] = line.split(" ");
@@ -163,23 +187,24 @@ async function prepare(url: string): Promise<void> {
   }
 }
 
-interface Round {
+interface Sending {
   readonly status: string;
   readonly waitedMs: number;
   readonly tookMs: number;
 }
 
 /** `file` holds the body. curl is a process of its own, so nobody but the node can hold up the other client. */
-async function round(url: string, { line, headers = {} }: Shape, file: string): Promise<Round> {
+async function sendShape(url: string, { line, headers }: Shape, file: string): Promise<Sending> {
   const [method = "", path = ""] = line.split(" ");
   const startMs = performance.now();
   const sending = Bun.spawn([
     "curl",
     ...["--silent", "--output", "/dev/null", "--write-out", "%{http_code}"],
     ...["--max-time", String(ANSWER_SECONDS_MAX), "--request", method],
-    ...["Expect:", ...Object.entries(headers).map(([name, value]) => `${name}: ${value}`)].flatMap(
-      (header) => ["--header", header],
-    ),
+    ...[
+      "Expect:",
+      ...Object.entries(headers?.() ?? {}).map(([name, value]) => `${name}: ${value}`),
+    ].flatMap((header) => ["--header", header]),
     ...(method === "GET" ? [] : ["--data-binary", `@${file}`]),
     url + path,
   ]);
@@ -194,27 +219,61 @@ async function round(url: string, { line, headers = {} }: Shape, file: string): 
   return { status, waitedMs, tookMs: performance.now() - startMs };
 }
 
+/** Returns the sendings of each shape. The body of a shape is the file in `directory` that its index names. */
+async function runRound(
+  url: string,
+  shapes: readonly Shape[],
+  directory: string,
+): Promise<Sending[][]> {
+  const sendings = shapes.map((): Sending[] => []);
+  const endMs = performance.now() + Number(options.seconds) * 1000;
+  for (let count = 0; count < shapes.length || performance.now() < endMs; count++) {
+    const at = count % shapes.length;
+    sendings[at]!.push(await sendShape(url, shapes[at]!, join(directory, `${at}`)));
+  }
+  return sendings;
+}
+
+function waitsOf(rounds: readonly (readonly Sending[])[]): object {
+  const waits = rounds.map((round) => Math.max(...round.map(({ waitedMs }) => waitedMs)));
+  const goal = median(waits) <= GOAL_MS ? "reached" : "MISSED";
+  return { "longest wait, ms": rangeText(waits, inMs), goal };
+}
+
+/** Prints a row for each shape, and returns the figures of the group. */
+async function measureGroup(url: string, group: string, shapes: readonly Shape[]): Promise<object> {
+  const directory = temporaryDirectory("bodies");
+  for (const [at, { body }] of shapes.entries())
+    if (body !== undefined) await Bun.write(join(directory, `${at}`), body());
+  // A collection of these bodies during a round would count as a wait.
+  Bun.gc(true);
+  const rounds: Sending[][][] = [];
+  while (rounds.length < Number(options.rounds))
+    rounds.push(await runRound(url, shapes, directory));
+  removeDirectory(directory);
+  const rows = shapes.map(({ name }, at) => {
+    const own = rounds.map((round) => round[at]!);
+    return {
+      shape: name,
+      sent: own.flat().length,
+      status: [...new Set(own.flat().map(({ status }) => status))].join(),
+      "took ms": Math.round(median(own.flat().map(({ tookMs }) => tookMs))),
+      ...waitsOf(own),
+    };
+  });
+  printTable(group, rows);
+  return { group, shapes: shapes.length, ...waitsOf(rounds.map((round) => round.flat())) };
+}
+
 const node = await startHutch(["--log-level", "error"]);
-const file = join(temporaryDirectory("bodies"), "body");
 const rows: object[] = [];
 try {
   await prepare(node.url);
   // Code is compiled while it runs first.
-  for (let i = 0; i < 3; i++) await round(node.url, SHAPES[0]!, file);
-  for (const shape of SHAPES) {
-    if (!shape.name.includes(options.only)) continue;
-    if (shape.body !== undefined) await Bun.write(file, shape.body());
-    const rounds: Round[] = [];
-    for (let i = 0; i < Number(options.rounds); i++)
-      rounds.push(await round(node.url, shape, file));
-    const least = rounds.reduce((a, b) => (b.waitedMs < a.waitedMs ? b : a));
-    rows.push({
-      shape: shape.name,
-      status: least.status,
-      "took ms": Math.round(least.tookMs),
-      "another waited ms": Math.round(least.waitedMs),
-      goal: least.waitedMs <= GOAL_MS ? "reached" : "missed",
-    });
+  for (let i = 0; i < 3; i++) await sendShape(node.url, NOTHING_MUCH, "");
+  for (const [group, all] of Object.entries(GROUPS)) {
+    const shapes = all.filter(({ name }) => name.includes(options.only));
+    if (shapes.length > 0) rows.push(await measureGroup(node.url, group, shapes));
   }
 } finally {
   await node.stop();

@@ -14,18 +14,18 @@ export interface CostOptions {
 }
 
 /** Gossip has spread the last change after this time. */
-const SETTLE_MS = 30_000;
+export const SETTLE_MS = 30_000;
 const IDLE_MS = 120_000;
 const REQUESTS = 200;
+/** The request with which anti-entropy compares Merkle roots, whatever clients do. */
+const BACKGROUND_KIND = "roots";
 
 const IDLE_MESSAGES = "idle: messages a second, per node";
-const IDLE_CPU = "idle: CPU µs a second, per node";
 const JOIN_BYTES = "join: kB in all";
 const GOALS = [
   { row: IDLE_MESSAGES, against: 10, ratioMax: 1.5 },
-  { row: IDLE_CPU, against: 10, ratioMax: 1.5 },
-  { row: "PUT: messages", against: 30, ratioMax: 1 },
-  { row: "GET: messages", against: 30, ratioMax: 1 },
+  { row: "PUT: requests to other nodes", against: 30, ratioMax: 1 },
+  { row: "GET: requests to other nodes", against: 30, ratioMax: 1 },
   { row: JOIN_BYTES, against: 10, ratioMax: 15 },
 ];
 const GOAL_NODES = 100;
@@ -92,14 +92,18 @@ function idleFigures(cost: Cost, nodes: number): Figures {
   return {
     [IDLE_MESSAGES]: (cost.messages + cost.datagrams) / nodeSeconds,
     "idle: bytes a second, per node": (cost.bytes + cost.datagramBytes) / nodeSeconds,
-    [IDLE_CPU]: (cost.cpuMs * 1000) / nodeSeconds,
   };
 }
 
-function requestFigures(method: string, { messages, bytes }: Cost): Figures {
+/** Each request has one response. A handshake opens a link for either kind of traffic, so it has its own row. */
+function requestFigures(method: string, { kinds, bytes }: Cost): Figures {
+  const total = kinds.values().reduce((sum, count) => sum + count, 0);
+  const [background, handshakes] = [kinds.get(BACKGROUND_KIND) ?? 0, kinds.get("handshake") ?? 0];
   return {
-    [`${method}: messages`]: Math.round((10 * messages) / REQUESTS) / 10,
-    [`${method}: bytes`]: bytes / REQUESTS,
+    [`${method}: requests to other nodes`]: (total - background - handshakes) / REQUESTS,
+    [`${method}: anti-entropy requests during all ${REQUESTS}`]: background,
+    [`${method}: handshakes during all ${REQUESTS}`]: handshakes,
+    [`${method}: bytes, with those of both`]: bytes / REQUESTS,
   };
 }
 

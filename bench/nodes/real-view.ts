@@ -22,12 +22,15 @@ const MIB = 2 ** 20;
 
 export interface ViewOptions {
   readonly others: "up" | "down";
+  readonly rounds: number;
+  /** The length of a round. */
   readonly seconds: number;
   /** The directory for a CPU profile of the node. */
   readonly profile: string | undefined;
 }
 
-export async function printLargeView({ others, seconds, profile }: ViewOptions): Promise<void> {
+export async function printLargeView(options: ViewOptions): Promise<void> {
+  const { others, rounds, seconds, profile } = options;
   const directory = temporaryDirectory("view");
   const mocks = await MockMembers.start(MEMBERS - 1, PARTITIONS);
   const [ports] = await freePorts(1);
@@ -61,14 +64,9 @@ export async function printLargeView({ others, seconds, profile }: ViewOptions):
   await node.until(`see ${upCount} members up`, async () => (await countUp()) === upCount);
   await Bun.sleep(SETTLE_MS);
   const fromMs = Date.now();
-  await Bun.sleep(seconds * 1000);
-  const toMs = Date.now();
+  const idle = await probeIdle(node, fromMs, rounds * seconds);
   await runRepairRound(node);
-  const lines = readFileSync(`${node.dataDir}.turns`, "utf8").split("\n").slice(0, -1);
-  const probed = lines.map((line) => JSON.parse(line) as ProbedSecond);
-  const idle = probed.filter(
-    (second) => second.startMs >= fromMs && second.startMs < toMs - SECOND_MS,
-  );
+  const probed = readProbe(node);
   printTable(
     `one real node among ${MEMBERS} members, the others ${others}, ${PARTITIONS} partitions`,
     [
@@ -79,10 +77,11 @@ export async function printLargeView({ others, seconds, profile }: ViewOptions):
       rowOf("idle", idle),
       rowOf(
         "anti-entropy round",
-        probed.filter((second) => second.startMs >= toMs - SECOND_MS),
+        probed.filter((second) => second.startMs > idle.at(-1)!.startMs),
       ),
     ],
   );
+  printRounds(idle, options);
   const isReached = idle.every(({ longestMs }) => longestMs <= TURN_GOAL_MS);
   console.log(`goal, no idle turn above ${TURN_GOAL_MS} ms: ${isReached ? "reached" : "missed"}`);
   console.log(`members up at the end: ${await countUp()}`);
@@ -92,6 +91,33 @@ export async function printLargeView({ others, seconds, profile }: ViewOptions):
   await node.kill(profile === undefined ? "SIGKILL" : "SIGTERM");
   await mocks.close();
   removeDirectory(directory);
+}
+
+function readProbe(node: RealNode): ProbedSecond[] {
+  const lines = readFileSync(`${node.dataDir}.turns`, "utf8").split("\n").slice(0, -1);
+  return lines.map((line) => JSON.parse(line) as ProbedSecond);
+}
+
+/** Waits for `count` whole seconds of the probe from `fromMs` on, without a request to the node. */
+async function probeIdle(node: RealNode, fromMs: number, count: number): Promise<ProbedSecond[]> {
+  const recorded = (): ProbedSecond[] => readProbe(node).filter(({ startMs }) => startMs >= fromMs);
+  await Bun.sleep(count * SECOND_MS);
+  await node.until(`record ${count} idle seconds`, async () => recorded().length >= count);
+  return recorded().slice(0, count);
+}
+
+function printRounds(idle: readonly ProbedSecond[], { rounds, seconds }: ViewOptions): void {
+  const highest = (field: keyof ProbedSecond): number[] =>
+    Array.from({ length: rounds }, (_, round) =>
+      Math.max(...idle.slice(round * seconds, (round + 1) * seconds).map((one) => one[field])),
+    );
+  printTable(`idle: the highest figure of each of ${rounds} rounds of ${seconds} s`, [
+    {
+      "longest turn, ms": rangeText(highest("longestMs"), inMs),
+      "longest turn, CPU time, ms": rangeText(highest("longestCpuMs"), inMs),
+      "resident MiB": rangeText(highest("residentBytes"), (bytes) => (bytes / MIB).toFixed(0)),
+    },
+  ]);
 }
 
 /** An idle node runs such a round once an hour. Resolves when the probe has recorded its end. */

@@ -11,7 +11,7 @@ const READ_MS_GOAL = 5;
 
 interface Step {
   readonly name: string;
-  /** A step that is repeated gives its median; only those have the goal. */
+  /** How often it is sent in a row. Only the repeated steps have the goal. */
   readonly count: number;
   readonly wordsOf: (member: string) => Words;
   readonly reply: RegExp;
@@ -47,7 +47,7 @@ async function fill(client: RespClient): Promise<void> {
   }
 }
 
-async function msOf(client: RespClient, step: Step): Promise<number> {
+async function timesOf(client: RespClient, step: Step): Promise<number[]> {
   const times: number[] = [];
   for (let at = 1; at <= step.count; at++) {
     const startMs = performance.now();
@@ -55,16 +55,30 @@ async function msOf(client: RespClient, step: Step): Promise<number> {
     times.push(performance.now() - startMs);
     if (!step.reply.test(head)) throw new Error(`Cannot measure ${step.name}: it replied ${head}`);
   }
-  return median(times);
+  return times;
 }
 
-async function measure({ name, port, httpUrl }: Target, rounds: number): Promise<object[]> {
+/** Runs the steps in turn for at least `seconds`, and returns the median latency of each. */
+async function runRound(client: RespClient, seconds: number): Promise<number[]> {
+  const times = STEPS.map((): number[] => []);
+  const endMs = performance.now() + seconds * 1000;
+  do for (const [at, step] of STEPS.entries()) times[at]!.push(...(await timesOf(client, step)));
+  while (performance.now() < endMs);
+  return times.map(median);
+}
+
+async function measure(
+  { name, port, httpUrl }: Target,
+  rounds: number,
+  seconds: number,
+): Promise<object[]> {
   if (httpUrl !== undefined) await raiseValueLimit(httpUrl);
   const client = new RespClient(port);
   await fill(client);
   const times = new Map<Step, number[]>(STEPS.map((step) => [step, []]));
   for (let round = 0; round < rounds; round++)
-    for (const [step, figures] of times) figures.push(await msOf(client, step));
+    for (const [at, ms] of (await runRound(client, seconds)).entries())
+      times.get(STEPS[at]!)!.push(ms);
   await client.close();
   return [...times].map(([step, figures]) => ({
     server: name,
@@ -74,9 +88,9 @@ async function measure({ name, port, httpUrl }: Target, rounds: number): Promise
   }));
 }
 
-export async function measureSortedSet(rounds: number): Promise<void> {
+export async function measureSortedSet(rounds: number, seconds: number): Promise<void> {
   const rows: object[] = [];
   for (const start of [oneNode, threeNodes, redisServer])
-    rows.push(...(await rowsOf(await start(), (target) => measure(target, rounds))));
+    rows.push(...(await rowsOf(await start(), (target) => measure(target, rounds, seconds))));
   printTable(`a sorted set of 100,000 members; goal: reads below ${READ_MS_GOAL} ms`, rows);
 }

@@ -2,11 +2,11 @@
 import { eachKeyOnce } from "../../src/load/workload.ts";
 import type { Cluster } from "./clusters.ts";
 import { runLoad } from "./run-load.ts";
+import type { Row } from "./stores.ts";
 
 const VALUE_BYTES = 1000;
 const CONNECTIONS = 64;
 const WARMUP_SECONDS = 2;
-const WRITING_SECONDS = 4;
 const READY_MS_MAX = 120_000;
 const POLL_MS = 20;
 /** Not the leader of etcd, so that no election is measured. */
@@ -20,7 +20,7 @@ export interface CatchUp {
   readonly ratio: number;
 }
 
-export const CATCH_UP_ROWS: readonly (readonly [keyof CatchUp, what: string, goal?: string])[] = [
+export const CATCH_UP_ROWS: readonly Row<keyof CatchUp>[] = [
   ["missedWrites", "writes of 1,000 bytes that the node missed"],
   ["writingSeconds", "time that they took, s"],
   ["readySeconds", "from its start until it is ready, s"],
@@ -31,14 +31,14 @@ export const CATCH_UP_ROWS: readonly (readonly [keyof CatchUp, what: string, goa
  * Kills one of three nodes, writes new keys through the others at full speed, and starts the node again. The health
  * check of etcd is a linearizable read, so a member that passes it has applied all that it missed.
  */
-export async function measureCatchUp(cluster: Cluster): Promise<CatchUp> {
+export async function measureCatchUp(cluster: Cluster, writingSeconds: number): Promise<CatchUp> {
   const targets = cluster.targets.filter((_, index) => index !== VICTIM);
   const workload = eachKeyOnce("write", Number.MAX_SAFE_INTEGER);
   const protocol = cluster.protocol(VALUE_BYTES);
   const options = { targets, protocol, workload, connections: CONNECTIONS };
   await runLoad(options, { warmupSeconds: 0, seconds: WARMUP_SECONDS });
   await cluster.kill(VICTIM);
-  const missed = await runLoad(options, { warmupSeconds: 0, seconds: WRITING_SECONDS });
+  const missed = await runLoad(options, { warmupSeconds: 0, seconds: writingSeconds });
   if (missed.failed > 0) console.log(`  ${cluster.name}: while writing${missed.problemText()}`);
   const startMs = performance.now();
   cluster.restart(VICTIM);
@@ -50,8 +50,8 @@ export async function measureCatchUp(cluster: Cluster): Promise<CatchUp> {
   const readySeconds = (performance.now() - startMs) / 1000;
   return {
     missedWrites: missed.succeeded,
-    writingSeconds: WRITING_SECONDS,
+    writingSeconds,
     readySeconds,
-    ratio: readySeconds / WRITING_SECONDS,
+    ratio: readySeconds / writingSeconds,
   };
 }
