@@ -1,51 +1,33 @@
 /**
- * What `hutch/client` costs over a bare `fetch`, and what going straight to an owner gains: bun bench/client.ts [--nodes 3 --operations 3000 --rounds 5]
+ * What `hutch/client` costs over a bare `fetch`, and what going straight to an owner gains: bun bench/client.ts [--nodes 3 --rounds 5 --seconds 5] [--routing]
  *
  * One request at a time, as a page or a worker sees it; the ways take turns key by key, so that what else the machine does hits all alike.
  * A bare `fetch` sends the same headers and reads the body, each time to the node that the client would ask. Goal: at most 1.10x.
+ * `--routing` adds the comparison of requests to a replica with requests to each node in turn.
  */
 import { parseArgs } from "node:util";
 import { HutchClient, bytes } from "../src/client/index.ts";
 import { startHutchCluster } from "./support/clusters.ts";
+import { asRatio, printTable, quantile, rangeText } from "./support/figures.ts";
+import { ROUND_OPTIONS, orderIn, repeatFor } from "./support/timed-rounds.ts";
 
 const { values: options } = parseArgs({
   options: {
     nodes: { type: "string", default: "3" },
-    operations: { type: "string", default: "3000" },
-    rounds: { type: "string", default: "5" },
-    warm: { type: "string", default: "2000" },
+    ...ROUND_OPTIONS,
+    routing: { type: "boolean", default: false },
   },
 });
 const NODES = Number(options.nodes);
-const OPERATIONS = Number(options.operations);
 const ROUNDS = Number(options.rounds);
-const WARM = Number(options.warm);
+const SECONDS = Number(options.seconds);
+/** For each row of a table. */
+const WARMUP_SECONDS = Math.min(2.7, SECONDS);
 const KEYS = 1000;
 const GOAL = 1.1;
 const value = crypto.getRandomValues(new Uint8Array(100));
 
-type Way = (key: string, i: number) => Promise<unknown>;
-
-const quantile = (sorted: Float64Array, q: number): number =>
-  sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * q))]!;
-
-/** Sorted latencies in ms of each way, whose turns alternate. */
-async function measure(ways: readonly Way[], operations: number): Promise<Float64Array[]> {
-  const latencies = ways.map(() => new Float64Array(operations));
-  for (let i = 0; i < operations; i++) {
-    const key = `key-${(i * 7919) % KEYS}`;
-    for (let turn = 0; turn < ways.length; turn++) {
-      const way = (turn + i) % ways.length;
-      const startMs = performance.now();
-      await ways[way]!(key, i);
-      latencies[way]![i] = performance.now() - startMs;
-    }
-  }
-  return latencies.map((each) => each.sort());
-}
-
-const median = (figures: readonly number[]): number =>
-  [...figures].sort((a, b) => a - b)[figures.length >> 1]!;
+type Way = (key: string) => Promise<unknown>;
 
 interface Comparison {
   readonly what: string;
@@ -53,25 +35,49 @@ interface Comparison {
   readonly other: Way;
 }
 
-/** p50 of both and the median of the rounds' ratios. */
-async function compare({ what, base, other }: Comparison): Promise<Record<string, string>> {
-  await measure([base, other], WARM);
-  const p50: [number, number][] = [];
-  const p99: [number, number][] = [];
-  for (let round = 0; round < ROUNDS; round++) {
-    const [a, b] = (await measure([base, other], OPERATIONS)) as [Float64Array, Float64Array];
-    p50.push([quantile(a, 0.5), quantile(b, 0.5)]);
-    p99.push([quantile(a, 0.99), quantile(b, 0.99)]);
-  }
-  const column = (pairs: readonly [number, number][], side: 0 | 1): string =>
-    median(pairs.map((pair) => pair[side])).toFixed(3);
-  const ratio = median(p50.map(([a, b]) => b / a));
+/** The latencies in ms of one round. */
+type Latencies = Readonly<Record<"base" | "other", number[]>>;
+
+async function measure(comparison: Comparison, seconds: number): Promise<Latencies> {
+  const latencies: Latencies = { base: [], other: [] };
+  let count = 0;
+  await repeatFor(seconds, async () => {
+    const key = `key-${(count * 7919) % KEYS}`;
+    for (const way of orderIn(count++, ["base", "other"] as const)) {
+      const startMs = performance.now();
+      await comparison[way](key);
+      latencies[way].push(performance.now() - startMs);
+    }
+    return 1;
+  });
+  return latencies;
+}
+
+function rowOf(what: string, rounds: readonly Latencies[]): object {
+  const cell = (way: keyof Latencies, share: number): string => {
+    const figures = rounds.map((round) => quantile(round[way], share));
+    return rangeText(figures, (ms) => ms.toFixed(3));
+  };
+  const ratios = rounds.map(({ base, other }) => quantile(other, 0.5) / quantile(base, 0.5));
   return {
     what,
-    "base p50 / p99 ms": `${column(p50, 0)} / ${column(p99, 0)}`,
-    "p50 / p99 ms": `${column(p50, 1)} / ${column(p99, 1)}`,
-    "p50 ratio": `${ratio.toFixed(2)}x`,
+    "base p50 ms": cell("base", 0.5),
+    "p50 ms": cell("other", 0.5),
+    "p50 ratio": rangeText(ratios, asRatio),
+    "base p99 ms": cell("base", 0.99),
+    "p99 ms": cell("other", 0.99),
   };
+}
+
+async function compare(title: string, comparisons: readonly Comparison[]): Promise<void> {
+  for (const comparison of comparisons) await measure(comparison, WARMUP_SECONDS);
+  const results = new Map(comparisons.map((comparison) => [comparison, [] as Latencies[]]));
+  for (let round = 0; round < ROUNDS; round++)
+    for (const [comparison, rounds] of results) rounds.push(await measure(comparison, SECONDS));
+  printTable(
+    `${title}, ${ROUNDS} rounds of ${SECONDS} s`,
+    [...results].map(([{ what }, rounds]) => rowOf(what, rounds)),
+  );
 }
 
 const cluster = await startHutchCluster(NODES);
@@ -101,48 +107,33 @@ async function barePut(key: string): Promise<void> {
   if (answer.status !== 204) throw new Error(`PUT was answered with ${answer.status}`);
 }
 
+const COSTS: readonly Comparison[] = [
+  { what: "GET", base: (key) => bareGet(key, undefined), other: (key) => one.get(key) },
+  {
+    what: "GET at ONE",
+    base: (key) => bareGet(key, "ONE"),
+    other: (key) => one.get(key, { consistency: "ONE" }),
+  },
+  { what: "PUT", base: barePut, other: (key) => one.put(key, value, { context: "" }) },
+];
+const GAINS: readonly Comparison[] = [
+  ...["ONE", "QUORUM"].map((consistency): Comparison => ({
+    what: `GET at ${consistency}`,
+    base: (key) => inTurn.get(key, { consistency }),
+    other: (key) => toOwner.get(key, { consistency }),
+  })),
+  {
+    what: "PUT at QUORUM",
+    base: (key) => inTurn.put(key, value, { context: "" }),
+    other: (key) => toOwner.put(key, value, { context: "" }),
+  },
+];
+
 try {
   for (let i = 0; i < KEYS; i++) await one.put(`key-${i}`, value);
-  // The ring is read beside the first requests.
-  for (let i = 0; i < 10; i++) await toOwner.get(`key-${i}`);
-  await Bun.sleep(500);
-  const costs = [
-    await compare({
-      what: "GET, default level",
-      base: (key) => bareGet(key, undefined),
-      other: (key) => one.get(key),
-    }),
-    await compare({
-      what: "GET ONE",
-      base: (key) => bareGet(key, "ONE"),
-      other: (key) => one.get(key, { consistency: "ONE" }),
-    }),
-    await compare({
-      what: "PUT",
-      base: (key) => barePut(key),
-      other: (key) => one.put(key, value, { context: "" }),
-    }),
-  ];
-  console.log(`\nthe client against a bare fetch to the same node; goal ${GOAL}x`);
-  console.log(Bun.inspect.table(costs, { colors: false }));
-  const gains = [];
-  for (const consistency of ["ONE", "QUORUM"])
-    gains.push(
-      await compare({
-        what: `GET ${consistency}`,
-        base: (key) => inTurn.get(key, { consistency }),
-        other: (key) => toOwner.get(key, { consistency }),
-      }),
-    );
-  gains.push(
-    await compare({
-      what: "PUT QUORUM",
-      base: (key) => inTurn.put(key, value, { context: "" }),
-      other: (key) => toOwner.put(key, value, { context: "" }),
-    }),
-  );
-  console.log(`\nto an owner against each node in turn, ${NODES} nodes, three copies`);
-  console.log(Bun.inspect.table(gains, { colors: false }));
+  await compare(`the client against a bare fetch (base) to the same node, goal ${GOAL}x`, COSTS);
+  if (options.routing)
+    await compare(`to a replica against each of ${NODES} nodes in turn (base)`, GAINS);
 } finally {
   await cluster.stop();
 }

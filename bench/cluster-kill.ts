@@ -1,19 +1,28 @@
 /**
- * What one killed node of three costs, second by second: bun bench/cluster-kill.ts [--quick] [--seconds 45 --kill-at 10 --restart-at 25 --rate N --system etcd --svg FILE]
+ * What one killed node of three costs, second by second: bun bench/cluster-kill.ts [--quick] [--rounds 5 --seconds 10 --rate N --system etcd --svg FILE]
  *
  *   1. the highest rate of half QUORUM reads, half durable QUORUM writes, in a closed loop over all nodes
  *   2. half of it as an open loop; latency counts from the moment an operation was due
  *   3. kill -9 of the last node; its connections go to the other two, as a load balancer would send them
  *   4. start it again; its connections return when it says that it is ready
  *
- * Prints a table, a line of text for each figure and a summary; draws docs/killed-node.svg. `--system etcd` does the same to etcd (a follower) and draws nothing.
+ * A round is one cycle on the same cluster: all up, one down and ready again last `--seconds` each, and the restart takes as long as it takes. The summary has the
+ * median of the cycles. The cycle with the median p99 after the restart is printed second by second, and a run of full length draws it as docs/killed-node.svg.
+ * `--system etcd` does the same to etcd (a follower) and draws nothing.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import { startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
-import { inMs, latencyText, perSecond, printTable } from "./support/figures.ts";
+import {
+  inMs,
+  latencyCells,
+  medianBy,
+  perSecond,
+  printTable,
+  rangeText,
+} from "./support/figures.ts";
 import { uniform } from "../src/load/key-choice.ts";
 import { LatencyHistogram } from "../src/load/latency-histogram.ts";
 import { Load, type LoadOptions } from "../src/load/load-generator.ts";
@@ -26,8 +35,7 @@ const { values: options } = parseArgs({
   options: {
     quick: { type: "boolean", default: false },
     seconds: { type: "string" },
-    "kill-at": { type: "string" },
-    "restart-at": { type: "string" },
+    rounds: { type: "string" },
     rate: { type: "string" },
     connections: { type: "string", default: "64" },
     keys: { type: "string", default: "10000" },
@@ -35,17 +43,21 @@ const { values: options } = parseArgs({
     svg: { type: "string" },
   },
 });
-const SECONDS = Number(options.seconds ?? (options.quick ? 15 : 45));
-const KILL_AT = Number(options["kill-at"] ?? (options.quick ? 4 : 10));
-const RESTART_AT = Number(options["restart-at"] ?? (options.quick ? 8 : 25));
+/** Of one phase, in whole seconds. */
+const SECONDS = Math.ceil(Number(options.seconds ?? (options.quick ? 4 : 10)));
+const ROUNDS = Number(options.rounds ?? (options.quick ? 1 : 5));
+const IS_FULL_LENGTH = ROUNDS >= 5 && SECONDS >= 5;
+const KILL_AT = SECONDS;
+const RESTART_AT = 2 * SECONDS;
+const RESTART_SECONDS_MAX = 60;
 const KEYS = Number(options.keys);
 const NODES = 3;
 /** The last one: of etcd a follower. */
 const VICTIM = NODES - 1;
 const VALUE_BYTES = 100;
 const P99_GOAL_MS = 10;
-/** Seconds at the beginning that the summary leaves out. */
-const SKIPPED_SECONDS = 2;
+/** A second with a higher p99 counts as slow. */
+const SLOW_MS = 100;
 const READY_POLL_MS = 100;
 /** Siblings are an answer, not an error, while replicas disagree about who mints. */
 const SIBLINGS = "300";
@@ -62,12 +74,15 @@ const base: LoadOptions = {
 
 async function halfOfHighest(): Promise<number> {
   if (options.rate !== undefined) return Number(options.rate);
-  const tally = await runLoad(base, { seconds: 3, warmupSeconds: 1 });
+  const tally = await runLoad(base, {
+    seconds: Math.min(3, SECONDS),
+    warmupSeconds: Math.min(4, SECONDS),
+  });
   console.log(`highest rate: ${perSecond(tally.rate)}/s${tally.problemText()}`);
   return Math.floor(tally.rate / 2);
 }
 
-/** What happened when, in seconds since the start of the load. */
+/** What happened when, in seconds since the start of the cycle. */
 interface Events {
   killed: number;
   restarted: number;
@@ -75,13 +90,20 @@ interface Events {
   ready: number;
 }
 
-/** One tally for every second. */
-async function record(load: Load, events: Events): Promise<Tally[]> {
+interface Cycle {
+  /** One tally for every second. */
+  readonly seconds: readonly Tally[];
+  readonly events: Events;
+}
+
+async function record(load: Load): Promise<Cycle> {
+  const events: Events = { killed: Infinity, restarted: Infinity, ready: Infinity };
   const startMs = performance.now();
   const now = (): number => (performance.now() - startMs) / 1000;
   const seconds: Tally[] = [];
-  load.tally = new Tally();
-  for (let second = 0; second < SECONDS; second++) {
+  for (let second = 0; second < Math.ceil(events.ready) + SECONDS; second++) {
+    if (events.ready === Infinity && second > RESTART_AT + RESTART_SECONDS_MAX)
+      throw new Error(`The node is not ready ${RESTART_SECONDS_MAX} s after its restart`);
     if (second === KILL_AT) {
       events.killed = Math.max(second, now());
       await cluster.kill(VICTIM);
@@ -95,12 +117,11 @@ async function record(load: Load, events: Events): Promise<Tally[]> {
     seconds.push(load.tally.end());
     load.tally = new Tally();
   }
-  return seconds;
+  return { seconds, events };
 }
 
 async function becomesReady(load: Load, events: Events, now: () => number): Promise<void> {
-  while (now() < SECONDS && !(await cluster.isReady(VICTIM))) await Bun.sleep(READY_POLL_MS);
-  if (now() >= SECONDS) return;
+  while (!(await cluster.isReady(VICTIM))) await Bun.sleep(READY_POLL_MS);
   events.ready = now();
   load.sendHome();
 }
@@ -134,21 +155,48 @@ function secondRow(second: number, tally: Tally, events: Events): object {
   };
 }
 
-/** Seconds `from` up to `to` together. */
-function phaseRow(name: string, seconds: readonly Tally[], from: number, to: number): object {
-  const part = seconds.slice(Math.ceil(from), Math.ceil(to));
+function latencyOf(seconds: readonly Tally[]): LatencyHistogram {
   const latency = new LatencyHistogram();
-  for (const tally of part) latency.add(tally.latency());
-  const mean = (of: (tally: Tally) => number): number =>
-    part.reduce((sum, tally) => sum + of(tally), 0) / Math.max(1, part.length);
+  for (const tally of seconds) latency.add(tally.latency());
+  return latency;
+}
+
+/** @param parts the seconds of the phase in each cycle */
+function phaseRow(phase: string, parts: readonly (readonly Tally[])[]): object {
+  const sums = (of: (tally: Tally) => number): number[] =>
+    parts.map((part) => part.reduce((sum, tally) => sum + of(tally), 0));
+  const lengths = parts.map(({ length }) => length);
+  const rates = sums(({ rate }) => rate).map((sum, cycle) => sum / lengths[cycle]!);
   return {
-    phase: name,
-    seconds: part.length,
-    "answers/s": perSecond(mean(({ rate }) => rate)),
-    "p50 / p99 / p99.9 ms": latencyText(latency),
-    errors: part.reduce((sum, tally) => sum + errorsOf(tally), 0),
-    siblings: part.reduce((sum, tally) => sum + siblingsOf(tally), 0),
+    phase,
+    seconds: rangeText(lengths, String),
+    "answers/s": rangeText(rates, perSecond),
+    ...latencyCells(parts.map(latencyOf)),
+    errors: rangeText(sums(errorsOf), String),
+    siblings: rangeText(sums(siblingsOf), String),
   };
+}
+
+function summarize(cycles: readonly Cycle[]): void {
+  const parts = (bounds: (ready: number) => [from: number, to: number]): Tally[][] =>
+    cycles.map(({ seconds, events }) => seconds.slice(...bounds(Math.ceil(events.ready))));
+  const phases = {
+    "all up": parts(() => [0, KILL_AT]),
+    "one down": parts(() => [KILL_AT, RESTART_AT]),
+    restarting: parts((ready) => [RESTART_AT, ready]),
+    "ready again": parts((ready) => [ready, Infinity]),
+  };
+  printTable(
+    `median of ${cycles.length} cycles`,
+    Object.entries(phases).map(([phase, each]) => phaseRow(phase, each)),
+  );
+  const untilReady = cycles.map(({ events }) => events.ready - events.restarted);
+  const slow = phases["ready again"].map(
+    (part) => part.filter((tally) => tally.latency().quantileMs(0.99) > SLOW_MS).length,
+  );
+  console.log(`seconds until the node is ready: ${rangeText(untilReady, (s) => s.toFixed(2))}`);
+  console.log(`seconds after that with a p99 above ${SLOW_MS} ms: ${rangeText(slow, String)}`);
+  console.log(`in all cycles: ${allProblems(cycles.flatMap(({ seconds }) => seconds))}`);
 }
 
 function allProblems(seconds: readonly Tally[]): string {
@@ -164,7 +212,7 @@ const seriesOf = (seconds: readonly Tally[]) => ({
   errors: seconds.map(errorsOf),
 });
 
-function report(seconds: readonly Tally[], events: Events, rate: number): void {
+function report({ seconds, events }: Cycle, rate: number): void {
   printTable(
     `one of three nodes killed, ${perSecond(rate)} operations due a second`,
     seconds.map((tally, second) => secondRow(second, tally, events)),
@@ -173,23 +221,15 @@ function report(seconds: readonly Tally[], events: Events, rate: number): void {
   console.log(`answers/s  ${sparkline(rates)}  up to ${perSecond(Math.max(...rates))}`);
   console.log(`p99        ${sparkline(p99s)}  up to ${inMs(Math.max(...p99s))} ms`);
   console.log(`errors     ${sparkline(errors)}  up to ${Math.max(...errors)} in a second`);
-  const ready = Math.min(events.ready, seconds.length);
-  printTable("summary", [
-    phaseRow("all three up", seconds, SKIPPED_SECONDS, KILL_AT),
-    phaseRow("one down", seconds, KILL_AT, RESTART_AT),
-    phaseRow("starting again", seconds, RESTART_AT, ready),
-    phaseRow("ready again", seconds, ready, seconds.length),
-  ]);
-  console.log(allProblems(seconds));
 }
 
-function draw(seconds: readonly Tally[], events: Events, rate: number, file: string): void {
+function draw({ seconds, events }: Cycle, rate: number, file: string): void {
   const { rates, p99s, errors } = seriesOf(seconds);
   const marks = [
     { second: events.killed, label: "kill -9" },
     { second: events.restarted, label: "started again" },
     { second: events.ready, label: "ready" },
-  ].filter(({ second }) => second <= SECONDS);
+  ];
   const svg = plotSvg({
     title: `One of three nodes killed under ${perSecond(rate)} QUORUM reads and writes a second`,
     panels: [
@@ -206,16 +246,21 @@ function draw(seconds: readonly Tally[], events: Events, rate: number, file: str
 await runThrough({ ...base, workload: eachKeyOnce("write", KEYS) });
 const rate = await halfOfHighest();
 const load = new Load({ ...base, ratePerSecond: rate });
-const events: Events = { killed: Infinity, restarted: Infinity, ready: Infinity };
 await load.start();
-const seconds = await record(load, events);
+const cycles: Cycle[] = [];
+for (let round = 0; round < ROUNDS; round++) cycles.push(await record(load));
 await load.stop();
-for (const [name, count] of load.tally.problems) seconds.at(-1)!.problem(name, count);
+const lastSecond = cycles.at(-1)!.seconds.at(-1)!;
+for (const [name, count] of load.tally.problems) lastSecond.problem(name, count);
 
-report(seconds, events, rate);
+const typical = medianBy(cycles, ({ seconds }) =>
+  latencyOf(seconds.slice(RESTART_AT)).quantileMs(0.99),
+);
+report(typical, rate);
+summarize(cycles);
 const file =
   options.svg ??
-  (isHutch && !options.quick ? join(import.meta.dir, "..", "docs", "killed-node.svg") : undefined);
-if (file !== undefined) draw(seconds, events, rate, file);
+  (isHutch && IS_FULL_LENGTH ? join(import.meta.dir, "..", "docs", "killed-node.svg") : undefined);
+if (file !== undefined) draw(typical, rate, file);
 await cluster.stop();
 process.exit();

@@ -1,16 +1,16 @@
 /**
- * Values that lie in chunks, beside nginx with WebDAV on the same disk: bun bench/large.ts [--mib 1024] [--rounds 5]
+ * Values that lie in chunks, beside nginx with WebDAV on the same disk: bun bench/large.ts [--mib 1024] [--rounds 5] [--seconds 5]
  *
- * One node, a file of random bytes, `curl` on the other side. hutch answers when the disk has the value, nginx when the kernel has it; so the file is also put with a
- * sync behind it. Beside the last upload a client reads and writes small keys.
+ * One node, a file of random bytes, `curl` on the other side. hutch answers when the disk has the value, nginx when the kernel has it; so each upload to nginx is
+ * timed twice, before and after a sync. A transfer is repeated until the round is over. Beside the uploads to hutch a client reads and writes small keys.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { inMs, printTable } from "./support/figures.ts";
-import { type RatePair, medianRow, printRatios } from "./support/ratios.ts";
+import { temporaryDirectory } from "./support/cleanup.ts";
+import { inMs, printTable, quantile, rangeText } from "./support/figures.ts";
+import { medianRow, printRatios } from "./support/ratios.ts";
 import { type Server, startHutch, startNginx } from "./support/servers.ts";
+import { ROUND_OPTIONS, durationOf, orderIn, repeatFor } from "./support/timed-rounds.ts";
 
 if (Bun.which("nginx") === null) {
   console.log("nginx is not installed: there is nothing to measure beside");
@@ -18,16 +18,15 @@ if (Bun.which("nginx") === null) {
 }
 
 const { values } = parseArgs({
-  options: { mib: { type: "string", default: "1024" }, rounds: { type: "string", default: "5" } },
+  options: { mib: { type: "string", default: "1024" }, ...ROUND_OPTIONS },
 });
 const MIB = Number(values.mib);
 const ROUNDS = Number(values.rounds);
+const SECONDS = Number(values.seconds);
 const LOOK_MS = 20;
-const SMALL_MS = 5000;
 const SMALL_EVERY_MS = 10;
 
-const folder = mkdtempSync(join(tmpdir(), "hutch-bench-file-"));
-const file = join(folder, "film");
+const file = join(temporaryDirectory("file"), "film");
 await Bun.$`head -c ${MIB * 1024 * 1024} /dev/urandom > ${file}`;
 const hutch = await startHutch();
 const nginx = await startNginx();
@@ -37,14 +36,15 @@ const filmAt = new Map([
   [nginx, `${nginx.url}/film`],
 ]);
 
-/** MiB a second. */
-async function rateOf(server: Server, direction: "up" | "up, synced" | "down"): Promise<number> {
-  const url = filmAt.get(server)!;
-  const startMs = performance.now();
-  if (direction === "down") await Bun.$`curl -sf ${url} -o /dev/null`;
-  else await Bun.$`curl -sf -T ${file} ${url}`.quiet();
-  if (direction === "up, synced" && server === nginx) await Bun.$`sync`;
-  return MIB / ((performance.now() - startMs) / 1000);
+/** Returns the MiB that were sent. */
+async function upload(server: Server): Promise<number> {
+  await Bun.$`curl -sf -T ${file} ${filmAt.get(server)!}`.quiet();
+  return MIB;
+}
+
+async function download(server: Server): Promise<number> {
+  await Bun.$`curl -sf ${filmAt.get(server)!} -o /dev/null`;
+  return MIB;
 }
 
 /** Of the process without mapped files, MiB: the most that is seen while `work` goes on, above what it was. */
@@ -61,52 +61,89 @@ async function memoryFor(work: () => Promise<unknown>): Promise<number> {
   return most - before;
 }
 
-/** Of GET and PUT in turn, ms. */
-async function smallKeys(): Promise<number> {
+/** The p99 in ms of PUT and GET in turn, for as long as `work` lasts. */
+async function smallKeysBeside(work: Promise<unknown>): Promise<number> {
   const times: number[] = [];
-  const endMs = performance.now() + SMALL_MS;
-  for (let count = 0; performance.now() < endMs; count++) {
-    const startMs = performance.now();
-    const init = count % 2 === 0 ? { method: "PUT", body: "x".repeat(100) } : {};
-    const answer = await fetch(`${hutch.url}/v1/kv/demo/k${count >> 1}`, init);
-    await answer.arrayBuffer();
-    times.push(performance.now() - startMs);
-    await Bun.sleep(SMALL_EVERY_MS);
-  }
-  return times.sort((a, b) => a - b)[Math.floor(times.length * 0.99)]!;
+  const state = { isOver: false };
+  const client = async (): Promise<void> => {
+    for (let count = 0; !state.isOver; count++) {
+      const startMs = performance.now();
+      const init = count % 2 === 0 ? { method: "PUT", body: "x".repeat(100) } : {};
+      const answer = await fetch(`${hutch.url}/v1/kv/demo/k${count >> 1}`, init);
+      const text = await answer.text();
+      if (!answer.ok) throw new Error(`A small key was answered with ${answer.status}: ${text}`);
+      times.push(performance.now() - startMs);
+      await Bun.sleep(SMALL_EVERY_MS);
+    }
+  };
+  await Promise.all([client(), work.finally(() => (state.isOver = true))]);
+  return quantile(times, 0.99);
 }
 
-// The first upload also makes the node touch the memory of its memtables.
-const firstMemory = await memoryFor(() => rateOf(hutch, "up"));
-const DIRECTIONS = ["up", "up, synced", "down"] as const;
-const pairs = new Map(DIRECTIONS.map((direction) => [direction, [] as RatePair[]]));
-const memory: number[] = [];
-for (let round = 0; round < ROUNDS; round++)
-  for (const direction of DIRECTIONS) {
-    const pair = { own: 0, theirs: 0 };
-    const own = async (): Promise<void> => {
-      memory.push(await memoryFor(async () => (pair.own = await rateOf(hutch, direction))));
-    };
-    if (round % 2 === 0) await own();
-    pair.theirs = await rateOf(nginx, direction);
-    if (round % 2 === 1) await own();
-    pairs.get(direction)!.push([pair.own, pair.theirs]);
+/** One figure for each round. Rates are MiB a second. */
+const series = (): number[] => [];
+const own = { up: series(), down: series() };
+const theirs = { up: series(), synced: series(), down: series() };
+const memory = { up: series(), down: series() };
+const smallKeys = { alone: series(), beside: series() };
+
+async function transfersOfHutch(direction: "up" | "down"): Promise<void> {
+  const transfer = direction === "up" ? upload : download;
+  const work = async (): Promise<unknown> =>
+    own[direction].push(await repeatFor(SECONDS, () => transfer(hutch)));
+  memory[direction].push(await memoryFor(work));
+}
+
+async function uploadsToHutch(): Promise<void> {
+  smallKeys.beside.push(await smallKeysBeside(transfersOfHutch("up")));
+}
+
+async function uploadsToNginx(): Promise<void> {
+  let [mib, uploadMs, syncMs] = [0, 0, 0];
+  do {
+    uploadMs += await durationOf(() => upload(nginx));
+    syncMs += await durationOf(() => Bun.$`sync`);
+    mib += MIB;
+  } while (uploadMs < SECONDS * 1000);
+  theirs.up.push((mib * 1000) / uploadMs);
+  theirs.synced.push((mib * 1000) / (uploadMs + syncMs));
+}
+
+const DOWNLOADS: readonly (() => Promise<unknown>)[] = [
+  () => transfersOfHutch("down"),
+  async () => theirs.down.push(await repeatFor(SECONDS, () => download(nginx))),
+];
+
+let firstMemory: number;
+try {
+  // The first upload also makes the node touch the memory of its memtables.
+  firstMemory = await memoryFor(() => upload(hutch));
+  await smallKeysBeside(Promise.all([download(hutch), Bun.$`sync`]));
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const measure of orderIn(round, [uploadsToHutch, uploadsToNginx])) await measure();
+    for (const measure of orderIn(round, DOWNLOADS)) await measure();
+    smallKeys.alone.push(await smallKeysBeside(Bun.sleep(SECONDS * 1000)));
   }
+} finally {
+  await hutch.stop();
+  await nginx.stop();
+}
 
-const alone = await smallKeys();
-const uploading = rateOf(hutch, "up");
-const beside = await smallKeys();
-await uploading;
-await hutch.stop();
-await nginx.stop();
-rmSync(folder, { recursive: true });
+function rowOf(what: string, ours: readonly number[], peers: readonly number[]) {
+  const pairs = ours.map((rate, round) => [rate, peers[round]!] as const);
+  return medianRow(what, pairs, "nginx", 0.8);
+}
 
-printRatios(
-  `a value of ${MIB} MiB, MiB a second`,
-  DIRECTIONS.map((direction) => medianRow(direction, pairs.get(direction)!, "nginx", 0.8)),
-);
+printRatios(`a value of ${MIB} MiB, MiB a second, ${ROUNDS} rounds of at least ${SECONDS} s`, [
+  rowOf("upload, nginx followed by a sync", own.up, theirs.synced),
+  rowOf("upload, nginx without a sync", own.up, theirs.up),
+  rowOf("download", own.down, theirs.down),
+]);
+const inMib = (mib: number): string => mib.toFixed(0);
 printTable("while it is sent", [
-  { what: "added memory, new node (MiB)", figure: firstMemory.toFixed(0), goal: "96" },
-  { what: "added memory, later (MiB)", figure: Math.max(...memory).toFixed(0), goal: "96" },
-  { what: "small keys, p99 ms", figure: `${inMs(beside)}, alone ${inMs(alone)}`, goal: "2x" },
+  { what: "added MiB, the one first upload of the node", figure: inMib(firstMemory), goal: "96" },
+  { what: "added MiB, later uploads", figure: rangeText(memory.up, inMib), goal: "96" },
+  { what: "added MiB, downloads", figure: rangeText(memory.down, inMib), goal: "96" },
+  { what: "small keys alone, p99 ms", figure: rangeText(smallKeys.alone, inMs), goal: "" },
+  { what: "beside an upload, p99 ms", figure: rangeText(smallKeys.beside, inMs), goal: "2x" },
 ]);

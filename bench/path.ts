@@ -1,11 +1,15 @@
 /**
- * What a PUT, a GET and a QUORUM PUT of 100 bytes cost by stage: bun bench/path.ts
+ * What a PUT, a GET and a QUORUM PUT of 100 bytes cost by stage: bun bench/path.ts [--rounds 5] [--seconds 5]
  *
  * The nodes run in this process, and requests go straight into them, 64 at a time. A stage is some methods: each of their calls is timed, and what the stages
  * within it take is taken off. Objects are counted when some of the calls are made once more, by themselves. What no stage has belongs to the answer: the body,
  * the headers, promises, and the runtime's own `Request` and `Response`.
+ *
+ * A round alternates between batches with the timers off, which give the CPU time of the whole request, and batches with the timers on. A median above its budget
+ * is marked as MISSED.
  */
 import { readFileSync } from "node:fs";
+import { parseArgs } from "node:util";
 import { MerkleIndex } from "../src/cluster/anti-entropy/merkle-index.ts";
 import { Coordinator } from "../src/cluster/coordinator/coordinator.ts";
 import { WriteForwarding } from "../src/cluster/request/forward-write.ts";
@@ -19,20 +23,53 @@ import { bucketOf, textKeyOf } from "../src/http/exchange/key-path.ts";
 import { Guard } from "../src/http/gate/guard.ts";
 import { Store } from "../src/storage/store.ts";
 import { WriteAheadLog } from "../src/storage/log/write-ahead-log.ts";
-import { printTable } from "./support/figures.ts";
+import { median, printTable, rangeText } from "./support/figures.ts";
 import { objectsOf } from "./support/heap-objects.ts";
 import { type LocalNodes, startLocalNodes } from "./support/local-nodes.ts";
+import { ROUND_OPTIONS, repeatFor } from "./support/timed-rounds.ts";
 
+const { values: options } = parseArgs({ options: ROUND_OPTIONS });
+const ROUNDS = Number(options.rounds);
+const SECONDS = Number(options.seconds);
 const KEYS = 20_000;
 const VALUE = new Uint8Array(100).fill(120);
 /** Requests under way at once. */
 const WIDTH = 64;
-/** The compilers are busy for so many requests. */
-const WARMUP = 40_000;
-const TIMED = 20_000;
+/** The compilers are busy for so long: half of it before the methods are wrapped, and half after. */
+const WARMUP_SECONDS = Math.min(7, SECONDS * 2);
+const BATCH = 2048;
 const COUNTED = 256;
 /** The longest calls met a collection, or another process. */
 const TRIMMED = 0.02;
+
+/** Microseconds for one request, by stage. */
+type Budget = Readonly<Record<string, number>>;
+
+const EVERY_REQUEST = { parse: 2, guard: 0.5 } as const;
+const PUT_BUDGET: Budget = {
+  ...EVERY_REQUEST,
+  coordinate: 4,
+  decide: 2,
+  store: 3,
+  record: 1,
+  log: 2,
+  trees: 3,
+  answer: 30,
+  all: 40,
+};
+const GET_BUDGET: Budget = { ...EVERY_REQUEST, coordinate: 4, store: 3, answer: 22, all: 26 };
+const QUORUM_BUDGET: Budget = {
+  ...EVERY_REQUEST,
+  coordinate: 10,
+  decide: 9,
+  store: 4,
+  record: 3,
+  log: 5,
+  trees: 10,
+  links: 22,
+  answer: 70,
+  all: 132,
+};
 
 interface Owner {
   readonly prototype: object;
@@ -101,7 +138,9 @@ class Calls {
 
 /** Times each call of the stages. */
 class Meter {
-  readonly stages = new Map<string, Calls>();
+  stages = new Map<string, Calls>();
+  /** The wrappers stay while it is off, because replacing a method discards compiled code. */
+  isOn = false;
   readonly #restore: (() => void)[] = [];
   #stage = "";
   /** What the stages within the present call have taken. */
@@ -110,9 +149,11 @@ class Meter {
   watch(stage: string, { prototype }: Owner, name: string): void {
     const methods = prototype as Record<string, (...args: unknown[]) => unknown>;
     const original = methods[name]!;
-    const time = (call: () => unknown): unknown => this.time(stage, call);
+    const isOn = (): boolean => this.isOn;
+    const time = (self: unknown, args: unknown[]): unknown =>
+      this.time(stage, () => original.apply(self, args));
     methods[name] = function (this: unknown, ...args: unknown[]) {
-      return time(() => original.apply(this, args));
+      return isOn() ? time(this, args) : original.apply(this, args);
     };
     this.#restore.push(() => (methods[name] = original));
   }
@@ -142,7 +183,9 @@ class Meter {
 
 /** Their sum, as if the longest ones were like the others. */
 function sumOf(values: readonly number[]): number {
-  const kept = values.toSorted((a, b) => a - b).slice(0, Math.ceil(values.length * (1 - TRIMMED)));
+  const kept = Float64Array.from(values)
+    .sort()
+    .subarray(0, Math.ceil(values.length * (1 - TRIMMED)));
   return (kept.reduce((sum, value) => sum + value, 0) / kept.length) * values.length;
 }
 
@@ -176,28 +219,61 @@ function parseAgain({ services, request, server }: Exchange): void {
   else readRequestOf(exchange, bucket);
 }
 
-async function timed(one: Send, methods: Methods): Promise<Map<string, Calls>> {
+/** Wraps the methods for as long as `work` lasts. */
+async function metered<T>(methods: Methods, work: (meter: Meter) => Promise<T>): Promise<T> {
   const meter = new Meter();
   for (const [stage, calls] of Object.entries(methods))
     for (const [owner, name] of calls) meter.watch(stage, owner, name);
   const { admit } = Guard.prototype;
+  const parse = (exchange: Exchange): unknown => meter.time("parse", () => parseAgain(exchange));
   Guard.prototype.admit = function (exchange) {
-    meter.time("parse", () => parseAgain(exchange as Exchange));
+    if (meter.isOn) parse(exchange as Exchange);
     admit.call(this, exchange);
   };
-  await send(one, TIMED);
+  const result = await work(meter);
   Guard.prototype.admit = admit;
   meter.end();
-  return meter.stages;
+  return result;
+}
+
+interface Round {
+  /** For one request, by stage. */
+  readonly us: ReadonlyMap<string, number>;
+  /** So many were sent with the timers on, and as many with the timers off. */
+  readonly requests: number;
+}
+
+async function roundOf(one: Send, meter: Meter, seconds: number): Promise<Round> {
+  meter.stages = new Map();
+  let [requests, allUs] = [0, 0];
+  await repeatFor(seconds, async () => {
+    const startUs = cpuUs();
+    await send(one, BATCH);
+    allUs += cpuUs() - startUs;
+    meter.isOn = true;
+    await send(one, BATCH);
+    meter.isOn = false;
+    requests += BATCH;
+    return BATCH;
+  });
+  const us = new Map(
+    [...meter.stages].map(([stage, calls]) => [stage, sumOf(calls.us) / requests]),
+  );
+  const knownUs = us.values().reduce((sum, each) => sum + each, 0);
+  us.set("answer", allUs / requests - knownUs).set("all", allUs / requests);
+  return { us, requests };
 }
 
 /** For one request, by stage. */
-async function objectsBy(stages: ReadonlyMap<string, Calls>): Promise<Map<string, number>> {
+async function objectsBy(
+  stages: ReadonlyMap<string, Calls>,
+  requests: number,
+): Promise<Map<string, number>> {
   const objects = new Map<string, number>();
   const add = (stage: string, count: number): unknown =>
     objects.set(stage, (objects.get(stage) ?? 0) + count);
   for (const [stage, calls] of stages) {
-    const count = ((await calls.objects()) * calls.us.length) / TIMED;
+    const count = ((await calls.objects()) * calls.us.length) / requests;
     add(stage, count);
     add(calls.around, -count);
   }
@@ -209,27 +285,35 @@ async function print(
   title: string,
   one: Send,
   methods: Methods,
+  budget: Budget,
   isCounted: boolean,
 ): Promise<void> {
-  const startUs = cpuUs();
-  await send(one, TIMED);
-  const allUs = (cpuUs() - startUs) / TIMED;
+  await repeatFor(WARMUP_SECONDS / 2, () => send(one, BATCH).then(() => BATCH));
   const allObjects = (await objectsOf(() => send(one, COUNTED))) / COUNTED;
-  const stages = await timed(one, methods);
-  const objects = isCounted ? await objectsBy(stages) : new Map<string, number>();
-  const rows = [...stages].map(([stage, { us }]) => ({ stage, us: sumOf(us) / TIMED }));
-  const knownUs = rows.reduce((sum, { us }) => sum + us, 0);
-  rows.push({ stage: "answer", us: allUs - knownUs }, { stage: "all", us: allUs });
+  const rounds: Round[] = [];
+  const lastStages = await metered(methods, async (meter) => {
+    await roundOf(one, meter, WARMUP_SECONDS / 2);
+    for (let round = 0; round < ROUNDS; round++) rounds.push(await roundOf(one, meter, SECONDS));
+    return meter.stages;
+  });
+  const objects = isCounted
+    ? await objectsBy(lastStages, rounds.at(-1)!.requests)
+    : new Map<string, number>();
   if (isCounted) objects.set("answer", allObjects + objects.get("")!);
   objects.set("all", allObjects);
-  printTable(
-    title,
-    rows.map(({ stage, us }) => ({
+  const stages = new Set([...Object.keys(budget), ...rounds.flatMap(({ us }) => [...us.keys()])]);
+  const rows = [...stages].map((stage) => {
+    const figures = rounds.map(({ us }) => us.get(stage) ?? 0);
+    const allowed = budget[stage];
+    return {
       stage,
-      us: us.toFixed(1),
+      us: rangeText(figures, (us) => us.toFixed(1)),
+      budget: allowed ?? "",
+      reached: allowed === undefined ? "" : median(figures) <= allowed ? "yes" : "MISSED",
       objects: objects.get(stage)?.toFixed(0) ?? "",
-    })),
-  );
+    };
+  });
+  printTable(`${title}, ${ROUNDS} rounds of ${SECONDS} s`, rows);
 }
 
 let next = 0;
@@ -246,17 +330,15 @@ function requestTo({ nodes }: LocalNodes, method: "GET" | "PUT"): Send {
 
 const one = await startLocalNodes(1);
 const put = requestTo(one, "PUT");
-await send(put, WARMUP);
-await print("PUT, one node", put, ONE_NODE, true);
+await send(put, KEYS);
+await print("PUT, one node", put, ONE_NODE, PUT_BUDGET, true);
 await one.nodes[0]!.inside.store.flush();
 const get = requestTo(one, "GET");
-await send(get, WARMUP);
-await print("GET, one node", get, ONE_NODE, true);
+await print("GET, one node", get, ONE_NODE, GET_BUDGET, true);
 await one.stop();
 
 const three = await startLocalNodes(3);
 const quorumPut = requestTo(three, "PUT");
-await send(quorumPut, WARMUP);
-await print("QUORUM PUT, three nodes", quorumPut, THREE_NODES, false);
+await print("QUORUM PUT, three nodes", quorumPut, THREE_NODES, QUORUM_BUDGET, false);
 await three.stop();
 process.exit();

@@ -1,5 +1,5 @@
 /**
- * Pauses of the event loop above 5 ms, and what the node did meanwhile: bun bench/pauses.ts [--seconds 30 --rate 3000]
+ * Pauses of the event loop above 5 ms, and what the node did meanwhile: bun bench/pauses.ts [--rounds 5 --seconds 5 --rate 3000]
  *
  * One node in a process of its own, with the runtime's profiler, under an open load of half puts of 1,000 bytes; a small memtable makes it flush every few
  * seconds, and compact. A timer that is due every millisecond shows when the loop stood still; the profile's samples of that time show why. Where there are
@@ -13,27 +13,32 @@ import { createBunPorts } from "../src/cli/serve/bun-ports.ts";
 import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { loadConfig } from "../src/config/load-config.ts";
 import { uniform } from "../src/load/key-choice.ts";
+import { Load, type LoadOptions } from "../src/load/load-generator.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
+import { Tally } from "../src/load/tally.ts";
 import { KeySpace, eachKeyOnce, mixed } from "../src/load/workload.ts";
 import { startNode } from "../src/node.ts";
 import { silentLogger as logger } from "../src/ports/logger.ts";
 import { Prng } from "../src/base/prng.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
-import { inMs, latencyText, printTable } from "./support/figures.ts";
-import { runLoad, runThrough } from "./support/run-load.ts";
+import { inMs, latencyCells, printTable, rangeText } from "./support/figures.ts";
+import { runThrough } from "./support/run-load.ts";
+import { ROUND_OPTIONS } from "./support/timed-rounds.ts";
 
 const { values: options } = parseArgs({
   options: {
-    seconds: { type: "string", default: "30" },
+    ...ROUND_OPTIONS,
     rate: { type: "string", default: "3000" },
     node: { type: "string" },
   },
 });
+const ROUNDS = Number(options.rounds);
+const SECONDS = Number(options.seconds);
 const PAUSE_MS = 5;
 const KEYS = 50_000;
 const VALUE_BYTES = 1000;
 /** The compilers are busy for so long. */
-const WARMUP_SECONDS = 10;
+const WARMUP_SECONDS = Math.min(10, SECONDS * 2);
 
 /** In unix milliseconds, as in the profile. */
 interface Pause {
@@ -102,6 +107,44 @@ function mostCommon(names: readonly string[]): string {
   return [...counts].sort(([, a], [, b]) => b - a)[0]?.[0] ?? "";
 }
 
+/** The rounds follow each other without a break in the load. */
+async function roundsOf(loadOptions: LoadOptions): Promise<Tally[]> {
+  const load = new Load(loadOptions);
+  await load.start();
+  await Bun.sleep(WARMUP_SECONDS * 1000);
+  const rounds: Tally[] = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    load.tally = new Tally();
+    await Bun.sleep(SECONDS * 1000);
+    rounds.push(load.tally.end());
+  }
+  await load.stop();
+  return rounds;
+}
+
+function beganIn({ startedMs, endedMs }: Tally, { fromMs }: Pause): boolean {
+  const atMs = fromMs - performance.timeOrigin;
+  return atMs >= startedMs && atMs < endedMs;
+}
+
+function printRounds(rounds: readonly Tally[], pauses: readonly Pause[]): void {
+  const lengths = rounds.map((round) =>
+    pauses.filter((pause) => beganIn(round, pause)).map(({ fromMs, toMs }) => toMs - fromMs),
+  );
+  const counts = lengths.map(({ length }) => length);
+  const longest = lengths.map((each) => Math.max(0, ...each));
+  printTable(`pauses above ${PAUSE_MS} ms, ${ROUNDS} rounds of ${SECONDS} s`, [
+    { "in a round": rangeText(counts, String), "the longest, ms": rangeText(longest, inMs) },
+  ]);
+  printTable(
+    "latency",
+    (["read", "write"] as const).map((kind) => ({
+      kind,
+      ...latencyCells(rounds.map(({ latencies }) => latencies[kind])),
+    })),
+  );
+}
+
 async function measure(): Promise<void> {
   const directory = temporaryDirectory("pauses");
   const profiler = ["--cpu-prof", "--cpu-prof-dir", directory];
@@ -124,9 +167,7 @@ async function measure(): Promise<void> {
   const workload = mixed(prng, { read: 0.5, write: 0.5 }, uniform(prng, KEYS), keys);
   const ratePerSecond = Number(options.rate);
   const load = { targets, protocol, workload, connections: 64, ratePerSecond };
-  const seconds = Number(options.seconds);
-  const tally = await runLoad(load, { seconds, warmupSeconds: WARMUP_SECONDS });
-  const startedMs = Date.now() - seconds * 1000;
+  const rounds = await roundsOf(load);
   child.stdin.end();
   let text = "";
   for (let read = await output.read(); !read.done; read = await output.read())
@@ -134,7 +175,9 @@ async function measure(): Promise<void> {
   await child.exited;
   const profile = readdirSync(directory).find((name) => name.endsWith(".cpuprofile"))!;
   const samples = samplesOf(await Bun.file(join(directory, profile)).json());
-  const pauses = (JSON.parse(text) as Pause[]).filter(({ fromMs }) => fromMs > startedMs);
+  const pauses = (JSON.parse(text) as Pause[]).filter((pause) =>
+    rounds.some((round) => beganIn(round, pause)),
+  );
   const rows = pauses.map(({ fromMs, toMs }) => {
     const within = samples.filter(({ atMs }) => atMs >= fromMs && atMs <= toMs);
     const began = mostCommon(within.map(({ own }) => own.at(-1) ?? "the runtime"));
@@ -143,10 +186,10 @@ async function measure(): Promise<void> {
     return { ms, samples: within.length, began: began || "did not run", running };
   });
   rows.sort((a, b) => Number(b.ms) - Number(a.ms));
-  for (const kind of ["read", "write"] as const)
-    console.log(`${kind}: ${latencyText(tally.latencies[kind])} ms`);
-  if (tally.failed > 0) throw new Error(`The load met problems${tally.problemText()}`);
-  printTable(`${rows.length} pauses above ${PAUSE_MS} ms in ${seconds} s`, rows.slice(0, 30));
+  for (const tally of rounds)
+    if (tally.failed > 0) throw new Error(`The load met problems${tally.problemText()}`);
+  printRounds(rounds, pauses);
+  printTable(`the longest of all ${rows.length} pauses`, rows.slice(0, 30));
 }
 
 if (options.node === undefined) await measure();

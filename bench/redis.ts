@@ -1,8 +1,8 @@
 /**
  * The port for clients of Redis beside redis-server: bun bench/redis.ts [--only "16 in a pipeline"] [--rounds 5] [--seconds 5] [--connections 64]
  *
- * `--only` selects the rows whose names contain the text. redis-benchmark counts requests and not time, so each run gets as many as
- * the server's best rate so far would answer in `--seconds`.
+ * `--only` selects the rows whose names contain the text. redis-benchmark counts requests and not time, so a round repeats it until
+ * its runs add up to `--seconds`.
  *
  * Both acknowledge a write when it is on the disk (`appendfsync always`). The same load goes to one and then to the other, each first in every other round; a ratio is
  * the median of the rounds' ratios, with the lowest and the highest. INCR of one key is also set beside the PUTs that the same node takes over HTTP.
@@ -11,6 +11,7 @@ import { parseArgs } from "node:util";
 import { redisBenchmark, wrk } from "./support/load.ts";
 import { type RatePair, medianRow, printRatios } from "./support/ratios.ts";
 import { freePort, startHutch, startRedis } from "./support/servers.ts";
+import { ROUND_OPTIONS } from "./support/timed-rounds.ts";
 
 if (Bun.which("redis-server") === null || Bun.which("redis-benchmark") === null) {
   console.log("redis-server is not installed: there is nothing to measure beside");
@@ -20,17 +21,18 @@ if (Bun.which("redis-server") === null || Bun.which("redis-benchmark") === null)
 const { values } = parseArgs({
   options: {
     only: { type: "string", default: "" },
-    seconds: { type: "string", default: "5" },
-    rounds: { type: "string", default: "5" },
+    ...ROUND_OPTIONS,
     connections: { type: "string", default: "64" },
   },
 });
 const ROUNDS = Number(values.rounds);
 const CONNECTIONS = Number(values.connections);
-/** The runtime compiles what is used. */
-const WARMUP_ROUNDS = 2;
 const SECONDS = Number(values.seconds);
-const WARMUP_SECONDS = Math.min(2, SECONDS);
+/** The JIT compiler needs so much load, which the rows share. */
+const WARMUP_SECONDS = Math.min(7, SECONDS * 2);
+/** A run aims at this share of the time that is left, so that a slow run does not prolong the round much. */
+const RUN_SHARE = 0.7;
+const RUN_SECONDS_MIN = 0.15;
 
 interface RedisLoad {
   readonly what: string;
@@ -81,15 +83,22 @@ for (const port of [redisPort, redis.port])
   await redisBenchmark({ port }, "set", CONNECTIONS, 60_000, false, 16);
 
 /** By port and row. */
-const bestRates = new Map<string, number>();
+const lastRates = new Map<string, number>();
 
 async function rateOf(port: number, load: RedisLoad, seconds: number): Promise<number> {
   const { what, test, connections, pipeline } = load;
-  const best = bestRates.get(`${port} ${what}`) ?? 0;
-  const requests = Math.max(load.requests, Math.ceil(best * seconds));
-  const rate = await redisBenchmark({ port }, test, connections, requests, false, pipeline);
-  bestRates.set(`${port} ${what}`, Math.max(best, rate));
-  return rate;
+  let [answered, spent] = [0, 0];
+  do {
+    const last = lastRates.get(`${port} ${what}`);
+    const aim = Math.max(RUN_SECONDS_MIN, (seconds - spent) * RUN_SHARE);
+    const wanted = last === undefined ? load.requests : last * aim;
+    const requests = Math.ceil(wanted / pipeline) * pipeline;
+    const rate = await redisBenchmark({ port }, test, connections, requests, false, pipeline);
+    lastRates.set(`${port} ${what}`, rate);
+    answered += requests;
+    spent += requests / rate;
+  } while (spent < seconds);
+  return answered / spent;
 }
 
 async function inTurn(load: RedisLoad, seconds: number, isOwnFirst: boolean): Promise<RatePair> {
@@ -112,22 +121,26 @@ async function putRate(seconds: number): Promise<number> {
 
 const rounds = new Map<RedisLoad, RatePair[]>(selected.map((load) => [load, []]));
 const besidePuts: RatePair[] = [];
-for (let round = -WARMUP_ROUNDS; round < ROUNDS; round++) {
-  const seconds = round < 0 ? WARMUP_SECONDS : SECONDS;
-  for (const [load, pairs] of rounds) {
-    const pair = await inTurn(load, seconds, round % 2 === 0);
-    const puts = load === COUNTING ? await putRate(seconds) : 0;
-    if (round < 0) continue;
-    pairs.push(pair);
-    if (load === COUNTING) besidePuts.push([pair[0], puts]);
-  }
+for (const load of selected) {
+  await rateOf(redisPort, load, WARMUP_SECONDS / selected.length);
+  await rateOf(redis.port, load, 0);
+  if (load === COUNTING) await putRate(WARMUP_SECONDS / 2);
 }
+for (let round = 0; round < ROUNDS; round++)
+  for (const [load, pairs] of rounds) {
+    const pair = await inTurn(load, SECONDS, round % 2 === 0);
+    pairs.push(pair);
+    if (load === COUNTING) besidePuts.push([pair[0], await putRate(SECONDS)]);
+  }
 await hutch.stop();
 await redis.stop();
 
-printRatios(`one node on the port for Redis, ${CONNECTIONS} connections`, [
-  ...[...rounds].map(([{ what, goal }, pairs]) =>
-    medianRow(what, pairs, "redis-server, appendfsync always", goal),
-  ),
-  ...(rounds.has(COUNTING) ? [medianRow(COUNTING.what, besidePuts, "PUT over HTTP", 0.5)] : []),
-]);
+printRatios(
+  `one node on the port for Redis, ${CONNECTIONS} connections, ${ROUNDS} rounds of ${SECONDS} s`,
+  [
+    ...[...rounds].map(([{ what, goal }, pairs]) =>
+      medianRow(what, pairs, "redis-server, appendfsync always", goal),
+    ),
+    ...(rounds.has(COUNTING) ? [medianRow(COUNTING.what, besidePuts, "PUT over HTTP", 0.5)] : []),
+  ],
+);

@@ -1,30 +1,40 @@
 /**
  * The storage engine against LevelDB (classic-level) and LMDB, in process, side by side.
  *
- *   bun bench/store.ts [--records 1000000 --rounds 5]
+ *   bun bench/store.ts [--records 1000000 --rounds 5 --seconds 5]
  *
- * Each engine runs in a process of its own, one after the other, on the same keys (24 bytes, random order) and values (100 random bytes); the
- * data set is two memtables. Gets are synchronous for all (`getSync`, `getBinary`) and check the value's length.
+ * The engines take turns within each round, on the same keys (24 bytes, random order) and values (100 random bytes); the data set is two memtables. An engine
+ * has one process for reads and one for writes. Reads go to a store that was filled once. Gets are synchronous for all (`getSync`, `getBinary`) and check the
+ * value's length. A round of writes begins with an empty store, and overwrites the keys from the first one when it has written them all.
  */
+import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import { openEngine } from "./support/store-engines.ts";
 import type { Engine, EngineName } from "./support/store-engines.ts";
-import { type RatioRow, printRatios } from "./support/ratios.ts";
+import { medianRow, printRatios } from "./support/ratios.ts";
+import { ROUND_OPTIONS, orderIn, repeatFor } from "./support/timed-rounds.ts";
 
 const BATCH = 64;
+const FILL_BATCH = 4096;
 const VALUE_BYTES = 100;
-const READS = 400_000;
-const DURABLE_RECORDS = 64 * 1500;
+const READ_KEYS_MAX = 400_000;
+/** The clock is read after so many gets. */
+const GETS_AT_ONCE = 10_000;
 
 const { values: options } = parseArgs({
   options: {
+    ...ROUND_OPTIONS,
     records: { type: "string", default: "1000000" },
-    rounds: { type: "string", default: "5" },
     engine: { type: "string" },
+    role: { type: "string" },
   },
 });
 const RECORDS = Number(options.records);
+const ROUNDS = Number(options.rounds);
+const SECONDS = Number(options.seconds);
+/** For each figure. */
+const WARMUP_SECONDS = Math.min(1, SECONDS);
 
 function makeKey(i: number): Uint8Array {
   const key = new Uint8Array(24);
@@ -38,96 +48,123 @@ function makeKey(i: number): Uint8Array {
 }
 const BUCKET = new TextEncoder().encode("bench\0user:");
 
-export interface Figures {
-  readonly put: number;
-  readonly durable: number;
-  readonly hit: number;
-  readonly miss: number;
-  readonly scan: number;
+const pool = new Prng("values").bytes(1 << 20);
+const valueOf = (i: number): Uint8Array =>
+  pool.subarray((i * 37) % 1_000_000, ((i * 37) % 1_000_000) + VALUE_BYTES);
+
+type Figure = "put" | "durable" | "hit" | "miss" | "scan";
+type Role = "reads" | "writes";
+
+const roleOf = (figure: Figure): Role =>
+  figure === "put" || figure === "durable" ? "writes" : "reads";
+
+function batchOf(first: number, count: number): [keys: Uint8Array[], values: Uint8Array[]] {
+  const keys: Uint8Array[] = [];
+  const values: Uint8Array[] = [];
+  for (let i = first; i < first + count; i++) {
+    keys.push(makeKey(i % RECORDS));
+    values.push(valueOf(i));
+  }
+  return [keys, values];
 }
 
-async function measure(name: EngineName): Promise<Figures> {
-  const pool = new Prng("values").bytes(1 << 20);
-  const valueOf = (i: number): Uint8Array =>
-    pool.subarray((i * 37) % 1_000_000, ((i * 37) % 1_000_000) + VALUE_BYTES);
-  const durable = name === "lmdb" ? 0 : await measureDurable(await openEngine(name, true), valueOf);
-  const engine = await openEngine(name, false);
-  const put = await measurePuts(engine, valueOf);
-  await engine.settle();
+async function writeRate(name: EngineName, isDurable: boolean, seconds: number): Promise<number> {
+  const engine = await openEngine(name, isDurable);
+  let written = 0;
+  const rate = await repeatFor(seconds, async () => {
+    const [keys, values] = batchOf(written, BATCH);
+    await (isDurable ? engine.putDurable(keys, values) : engine.putBatch(keys, values));
+    written += BATCH;
+    return BATCH;
+  });
+  await engine.close();
+  return rate;
+}
+
+/** @param first the lowest number of the keys, which are drawn from a range of `RECORDS` */
+function getsOf(engine: Engine, first: number, expected: number): () => number {
   const order = new Prng("reads");
-  const hits = Array.from({ length: READS }, () => makeKey(order.below(RECORDS)));
-  const misses = Array.from({ length: READS }, () => makeKey(RECORDS + order.below(RECORDS)));
-  measureGets(engine, hits.slice(0, READS / 4), VALUE_BYTES);
-  const hit = measureGets(engine, hits, VALUE_BYTES);
-  measureGets(engine, misses.slice(0, READS / 4), -1);
-  const miss = measureGets(engine, misses, -1);
-  const scan = await measureScan(engine);
-  await engine.close();
-  return { put, durable, hit, miss, scan };
-}
-
-async function measurePuts(engine: Engine, valueOf: (i: number) => Uint8Array): Promise<number> {
-  const started = Bun.nanoseconds();
-  for (let i = 0; i < RECORDS; i += BATCH) {
-    const keys: Uint8Array[] = [];
-    const values: Uint8Array[] = [];
-    for (let j = i; j < Math.min(i + BATCH, RECORDS); j++) {
-      keys.push(makeKey(j));
-      values.push(valueOf(j));
+  const length = Math.min(READ_KEYS_MAX, RECORDS);
+  const keys = Array.from({ length }, () => makeKey(first + order.below(RECORDS)));
+  let next = 0;
+  return () => {
+    for (let count = 0; count < GETS_AT_ONCE; count++) {
+      const found = engine.get(keys[next]!);
+      if (found !== expected) throw new Error(`a value of ${found} bytes, expected ${expected}`);
+      next = (next + 1) % length;
     }
-    await engine.putBatch(keys, values);
-  }
-  return rate(RECORDS, started);
+    return GETS_AT_ONCE;
+  };
 }
 
-async function measureDurable(engine: Engine, valueOf: (i: number) => Uint8Array): Promise<number> {
-  const started = Bun.nanoseconds();
-  for (let i = 0; i < DURABLE_RECORDS; i += BATCH) {
-    const ids = Array.from({ length: BATCH }, (_, j) => i + j);
-    await engine.putDurable(ids.map(makeKey), ids.map(valueOf));
-  }
-  const figure = rate(DURABLE_RECORDS, started);
-  await engine.close();
-  return figure;
-}
-
-function measureGets(engine: Engine, keys: readonly Uint8Array[], expected: number): number {
-  const started = Bun.nanoseconds();
-  for (const key of keys) {
-    const found = engine.get(key);
-    if (found !== expected) throw new Error(`a value of ${found} bytes, expected ${expected}`);
-  }
-  return rate(keys.length, started);
-}
-
-async function measureScan(engine: Engine): Promise<number> {
-  const started = Bun.nanoseconds();
+async function scan(engine: Engine): Promise<number> {
   const { count } = await engine.scan();
   if (count !== RECORDS) throw new Error(`the scan met ${count} records of ${RECORDS}`);
-  return rate(count, started);
+  return count;
 }
 
-const rate = (count: number, started: number): number =>
-  Math.round(count / ((Bun.nanoseconds() - started) / 1e9));
+/** In a child: responds to each line `FIGURE SECONDS` with a rate, until the input ends. */
+async function respond(rateOf: (figure: Figure, seconds: number) => Promise<number>) {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [figure, seconds] = line.split(" ");
+    if (seconds !== undefined) console.log(await rateOf(figure as Figure, Number(seconds)));
+  }
+}
 
-async function inChild(engine: EngineName): Promise<Figures> {
-  const child = Bun.spawn(
-    [process.execPath, import.meta.path, "--engine", engine, "--records", String(RECORDS)],
-    {
+async function serveReads(name: EngineName): Promise<void> {
+  const engine = await openEngine(name, false);
+  try {
+    for (let i = 0; i < RECORDS; i += FILL_BATCH)
+      await engine.putBatch(...batchOf(i, Math.min(FILL_BATCH, RECORDS - i)));
+    await engine.settle();
+    const gets = { hit: getsOf(engine, 0, VALUE_BYTES), miss: getsOf(engine, RECORDS, -1) };
+    await respond((figure, seconds) =>
+      repeatFor(seconds, figure === "hit" || figure === "miss" ? gets[figure] : () => scan(engine)),
+    );
+  } finally {
+    await engine.close();
+  }
+}
+
+/** A child process, which stays for all rounds so that its code stays compiled. */
+class EngineProcess {
+  readonly #name: string;
+  readonly #child: Bun.Subprocess<"pipe", "pipe", "inherit">;
+  readonly #output: AsyncIterator<Uint8Array>;
+
+  constructor(engine: EngineName, role: Role) {
+    this.#name = `${role} of ${engine}`;
+    const flags = ["--engine", engine, "--role", role, "--records", String(RECORDS)];
+    this.#child = Bun.spawn([process.execPath, import.meta.path, ...flags], {
+      stdin: "pipe",
       stdout: "pipe",
       stderr: "inherit",
-    },
-  );
-  const text = await new Response(child.stdout).text();
-  if ((await child.exited) !== 0) throw new Error(`the run of ${engine} failed`);
-  return JSON.parse(text.trim().split("\n").at(-1)!) as Figures;
-}
+    });
+    this.#output = this.#child.stdout[Symbol.asyncIterator]();
+  }
 
-const ENGINES: readonly EngineName[] = ["hutch", "classic-level", "lmdb"];
+  async rateOf(figure: Figure, seconds: number): Promise<number> {
+    await this.#child.stdin.write(`${figure} ${seconds}\n`);
+    await this.#child.stdin.flush();
+    let line = "";
+    while (!line.endsWith("\n")) {
+      const { done, value } = await this.#output.next();
+      if (done === true) throw new Error(`the process for the ${this.#name} ended early`);
+      line += new TextDecoder().decode(value);
+    }
+    if (!(Number(line) > 0)) throw new Error(`the process for the ${this.#name} said: ${line}`);
+    return Number(line);
+  }
+
+  async stop(): Promise<void> {
+    await this.#child.stdin.end();
+    if ((await this.#child.exited) !== 0) throw new Error(`the ${this.#name} failed`);
+  }
+}
 
 interface Comparison {
   readonly what: string;
-  readonly figure: keyof Figures;
+  readonly figure: Figure;
   readonly peer: EngineName;
   readonly goal: number;
 }
@@ -142,23 +179,44 @@ const COMPARISONS: readonly Comparison[] = [
   { what: "full scan", figure: "scan", peer: "classic-level", goal: 1 },
 ];
 
-type Round = Readonly<Record<EngineName, Figures>>;
-
-function rowOf({ what, figure, peer, goal }: Comparison, rounds: readonly Round[]): RatioRow {
-  const pairs = rounds.map((round) => [round.hutch[figure], round[peer][figure]] as const);
-  return { what, rounds: pairs, peer, goal };
+/** One figure of one engine, measured once in a round however many rows show it. */
+interface Contestant {
+  readonly engine: EngineName;
+  readonly figure: Figure;
+  readonly rates: number[];
 }
 
 async function compare(): Promise<void> {
-  const rounds: Round[] = [];
-  for (let round = 0; round < Number(options.rounds); round++) {
-    const figures: [EngineName, Figures][] = [];
-    for (const engine of ENGINES) figures.push([engine, await inChild(engine)]);
-    rounds.push(Object.fromEntries(figures) as Record<EngineName, Figures>);
-  }
-  const rows = COMPARISONS.map((comparison) => rowOf(comparison, rounds));
-  printRatios(`store, ${RECORDS} records, ${rounds.length} rounds`, rows);
+  const byName = new Map<string, Contestant>();
+  for (const { figure, peer } of COMPARISONS)
+    for (const engine of ["hutch", peer] as const)
+      byName.set(`${engine} ${figure}`, { engine, figure, rates: [] });
+  const groups = Map.groupBy(byName.values(), ({ engine, figure }) => engine + roleOf(figure));
+  const processes = new Map<Contestant, EngineProcess>();
+  // The processes fill their stores and warm up at the same time.
+  await Promise.all(
+    groups.values().map(async (group) => {
+      const child = new EngineProcess(group[0]!.engine, roleOf(group[0]!.figure));
+      for (const contestant of group) {
+        processes.set(contestant, child);
+        await child.rateOf(contestant.figure, WARMUP_SECONDS);
+      }
+    }),
+  );
+  for (let round = 0; round < ROUNDS; round++)
+    for (const contestant of orderIn(round, [...byName.values()]))
+      contestant.rates.push(await processes.get(contestant)!.rateOf(contestant.figure, SECONDS));
+  const rows = COMPARISONS.map(({ what, figure, peer, goal }) => {
+    const theirs = byName.get(`${peer} ${figure}`)!.rates;
+    const { rates } = byName.get(`hutch ${figure}`)!;
+    const pairs = rates.map((own, round) => [own, theirs[round]!] as const);
+    return medianRow(what, pairs, peer, goal);
+  });
+  printRatios(`store, ${RECORDS} records, ${ROUNDS} rounds of ${SECONDS} s`, rows);
+  await Promise.all([...new Set(processes.values())].map((child) => child.stop()));
 }
 
-if (options.engine === undefined) await compare();
-else console.log(JSON.stringify(await measure(options.engine as EngineName)));
+const childEngine = options.engine as EngineName | undefined;
+if (childEngine === undefined) await compare();
+else if (options.role === "reads") await serveReads(childEngine);
+else await respond((figure, seconds) => writeRate(childEngine, figure === "durable", seconds));

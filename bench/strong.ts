@@ -12,22 +12,22 @@ import { type Protocol, hutchProtocol } from "../src/load/protocol.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
 import { type Cluster, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
 import { etcdCreation } from "./support/etcd-protocol.ts";
-import { inMs, printTable } from "./support/figures.ts";
+import { inMs, printTable, rangeText } from "./support/figures.ts";
 import { type RatePair, medianRow, printRatios } from "./support/ratios.ts";
 import { only, runLoad, runThrough } from "./support/run-load.ts";
+import { ROUND_OPTIONS, orderIn } from "./support/timed-rounds.ts";
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "5" },
+    ...ROUND_OPTIONS,
     /** The rows to measure, such as `PUT,GET`. */
     only: { type: "string" },
   },
 });
 const ROUNDS = Number(values.rounds);
 const SECONDS = Number(values.seconds);
-/** The runtime compiles what is used. */
-const WARMUP_SECONDS = 3;
+/** For each measurement. With the writing of the keys, the nodes have had more than 8 s of load before the first round. */
+const WARMUP_SECONDS = Math.min(1.5, SECONDS);
 /** Of the current round. */
 let seconds = WARMUP_SECONDS;
 const NODES = 3;
@@ -35,7 +35,6 @@ const KEYS = 10_000;
 const VALUE_BYTES = 100;
 const CONNECTIONS = 64;
 const SWAPPERS = 16;
-const KILLS = 5;
 const WRITTEN_AGAIN_MS_MAX = 10_000;
 
 const prng = new Prng("bench/strong");
@@ -67,7 +66,7 @@ async function rateOf(
 ): Promise<number> {
   const { targets } = cluster;
   const options = { targets, protocol, workload: only(kind, choose), connections: CONNECTIONS };
-  const tally = await runLoad(options, { seconds, warmupSeconds: 0.3 });
+  const tally = await runLoad(options, { seconds, warmupSeconds: 0.1 });
   if (tally.failed > 0) throw new Error(`${cluster.name}: ${tally.problemText()}`);
   return tally.rate;
 }
@@ -195,8 +194,7 @@ for (const measure of measurements) await measure();
 seconds = SECONDS;
 for (let round = 0; round < ROUNDS; round++) {
   const rates = new Map<Measurement, number>();
-  for (const measure of round % 2 === 0 ? measurements : measurements.toReversed())
-    rates.set(measure, await measure());
+  for (const measure of orderIn(round, measurements)) rates.set(measure, await measure());
   for (const [{ own, theirs }, pairs] of rounds) pairs.push([rates.get(own)!, rates.get(theirs)!]);
 }
 printRatios(
@@ -223,7 +221,6 @@ async function writtenAgainMs(
   const ms = performance.now() - startMs;
   cluster.restart(leader);
   while (!(await cluster.isReady(leader))) await Bun.sleep(50);
-  await Bun.sleep(1000);
   return ms;
 }
 
@@ -255,19 +252,16 @@ async function leaderThere(): Promise<number> {
   throw new Error("etcd has no leader");
 }
 
+// A cluster settles while the other one has its turn.
 const afterKills = { hutch: [] as number[], etcd: [] as number[] };
-for (let kill = 0; kill < KILLS; kill++) {
+for (let kill = 0; kill < ROUNDS; kill++) {
   await writeHere(urlOf(hutch.targets[0]!));
   afterKills.hutch.push(await writtenAgainMs(hutch, await leaderHere(), writeHere));
   afterKills.etcd.push(await writtenAgainMs(etcd, await leaderThere(), writeThere));
 }
 printTable(
-  "until the key of a killed leader is written again (goal 100 ms)",
-  Object.entries(afterKills).map(([name, found]) => {
-    const ordered = found.toSorted((a, b) => a - b);
-    const [lowest, median, highest] = [0, ordered.length >> 1, -1].map((at) => ordered.at(at)!);
-    return { what: name, "median ms": inMs(median!), from: inMs(lowest!), to: inMs(highest!) };
-  }),
+  `until the key of a killed leader is written again, ${ROUNDS} kills (goal 100 ms)`,
+  Object.entries(afterKills).map(([what, times]) => ({ what, ms: rangeText(times, inMs) })),
 );
 await hutch.stop();
 await etcd.stop();

@@ -13,13 +13,14 @@ import { Load, type LoadOptions } from "../src/load/load-generator.ts";
 import type { Tally } from "../src/load/tally.ts";
 import { type Cluster, startHutchCluster } from "./support/clusters.ts";
 import { countProtocol } from "./support/count-protocol.ts";
-import { inMs, medianBy, perSecond, printTable } from "./support/figures.ts";
+import { inMs, median, perSecond, printTable, rangeText } from "./support/figures.ts";
+import { type RatioRow, medianRow, printRatios } from "./support/ratios.ts";
 import { only } from "./support/run-load.ts";
+import { ROUND_OPTIONS, durationOf, orderIn, repeatFor } from "./support/timed-rounds.ts";
 
 const { values: options } = parseArgs({
   options: {
-    seconds: { type: "string", default: "5" },
-    rounds: { type: "string", default: "5" },
+    ...ROUND_OPTIONS,
     beside: { type: "string" },
   },
 });
@@ -31,17 +32,16 @@ const VALUE_BYTES = 100;
 const WRITERS = 64;
 const READERS = 256;
 const MEMBERS = [10, 1000, 9000];
-const ADDS = 20;
 /** What one call takes. */
 const ADDED_AT_ONCE = 1000;
-/** The runtime compiles what is used. */
-const WARMUP_ROUNDS = 2;
+/** The JIT compiler needs so much load, which the contestants share. */
+const WARMUP_SECONDS = Math.min(9, SECONDS * 2);
 
 /** All that was sent is in the tally. */
-async function run(load: LoadOptions): Promise<Tally> {
+async function run(load: LoadOptions, seconds: number): Promise<Tally> {
   const running = new Load(load);
   await running.start();
-  await Bun.sleep(SECONDS * 1000);
+  await Bun.sleep(seconds * 1000);
   const tally = running.tally.end();
   await running.stop();
   if (tally.failed > 0) {
@@ -51,39 +51,20 @@ async function run(load: LoadOptions): Promise<Tally> {
   return tally;
 }
 
-type Side = () => Promise<Tally>;
+type Side = (seconds: number) => Promise<Tally>;
 
-interface Pair {
-  readonly ours: Tally;
-  readonly theirs: Tally;
+/** The rates of each side, round by round. */
+async function inTurn(sides: readonly Side[]): Promise<number[][]> {
+  for (const side of sides) await side(WARMUP_SECONDS / sides.length);
+  const rates = new Map(sides.map((side) => [side, [] as number[]]));
+  for (let round = 0; round < ROUNDS; round++)
+    for (const side of orderIn(round, sides)) rates.get(side)!.push((await side(SECONDS)).rate);
+  return [...rates.values()];
 }
 
-/** Each goes first in every other round. */
-async function inTurn(ours: Side, theirs: Side): Promise<Pair[]> {
-  const pairs: Pair[] = [];
-  for (let round = -WARMUP_ROUNDS; round < ROUNDS; round++) {
-    const first = await (round % 2 === 0 ? ours() : theirs());
-    const second = await (round % 2 === 0 ? theirs() : ours());
-    const pair =
-      round % 2 === 0 ? { ours: first, theirs: second } : { ours: second, theirs: first };
-    if (round >= 0) pairs.push(pair);
-  }
-  return pairs;
-}
-
-function pairRow(what: string, peer: string, pairs: readonly Pair[], goal: number): object {
-  const ratios = pairs.map(({ ours, theirs }) => ours.rate / theirs.rate).sort((a, b) => a - b);
-  const ratio = medianBy(ratios, (each) => each);
-  const { ours, theirs } = medianBy(pairs, (pair) => pair.ours.rate / pair.theirs.rate);
-  return {
-    what,
-    "hutch/s": perSecond(ours.rate),
-    beside: peer,
-    "its rate/s": perSecond(theirs.rate),
-    ratio: `${ratio.toFixed(2)} (${ratios[0]!.toFixed(2)} to ${ratios.at(-1)!.toFixed(2)})`,
-    goal: `${goal}x`,
-    reached: ratio >= goal ? "yes" : "MISSED",
-  };
+function pairRow(what: string, peer: string, rates: readonly number[][], goal: number): RatioRow {
+  const pairs = rates[0]!.map((own, round) => [own, rates[1]![round]!] as const);
+  return medianRow(what, pairs, peer, goal);
 }
 
 const prng = new Prng("bench/values");
@@ -91,7 +72,7 @@ const prng = new Prng("bench/values");
 function writesOf({ targets, protocol }: Cluster, isCounting: boolean): Side {
   const workload = only("write", uniform(prng.fork(String(isCounting)), KEYS));
   const own = isCounting ? countProtocol("counts") : protocol(VALUE_BYTES);
-  return () => run({ targets, protocol: own, workload, connections: WRITERS });
+  return (seconds) => run({ targets, protocol: own, workload, connections: WRITERS }, seconds);
 }
 
 async function ask(cluster: Cluster, path: string, init: RequestInit = {}): Promise<string> {
@@ -102,56 +83,68 @@ async function ask(cluster: Cluster, path: string, init: RequestInit = {}): Prom
   return text;
 }
 
-async function oneCounter(cluster: Cluster): Promise<object> {
-  const protocol = countProtocol("one");
-  const { targets } = cluster;
-  const workload = only("write", () => 0);
-  const tallies: Tally[] = [];
-  for (let round = 0; round < ROUNDS; round++)
-    tallies.push(await run({ targets, protocol, workload, connections: WRITERS }));
-  const counted = tallies.reduce((sum, { succeeded }) => sum + succeeded, 0);
-  const count = Number(await ask(cluster, "one/user00000000"));
-  if (count !== counted) process.exitCode = 1;
-  const rates = tallies.map(({ rate }) => rate).sort((a, b) => a - b);
-  return {
-    what: `${WRITERS} clients on one counter`,
-    "increments/s": perSecond(medianBy(rates, (rate) => rate)),
-    range: `${perSecond(rates[0]!)} to ${perSecond(rates.at(-1)!)}`,
-    acknowledged: counted,
-    count,
+/** The increments of the one counter, those of the warm-up included. */
+let acknowledged = 0;
+
+function oneCounter({ targets }: Cluster): Side {
+  const load = { targets, protocol: countProtocol("one"), workload: only("write", () => 0) };
+  return async (seconds) => {
+    const tally = await run({ ...load, connections: WRITERS }, seconds);
+    acknowledged += tally.succeeded;
+    return tally;
   };
 }
 
-async function adds(cluster: Cluster, members: number): Promise<object> {
-  const path = `sets/${members}`;
-  const patch = (change: object, headers = {}): Promise<string> =>
-    ask(cluster, path, { method: "PATCH", body: JSON.stringify(change), headers });
-  for (let from = 0; from < members; from += ADDED_AT_ONCE) {
-    const count = Math.min(ADDED_AT_ONCE, members - from);
-    await patch({ add: Array.from({ length: count }, (_, i) => `member-${from + i}`) });
-  }
-  const timed = async (work: () => Promise<unknown>): Promise<string> => {
-    const times: number[] = [];
-    for (let i = 0; i < 2 * ADDS; i++) {
-      const startedMs = performance.now();
-      await work();
-      if (i >= ADDS) times.push(performance.now() - startedMs);
+function patchSet(cluster: Cluster, members: number, change: object, headers = {}) {
+  const init = { method: "PATCH", body: JSON.stringify(change), headers };
+  return ask(cluster, `sets/${members}`, init);
+}
+
+const MINIMAL = { Prefer: "return=minimal" };
+const SET_COLUMNS = ["add, ms", "without the value", "GET, ms"] as const;
+let added = 0;
+
+/** The median latency for each of `SET_COLUMNS`. A new member is removed again, so the set keeps its size. */
+async function setRound(cluster: Cluster, members: number, seconds: number): Promise<number[]> {
+  const times = SET_COLUMNS.map((): number[] => []);
+  let last = "";
+  await repeatFor(seconds, async () => {
+    const names = [`new-${added++}`, `new-${added++}`];
+    times[0]!.push(await durationOf(() => patchSet(cluster, members, { add: [names[0]] })));
+    times[1]!.push(
+      await durationOf(() => patchSet(cluster, members, { add: [names[1]] }, MINIMAL)),
+    );
+    await patchSet(cluster, members, { remove: names }, MINIMAL);
+    times[2]!.push(await durationOf(async () => (last = await ask(cluster, `sets/${members}`))));
+    return 1;
+  });
+  const { length } = JSON.parse(last) as unknown[];
+  if (length !== members) throw new Error(`The set of ${members} members has ${length}`);
+  return times.map(median);
+}
+
+async function setRows(cluster: Cluster): Promise<object[]> {
+  for (const members of MEMBERS) {
+    for (let from = 0; from < members; from += ADDED_AT_ONCE) {
+      const length = Math.min(ADDED_AT_ONCE, members - from);
+      const add = Array.from({ length }, (_, i) => `member-${from + i}`);
+      await patchSet(cluster, members, { add }, MINIMAL);
     }
-    times.sort((a, b) => a - b);
-    const middle = medianBy(times, (ms) => ms);
-    return `${inMs(middle)} (${inMs(times[0]!)} to ${inMs(times.at(-1)!)})`;
-  };
-  let next = 0;
-  const one = () => ({ add: [`new-${next++}`] });
-  return {
-    members,
-    "add, ms": await timed(() => patch(one())),
-    "without the value": await timed(() => patch(one(), { Prefer: "return=minimal" })),
-    "GET, ms": await timed(() => ask(cluster, path)),
-  };
+    await setRound(cluster, members, Math.min(1, SECONDS));
+  }
+  const sizes = MEMBERS.map((members) => ({ members, rounds: [] as number[][] }));
+  for (let round = 0; round < ROUNDS; round++)
+    for (const { members, rounds } of sizes) rounds.push(await setRound(cluster, members, SECONDS));
+  return sizes.map(({ members, rounds }) => {
+    const cells = SET_COLUMNS.map((name, column) => {
+      const figures = rounds.map((round) => round[column]!);
+      return [name, rangeText(figures, inMs)] as const;
+    });
+    return { members, ...Object.fromEntries(cells) };
+  });
 }
 
-async function hotKey(cluster: Cluster, other: string): Promise<object> {
+async function hotKey(cluster: Cluster, other: string): Promise<RatioRow> {
   const peer = await startHutchCluster(NODES, [], resolve(other));
   const readsOf = async (side: Cluster): Promise<Side> => {
     const { targets } = side;
@@ -161,21 +154,28 @@ async function hotKey(cluster: Cluster, other: string): Promise<object> {
     await load.start();
     await load.stop();
     const reading = only("read", () => 0);
-    return () => run({ targets, protocol, workload: reading, connections: READERS });
+    return (seconds) =>
+      run({ targets, protocol, workload: reading, connections: READERS }, seconds);
   };
-  const pairs = await inTurn(await readsOf(cluster), await readsOf(peer));
+  const rates = await inTurn([await readsOf(cluster), await readsOf(peer)]);
   await peer.stop();
-  return pairRow(`GET of one key, ${READERS} connections`, other, pairs, 2);
+  return pairRow(`GET of one key, ${READERS} connections`, other, rates, 2);
 }
 
 const cluster = await startHutchCluster(NODES);
-const increments = await inTurn(writesOf(cluster, true), writesOf(cluster, false));
-const ratios = [pairRow("increment", "PUT", increments, 0.9)];
+const writes = await inTurn([
+  writesOf(cluster, true),
+  writesOf(cluster, false),
+  oneCounter(cluster),
+]);
+const ratios = [pairRow("increment", "PUT", writes, 0.9)];
 if (options.beside !== undefined) ratios.push(await hotKey(cluster, options.beside));
-printTable(`${NODES} nodes, ${ROUNDS} rounds of ${SECONDS} s`, ratios);
-printTable("One counter", [await oneCounter(cluster)]);
-const sizes: object[] = [];
-for (const members of MEMBERS) sizes.push(await adds(cluster, members));
-printTable(`A set, one client, median of ${ADDS} (range)`, sizes);
+printRatios(`${NODES} nodes, ${ROUNDS} rounds of ${SECONDS} s`, ratios);
+const count = Number(await ask(cluster, "one/user00000000"));
+if (count !== acknowledged) process.exitCode = 1;
+printTable(`${WRITERS} clients on one counter`, [
+  { "increments/s": rangeText(writes[2]!, perSecond), acknowledged, count },
+]);
+printTable("A set, one client, p50 of each round", await setRows(cluster));
 await cluster.stop();
 process.exit();

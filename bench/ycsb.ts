@@ -9,12 +9,12 @@
  *
  * In YCSB's own order: D comes last because it adds records. E is left out: it is short scans. Records have 1,000 bytes as one value
  * (YCSB: ten fields of 100); an update writes the whole value. As in YCSB, a read-modify-write is a read, then a blind write, and its latency is
- * that of both. QUORUM reads and durable QUORUM writes, connections spread over all nodes; a row shows the round with the median rate.
+ * that of both. QUORUM reads and durable QUORUM writes, connections spread over all nodes; each figure is the median of the rounds.
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import { startHutchCluster } from "./support/clusters.ts";
-import { latencyText, medianBy, perSecond, printTable, rangeText } from "./support/figures.ts";
+import { latencyCells, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { type KeyChoice, latest, scrambledZipfian } from "../src/load/key-choice.ts";
 import { LatencyHistogram } from "../src/load/latency-histogram.ts";
 import type { Tally } from "../src/load/tally.ts";
@@ -37,8 +37,10 @@ const RECORDS = Number(options.records ?? (options.quick ? 10_000 : 100_000));
 const CONNECTIONS = Number(options.connections);
 const NODES = Number(options.nodes);
 const VALUE_BYTES = 1000;
-const WARMUP_SECONDS = 0.5;
-const SETTLE_MS = 500;
+/** Before each round, for its new connections. */
+const WARMUP_SECONDS = 0.2;
+/** For each workload before the first round. Loading the records has warmed up the writes. */
+const COMPILE_SECONDS = Math.min(1, SECONDS);
 
 interface CoreWorkload {
   readonly name: string;
@@ -63,8 +65,7 @@ const WORKLOADS: readonly CoreWorkload[] = [
 const cluster = await startHutchCluster(NODES);
 const protocol = cluster.protocol(VALUE_BYTES);
 
-async function run({ name, shares, choose }: CoreWorkload): Promise<Tally> {
-  await Bun.sleep(SETTLE_MS);
+async function run({ name, shares, choose }: CoreWorkload, seconds: number): Promise<Tally> {
   const tally = await runLoad(
     {
       targets: cluster.targets,
@@ -72,7 +73,7 @@ async function run({ name, shares, choose }: CoreWorkload): Promise<Tally> {
       workload: mixed(prng.fork(name), shares, choose, keys),
       connections: CONNECTIONS,
     },
-    { seconds: SECONDS, warmupSeconds: WARMUP_SECONDS },
+    { seconds, warmupSeconds: WARMUP_SECONDS },
   );
   console.log(
     `${name}: ${perSecond(tally.rate)}/s, generator ${tally.generatorCores.toFixed(2)} cores${tally.problemText()}`,
@@ -82,10 +83,6 @@ async function run({ name, shares, choose }: CoreWorkload): Promise<Tally> {
 }
 
 function row({ name, what }: CoreWorkload, tallies: readonly Tally[]): object {
-  const middle = medianBy(tallies, ({ rate }) => rate);
-  const { read, write, insert, modify } = middle.latencies;
-  const writes = new LatencyHistogram();
-  for (const histogram of [write, insert, modify]) writes.add(histogram);
   return {
     workload: name,
     "%": what,
@@ -93,10 +90,21 @@ function row({ name, what }: CoreWorkload, tallies: readonly Tally[]): object {
       tallies.map(({ rate }) => rate),
       perSecond,
     ),
-    "read p50 / p99 / p99.9 ms": latencyText(read),
-    "other p50 / p99 / p99.9 ms": latencyText(writes),
     "not right": tallies.reduce((sum, { failed }) => sum + failed, 0),
   };
+}
+
+function othersOf({ latencies: { write, insert, modify } }: Tally): LatencyHistogram {
+  const all = new LatencyHistogram();
+  for (const histogram of [write, insert, modify]) all.add(histogram);
+  return all;
+}
+
+function latencyRows({ name, shares }: CoreWorkload, tallies: readonly Tally[]): object[] {
+  const reads = tallies.map(({ latencies }) => latencies.read);
+  const rows = [{ workload: name, of: "reads", ...latencyCells(reads) }];
+  if (shares.read === 1) return rows;
+  return [...rows, { workload: name, of: "others", ...latencyCells(tallies.map(othersOf)) }];
 }
 
 const filled = await runThrough({
@@ -107,13 +115,18 @@ const filled = await runThrough({
 });
 console.log(`load: ${RECORDS} records, ${perSecond(filled.rate)}/s`);
 
+for (const workload of WORKLOADS) await run(workload, COMPILE_SECONDS);
 const results = new Map<CoreWorkload, Tally[]>(WORKLOADS.map((workload) => [workload, []]));
 for (let round = 0; round < ROUNDS; round++)
-  for (const [workload, tallies] of results) tallies.push(await run(workload));
+  for (const [workload, tallies] of results) tallies.push(await run(workload, SECONDS));
 
 printTable(
   `YCSB, ${NODES} nodes, ${RECORDS.toLocaleString("en")} records of ${VALUE_BYTES} bytes, ${CONNECTIONS} connections, median of ${ROUNDS} rounds of ${SECONDS} s`,
   [...results].map(([workload, tallies]) => row(workload, tallies)),
+);
+printTable(
+  "latency",
+  [...results].flatMap(([workload, tallies]) => latencyRows(workload, tallies)),
 );
 await cluster.stop();
 process.exit();

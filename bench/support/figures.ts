@@ -42,3 +42,12 @@ export function quantileRangeText(rounds: readonly LatencyHistogram[], share: nu
   const figures = rounds.filter(({ count }) => count > 0).map((round) => round.quantileMs(share));
   return figures.length === 0 ? "" : rangeText(figures, inMs);
 }
+
+/** Table cells for p50, p99 and p99.9 of the rounds. */
+export function latencyCells(rounds: readonly LatencyHistogram[]): Record<string, string> {
+  return {
+    "p50 ms": quantileRangeText(rounds, 0.5),
+    "p99 ms": quantileRangeText(rounds, 0.99),
+    "p99.9 ms": quantileRangeText(rounds, 0.999),
+  };
+}

@@ -76,6 +76,7 @@ export function startHutch(args: readonly string[] = [], isPinned = false): Prom
       `127.0.0.1:${port}`,
       "--data-dir",
       join(directory, "data"),
+      ...(args.includes("--log-level") ? [] : ["--log-level", "warn"]),
       ...args,
     ],
     port,
