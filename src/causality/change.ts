@@ -62,7 +62,16 @@ export function decodeChange(bytes: Uint8Array): Change {
 
 /** True if the change removes something, so that its effect depends on the stored state. */
 export function takesAway(change: Change): boolean {
-  return change.some(({ word }) => word === "delete" || word === "remove");
+  return change.some(isRemoval);
+}
+
+/** True if the change cannot create or enlarge a value. */
+export function onlyTakesAway(change: Change): boolean {
+  return change.every(isRemoval);
+}
+
+function isRemoval({ word }: ChangeStep): boolean {
+  return word === "delete" || word === "remove";
 }
 
 function stepsOf(word: Word, json: unknown): ChangeStep[] {

@@ -2,9 +2,10 @@
  * The soft quota of a bucket, `quotaBytes`.
  *
  * Invariant: only the node that takes a client's request checks the quota, and only for a request that stores a value.
- * Deletions, replication, repair, hints and linked clusters never meet it. A Redis command is judged by its effect, on
- * the node that runs it (`replica/command-write.ts`).
+ * Deletions, a PATCH that only removes, replication, repair, hints and linked clusters are never refused. A Redis
+ * command is judged by its effect, on the node that runs it (`replica/command-write.ts`).
  */
+import { decodeChange, onlyTakesAway } from "../../causality/change.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import { OVER_QUOTA_TYPE, quotaExceeded } from "../../quorum/quota-exceeded.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
@@ -32,6 +33,7 @@ export class Quota {
     if (request.kind === "delete" && request.condition.kind !== "command") return request;
     if (!this.#isExceeded(bucket) || request.isQuotaWaived === true) return request;
     if (request.condition.kind === "command") return { ...request, contentType: OVER_QUOTA_TYPE };
+    if (request.kind === "patch" && onlyTakesAway(decodeChange(request.value))) return request;
     throw quotaExceeded(bucket.properties);
   }
 
