@@ -141,6 +141,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "The oldest job that has ended is forgotten."],
     ["keys a second that deletions by prefix visit", String(deletion.DELETED_KEYS_PER_SECOND), "The jobs wait."],
     ["attempts of a deletion by prefix for a key or a page", String(deletion.DELETION_ATTEMPTS_MAX), "The job ends as `failed`."],
+    ["checks of a deletion by prefix for undelivered hints", String(deletion.DELETION_HINT_CHECKS_MAX), "The job deletes the keys that it can list, and ends as `failed`."],
     ["failed keys of a deletion by prefix", String(deletion.DELETION_FAILED_KEYS_MAX), "The job gives up after its current page."],
     ["keys that the dry run of a deletion counts", String(deletion.DELETION_COUNTED_KEYS_MAX), "The count is marked as not exact."],
     ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `The others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand.`],

@@ -11,6 +11,8 @@ export const DELETIONS_KEPT_MAX = 64;
 export const DELETED_KEYS_PER_SECOND = 2000;
 /** Attempts for one key or one page of keys, with pauses that double. After the last, the failure is reported. */
 export const DELETION_ATTEMPTS_MAX = 10;
+/** These take only about eight seconds, because hints may be waiting for the disk space that the job frees. */
+export const DELETION_HINT_CHECKS_MAX = 6;
 /** A job gives up once so many keys have failed. */
 export const DELETION_FAILED_KEYS_MAX = 1000;
 /** A dry run stops counting here. */

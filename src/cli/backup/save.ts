@@ -16,6 +16,7 @@ import { note, print } from "../console/terminal.ts";
 import { nextFolder, removeOldBackups } from "./backup-series.ts";
 import { allBuckets } from "./bucket-list.ts";
 import { BucketSaver } from "./bucket-saver.ts";
+import { warnOfHints } from "./hint-warning.ts";
 import {
   type Backup,
   type BucketContents,
@@ -53,13 +54,11 @@ export async function saveSnapshot(target: string, options: Options): Promise<vo
   await removeOldBackups(series, folder, cluster.id, keepCount);
 }
 
-async function saveTo(
-  place: Place,
-  { name: cluster, id: clusterId }: ClusterSummary,
-  options: Options,
-): Promise<void> {
+async function saveTo(place: Place, summary: ClusterSummary, options: Options): Promise<void> {
+  const { name: cluster, id: clusterId } = summary;
   const progress = await SaveProgress.open(place, clusterId, Date.now());
   const buckets = await allBuckets(options);
+  await warnOfHints(connect(options, ANSWER_TIMEOUT_MS), summary, buckets);
   const client = connect(options);
   const contents: BucketContents[] = [];
   for (const { name, cache } of buckets)

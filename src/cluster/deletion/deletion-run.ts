@@ -9,10 +9,11 @@
  *   so it does not replace a write that comes between the two.
  * - Pages include deleted keys. A deletion that a crash has interrupted may have reached one replica only, and the
  *   read after the restart completes it by read repair.
- * - A job is `done` only if every page was complete and no key has failed.
+ * - A job is `done` only if every page was complete, no key has failed, and no known hint could hide a key.
  */
 import { concatBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
+import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import { type ReadResult, emptyWrite } from "../../quorum/operation.ts";
 import { levelConsistency } from "../../quorum/parse-consistency.ts";
@@ -20,6 +21,7 @@ import {
   DELETED_KEYS_PER_SECOND,
   DELETION_ATTEMPTS_MAX,
   DELETION_FAILED_KEYS_MAX,
+  DELETION_HINT_CHECKS_MAX,
   DELETION_SAMPLE_KEYS,
   type PrefixDeletion,
 } from "../../quorum/prefix-deletion.ts";
@@ -29,6 +31,7 @@ import type { Pace } from "../pacing/pace.ts";
 import { isExpected } from "../peers/topics.ts";
 import type { KeyOperations } from "./key-operations.ts";
 import { type DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import { expectHintsDelivered } from "./undelivered-hints.ts";
 
 /** Each page costs a seek in every partition and a sync. */
 const PAGE_KEYS = 10_000;
@@ -68,6 +71,7 @@ export class DeletionRun {
   /** Rejects if the job's state cannot be saved. */
   async run(): Promise<void> {
     const job = this.#job;
+    await this.#waitForHints();
     while (job.state === "running") {
       const keptBefore = job.keptCount;
       await this.#deletePage();
@@ -93,16 +97,29 @@ export class DeletionRun {
       job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
     if (page.length > 0) job.cursor = concatBytes(page.at(-1)!, ZERO);
     if (unlisted.length > 0 || job.failedCount >= DELETION_FAILED_KEYS_MAX) job.state = "failed";
-    else if (page.length < PAGE_KEYS) job.state = job.failedCount > 0 ? "failed" : "done";
+    else if (page.length < PAGE_KEYS)
+      job.state = job.failedCount > 0 || job.problem !== "" ? "failed" : "done";
+  }
+
+  /** If the hints stay, the job deletes the keys that it can list, and ends as `failed`. */
+  async #waitForHints(): Promise<void> {
+    const { node } = this.#parts;
+    const job = this.#job;
+    const check = (): Promise<void> =>
+      expectHintsDelivered(node, node.bucket(job.bucket), wallMsOfHlc(job.startHlc));
+    const left = await this.#withRetries([job.cursor], check, DELETION_HINT_CHECKS_MAX);
+    if (left.length > 0 && this.#interruption === undefined)
+      job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
   }
 
   /** Returns the keys for which every attempt has failed. The result means nothing after an interruption. */
   async #withRetries(
     keys: readonly Uint8Array[],
     work: (key: Uint8Array) => Promise<void>,
+    attemptsMax = DELETION_ATTEMPTS_MAX,
   ): Promise<readonly Uint8Array[]> {
     let left = keys;
-    for (let attempt = 0; attempt < DELETION_ATTEMPTS_MAX && left.length > 0; attempt++) {
+    for (let attempt = 0; attempt < attemptsMax && left.length > 0; attempt++) {
       if (attempt > 0) await this.#pause(Math.min(PAUSE_MS_MIN * 2 ** (attempt - 1), PAUSE_MS_MAX));
       const failed: Uint8Array[] = [];
       await forEachConcurrently(KEYS_IN_FLIGHT_MAX, left, async (key) => {
