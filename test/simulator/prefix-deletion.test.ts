@@ -63,3 +63,10 @@ test("without a quorum a job fails, and any node can follow or cancel one", () =
   expect(cluster.json(1, jobs[0]!)).toMatchObject({ state: "cancelled" });
   expect(cluster.request(2, jobs[1]!, { method: "DELETE" }).text).toContain('"done"');
 }, 60_000);
+
+test("after the response, a node whose clock is behind gives a write a later time than the job has", () => {
+  const clocks = [{ offsetMs: 200 }, { offsetMs: 0 }];
+  const cluster = new SimCluster("deletions/skew", { nodes: 2, clocks }).form();
+  const job = JSON.parse(cluster.request(0, "/v1/deletions/b?prefix=a", POST).text);
+  expect(cluster.machines[1]!.clock.wallMs()).toBeGreaterThan(Date.parse(job.startedAt));
+});

@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { DRIFT_REJECT_MS, wallMsOfHlc } from "../../causality/hlc.ts";
+import { DRIFT_REJECT_MS, DRIFT_WARN_MS, wallMsOfHlc } from "../../causality/hlc.ts";
 import { FIRST_PAGE } from "../../quorum/operation.ts";
 import {
   DELETIONS_RUNNING_MAX,
@@ -70,8 +70,10 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     try {
       if (plan === "flush") await keys.flushCache(bucket);
       await table.save(job);
-      // The hybrid clock may be ahead. A write that follows the response must be newer than the job on every node.
-      const aheadMs = wallMsOfHlc(job.startHlc) + 1 - node.nowMs();
+      // A write that follows the response must be newer than the job on every node. The hybrid clock may be ahead, and
+      // the clock of another node may be behind.
+      const skewMs = plan === "delete" && node.view.others.length > 0 ? DRIFT_WARN_MS : 0;
+      const aheadMs = wallMsOfHlc(job.startHlc) + 1 + skewMs - node.nowMs();
       if (aheadMs > 0) await node.clock.sleep(Math.min(aheadMs, DRIFT_REJECT_MS));
     } finally {
       this.#beginningCount--;
