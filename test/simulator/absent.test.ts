@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
-import { runAbsentScenarios } from "../support/absent-run.ts";
+import { runAbsent, runAbsentScenarios } from "../support/absent-run.ts";
 
 test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
   expect(runAbsentScenarios(1)).toBe("");
@@ -25,3 +25,7 @@ test("the next change completes after the returning member has caught up: seed 7
   expect(violations).toEqual([]);
   expect(faults["change completed"]).toBe(2);
 }, 60_000);
+
+test("a replacement completes although only one serving replica has an old value: seed 2610037", () => {
+  expect(runAbsent(2610037)).toBe("");
+}, 120_000);

@@ -140,8 +140,10 @@ function onlyReplica(seed: number): void {
   for (const key of KEYS) expectStatus(write(cluster, near, key, "QUORUM"), 204, key);
   cluster.crash(away);
   cluster.add();
-  cluster.world.run(8000);
-  if (!cluster.clusterOf(near).view.isChanging) throw new Error("the join has not waited");
+  const isChanging = (): boolean => cluster.clusterOf(near).view.isChanging;
+  cluster.waitFor("the join begins", isChanging, CHANGE_MS_MAX);
+  cluster.world.run(6000);
+  if (!isChanging()) throw new Error("the join has not waited");
   for (const key of KEYS) expectNotMissing(cluster, near, key);
   cluster.restart(away, { rejoin: "rebuild" });
   cluster.quiesce();

@@ -75,7 +75,9 @@ export class LayoutJoin {
     const { clock, logger, random, view, events, id } = this.node;
     // A removed node does not ask to join again.
     if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
-    const any = view.others[random.u32() % Math.max(1, view.others.length)];
+    const up = view.others.filter((other) => view.isUp(other));
+    const candidates = up.length > 0 ? up : view.others;
+    const any = candidates[random.u32() % Math.max(1, candidates.length)];
     // This node may be unable to reach the aggregator.
     const node = attempt % 2 === 0 ? (aggregatorOf(view) ?? any) : any;
     try {

@@ -3,7 +3,8 @@
  *
  *   real         A quorum of replicas has the entry, so this node missed it. Or one replica has it that has held the
  *                partition continuously since before the write: all replicas had a tombstone before any dropped it, so
- *                that replica cannot have missed one.
+ *                that replica cannot have missed one. Or the replicas that have it and those that were removed from
+ *                the cluster are a quorum: no quorum can lack it then, and every quorum read returns it already.
  *   superseded   A replica knows that the entry was replaced or deleted, and that replica's state must spread instead.
  *   doubtful     A quorum lacks the entry, and no replica that has it can vouch for it.
  *   open         Too few replicas have responded.
@@ -14,12 +15,17 @@ import type { AskedEntry, HeldAnswer } from "./held-messages.ts";
 
 export type Verdict = "real" | "superseded" | "doubtful" | "open";
 
-/** @param index of the entry in the responses; `ownerCount` is the number of replicas in the read layout */
+/**
+ * @param index of the entry in the responses
+ * @param ownerCount the number of replicas in the read layout
+ * @param removedCount those of them that were removed from the cluster, and will never respond
+ */
 export function verdictOf(
   entry: AskedEntry,
   index: number,
   answers: readonly HeldAnswer[],
   ownerCount: number,
+  removedCount: number,
 ): Verdict {
   const quorum = Math.floor(ownerCount / 2) + 1;
   const count = { lists: 0, lacks: 0, superseded: 0 };
@@ -31,7 +37,7 @@ export function verdictOf(
     if (word === "lists" && isContinuous(ownedSince, entry)) isVouchedFor = true;
   }
   if (count.superseded > 0) return "superseded";
-  if (isVouchedFor || count.lists >= quorum) return "real";
+  if (isVouchedFor || (count.lists > 0 && count.lists + removedCount >= quorum)) return "real";
   return count.lacks >= quorum ? "doubtful" : "open";
 }
 

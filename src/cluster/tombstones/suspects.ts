@@ -162,8 +162,10 @@ export class Suspects implements MergeGate {
   /** The replicas' verdicts on the entries, in order. Their GC floors are known afterwards. */
   private async judge(place: KeyPlace, asked: readonly AskedEntry[]): Promise<Verdict[]> {
     const answers = await this.evidence.ask(place, asked);
-    const count = this.node.view.ownersOf(place).length;
-    return asked.map((entry, i) => verdictOf(entry, i, answers, count));
+    const { view } = this.node;
+    const owners = view.ownersOf(place);
+    const removedCount = owners.filter((id) => view.state.removed.has(id)).length;
+    return asked.map((entry, i) => verdictOf(entry, i, answers, owners.length, removedCount));
   }
 
   private asked(before: Record, entry: Record[number]): AskedEntry {

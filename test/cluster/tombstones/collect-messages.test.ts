@@ -105,13 +105,20 @@ test.each([
   ["lacks lists -", 0, "open", "two of three disagree, the third is silent"],
   ["lacks - -", 0, "open", "one alone decides nothing"],
   ["lacks lacks -", 0, "doubtful", "a quorum lacks it"],
+  ["lists - removed", 20, "real", "no quorum can lack it any more: absent run, seed 2610037"],
+  ["lists lacks removed", 20, "real", "the removed replica would never break the tie"],
+  ["lists superseded removed", 20, "superseded", "a removal changes nothing about that"],
+  ["lacks lacks removed", 20, "doubtful", "a removal changes nothing about that"],
+  ["lacks removed removed", 20, "open", "removed replicas alone confirm nothing"],
 ] as const)("%s, owned since %d: %s (%s)", (words, ownedSince, verdict) => {
-  const answers = words.split(" ").map((word) => ({
+  const removedCount = words.split(" ").filter((word) => word === "removed").length;
+  const responses = words.replaceAll("removed", "-").split(" ");
+  const answers = responses.map((word) => ({
     isServing: word !== "-",
     ownedSince,
     gcFloor: 0,
     knowledge: word === "-" ? [] : [word as "lists" | "lacks" | "superseded"],
   }));
   const asked = { actor: joinActor("0102030405060708", 3), counters: [10, 12] };
-  expect<Verdict>(verdictOf(asked, 0, answers, 3)).toBe(verdict);
+  expect<Verdict>(verdictOf(asked, 0, answers, 3, removedCount)).toBe(verdict);
 });
