@@ -14,7 +14,8 @@ const PER_NODE = 60;
 const NODES = 3;
 const HIGH = PER_NODE * NODES * 1.5;
 const LOW = 10;
-const OPEN_MAX = 32;
+/** For each node. Admission control starts at 16, and would shed load whenever other tests take the CPU. */
+const OPEN_MAX = 15;
 const TICK_MS = 20;
 
 /** Reads and writes at a rate; what fails is kept. */
@@ -24,7 +25,7 @@ class Load {
   rate = HIGH;
   readonly #urls: readonly string[];
   #sent = 0;
-  #open = 0;
+  readonly #open = new Array<number>(NODES).fill(0);
   #isOver = false;
   readonly #ended: Promise<void>;
 
@@ -44,14 +45,16 @@ class Load {
       const nowMs = performance.now();
       due += ((nowMs - lastMs) * this.rate) / 1000;
       lastMs = nowMs;
-      for (; due >= 1; due--) if (this.#open < OPEN_MAX) void this.#send(this.#sent++);
+      for (; due >= 1; due--) void this.#send(this.#sent++);
     }
-    while (this.#open > 0) await Bun.sleep(TICK_MS);
+    while (this.#open.some((open) => open > 0)) await Bun.sleep(TICK_MS);
   }
 
   async #send(count: number): Promise<void> {
-    this.#open++;
-    const url = `${this.#urls[count % NODES]}/v1/kv/shop/${count % 100}`;
+    const node = count % NODES;
+    if (this.#open[node]! >= OPEN_MAX) return;
+    this.#open[node]!++;
+    const url = `${this.#urls[node]}/v1/kv/shop/${count % 100}`;
     try {
       const answer = await fetch(url, count % 3 === 0 ? { method: "PUT", body: `${count}` } : {});
       const text = await answer.text();
@@ -61,7 +64,7 @@ class Load {
     } catch (error) {
       this.failures.push(String(error));
     }
-    this.#open--;
+    this.#open[node]!--;
   }
 }
 

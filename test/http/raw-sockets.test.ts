@@ -449,14 +449,15 @@ describe("slow requests", () => {
         random: new BunRandom(),
         clock,
         logger: silentLogger,
-        limits: { slowBodiesPerAddressMax: 50 },
+        limits: { slowBodiesPerAddressMax: 3 },
       }),
       hostname: "127.0.0.1",
       port: 0,
       logger: silentLogger,
     });
     const statuses: number[] = [];
-    const sockets = Array.from({ length: 200 }, () => {
+    // From 16 operations on, admission control would shed the other requests whenever the machine is busy.
+    const sockets = Array.from({ length: 12 }, () => {
       const socket = connect(guarded.port, "127.0.0.1");
       socket.on("connect", () => socket.write(`${PUT}Content-Length: 100\r\n\r\nb`));
       socket.on("data", (data) => statuses.push(Number(data.toString().slice(9, 12))));
@@ -465,13 +466,13 @@ describe("slow requests", () => {
     });
     try {
       const url = `http://127.0.0.1:${guarded.port}/v1/kv/demo/meanwhile`;
-      for (const endMs = clock.monoMs() + 5000; statuses.length < 150; await clock.sleep(50)) {
+      for (const endMs = clock.monoMs() + 5000; statuses.length < 9; await clock.sleep(50)) {
         expect(clock.monoMs()).toBeLessThan(endMs);
         expect((await fetch(url, { method: "PUT", body: "v" })).status).toBe(204);
       }
       // The next look at them is a second away, and five seconds are theirs.
       await clock.sleep(1200);
-      expect([statuses.length, new Set(statuses)]).toEqual([150, new Set([408])]);
+      expect([statuses.length, new Set(statuses)]).toEqual([9, new Set([408])]);
     } finally {
       for (const socket of sockets) socket.destroy();
       await guarded.stop(0);
