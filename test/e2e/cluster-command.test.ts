@@ -225,7 +225,7 @@ describe("hutch cluster", () => {
     });
   });
 
-  test("each node has a port for Redis of its own, also where a file or the environment names the first", async () => {
+  test("each node has its own Redis port, also from a file or the environment, and linked clusters get the settings", async () => {
     await withDirectory(async (directory) => {
       const redisPort = freePort();
       const file = join(directory, "hutch.toml");
@@ -235,11 +235,15 @@ describe("hutch cluster", () => {
       expect(await cluster.until(SHOWN)).toContain(`clients of Redis: 127.0.0.1:${redisPort}, and`);
       await cluster.end("SIGINT");
       const ports = ["--base-port", `${port}`, "--peer-base-port", `${peerPort}`];
-      const place = ["--data-dir", join(directory, "two"), "--nodes", "1"];
+      const place = ["--data-dir", join(directory, "two"), "--nodes", "1", "--partitions", "32"];
+      const insecure = await hutch(["cluster", "--clusters", "eu,us", "--secure", ...place]);
+      expect(insecure.stderr).toContain("Cannot use --secure with --clusters");
       const clusters = startCommand(["cluster", "--clusters", "eu,us", ...ports, ...place], {
         environment: { HUTCH_REDIS_PORT: `${redisPort}` },
       });
       expect(await clusters.until("Ctrl-C stops all")).toContain("2 clusters are running");
+      const layout = await fetch(`http://127.0.0.1:${port + 1}/v1/cluster/layout`);
+      expect(await layout.json()).toMatchObject({ q: 32 });
       await clusters.end("SIGINT");
     });
   });

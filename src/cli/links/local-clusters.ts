@@ -14,7 +14,7 @@ import { clusterCommand } from "../cluster/cluster-screen.ts";
 import { type ChildNode, type ChildPlan, Crew, type NodeEnd } from "../cluster/crew.ts";
 import { ask } from "../console/answers.ts";
 import { connect } from "../console/connect.ts";
-import { settingText } from "../console/setting-options.ts";
+import { CLUSTER_SETTINGS, settingArguments, settingText } from "../console/setting-options.ts";
 import { type Options, numberIfGiven, optionValue, wholeNumber } from "../console/option-values.ts";
 import { asCalled, note, print, styled } from "../console/terminal.ts";
 import { FarLine } from "./far-line.ts";
@@ -29,6 +29,7 @@ const PORT_MAX = 65_000;
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 const LOOK_MS = 200;
 const LOOKS_MAX = 50;
+const SINGLE_CLUSTER_OPTIONS = ["secure", "autoscale", "scale", "cluster", "dc"] as const;
 
 /** One cluster of them. */
 interface Side extends ChildPlan {
@@ -41,6 +42,7 @@ export async function runClusters(options: Options): Promise<void> {
   const dataDir = String(options["dataDir"]);
   if (typeof options["cut"] === "string") return order(dataDir, { cut: options["cut"] }, note);
   if (options["mend"] === true) return order(dataDir, { mend: true }, note);
+  refuseSingleClusterOptions(options);
   const sides = sidesFrom(options);
   const distanceMs = optionValue(options, "distance", parseDurationMs, "a time such as 80ms");
   const lines = new Lines(sides, Number(options["basePort"]), distanceMs / 2);
@@ -62,6 +64,15 @@ export async function runClusters(options: Options): Promise<void> {
   process.exit();
 }
 
+function refuseSingleClusterOptions(options: Options): void {
+  const given = SINGLE_CLUSTER_OPTIONS.find((name) => options[name] !== undefined);
+  if (given === undefined) return;
+  throw new HutchError(
+    "usage",
+    `Cannot use --${given} with --clusters: it applies to a single cluster; leave it out`,
+  );
+}
+
 function sidesFrom(options: Options): readonly Side[] {
   const names = String(options["clusters"]).split(",");
   const { size } = new Set(names.filter((name) => NAME.test(name)));
@@ -73,8 +84,17 @@ function sidesFrom(options: Options): readonly Side[] {
   const count = numberIfGiven(options, "nodes", NODES_MAX) ?? NODES_DEFAULT;
   const basePort = wholeNumber(options, "basePort", PORT_MAX);
   const peerBasePort = numberIfGiven(options, "peerBasePort", PORT_MAX) ?? basePort + PEERS_ABOVE;
-  const isWatched = process.stderr.isTTY === true;
+  const isQuiet = process.stderr.isTTY === true && options["verbose"] !== true;
   const redisPort = Number(settingText(options, "redisPort"));
+  // The user's settings come last, so that they override the defaults for a terminal.
+  const common = [
+    ...(process.stderr.isTTY === true ? ["--log-format", "human"] : []),
+    ...(isQuiet ? ["--log-level", "warn"] : []),
+    ...["--racks", String(options["racks"])],
+    ...(options["restart"] === true ? ["--restart"] : []),
+    ...(typeof options["config"] === "string" ? ["--config", options["config"]] : []),
+    ...settingArguments(options, [...CLUSTER_SETTINGS, "redisPort"]),
+  ];
   return names.map((id, at) => {
     const dataDir = join(String(options["dataDir"]), id);
     const ports = Array.from({ length: count }, (_, index) => basePort + count * at + index);
@@ -82,7 +102,7 @@ function sidesFrom(options: Options): readonly Side[] {
       ...["cluster", "--cluster", id, "--dc", id, "--data-dir", dataDir, "--nodes", `${count}`],
       ...["--base-port", `${ports[0]}`, "--peer-base-port", `${peerBasePort + count * at}`],
       ...(redisPort > 0 ? ["--redis-port", `${redisPort + count * at}`] : []),
-      ...(isWatched ? ["--log-level", "warn", "--log-format", "human"] : []),
+      ...common,
     ];
     return { id, dataDir, ports, args };
   });
