@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { sliced } from "../support/long-run.ts";
 import { HAS_S3_SERVER } from "../support/s3-server.ts";
 import {
   counts,
@@ -153,7 +154,8 @@ test("an empty cluster can be saved, verified and restored", async () => {
 });
 
 const INTERRUPTED = [
-  { title: "to a directory", isS3: false, args: [] },
+  // The save with --keep also goes to a directory.
+  ...sliced([{ title: "to a directory", isS3: false, args: [] }], []),
   { title: "to S3", isS3: true, args: [] },
   { title: "with --keep", isS3: false, args: ["--keep", "2"] },
 ];
@@ -199,7 +201,7 @@ for (const { title, isS3, args } of INTERRUPTED)
     expect(await source.listed("copy")).toEqual(await source.listed("users"));
   });
 
-// Beside the three saves above, the nodes of this cluster stall on two cores and refuse its first writes.
+// Beside the saves above, the nodes of this cluster stall on two cores and refuse its first writes.
 test("three nodes give a whole backup or none after a pause, and a whole one with a dead node", async () => {
   await using site = new Site();
   const cluster = await site.cluster("cluster");

@@ -3,10 +3,11 @@ import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { jsonBody } from "../released/cluster.ts";
 import { writeKinds } from "../released/kinds.ts";
+import { sliced } from "../support/long-run.ts";
 import { HAS_S3_SERVER } from "../support/s3-server.ts";
 import { COLLECTING, expectExit, large, Site, type Store, until, verify } from "./fixture.ts";
 
-const USERS = 3000;
+const USERS = sliced(3000, 1100);
 const SESSIONS = 300;
 /** Enough for a tombstone in every partition. */
 const SCRATCH_KEYS = 200;

@@ -3,13 +3,14 @@ import { join } from "node:path";
 import { CITY_COUNT, cityRecords } from "../../examples/cities.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { keyPath } from "../../src/client/client.ts";
+import { sliced } from "../support/long-run.ts";
 import { NodeProcess, freePort, withDirectory } from "./node-process.ts";
 
 const example = join(import.meta.dir, "..", "..", "examples", "cities.ts");
-/** Of all: from Andorra to China. */
-const FIRST = 30_000;
+/** Of all: from Andorra to beyond Switzerland, whose cities are queried. */
+const FIRST = sliced(30_000, 20_000);
 /** Cities that are acknowledged when the plug is pulled: somewhere in the middle. */
-const KILL_AFTER = 12_000;
+const KILL_AFTER = sliced(12_000, 8000);
 /** Keys that are read one by one besides the comparison of all. */
 const SAMPLE = 500;
 

@@ -15,6 +15,7 @@ import {
   untilSeen,
 } from "../support/cluster-eyes.ts";
 import { ClusterLoad, type Unusual } from "../support/cluster-load.ts";
+import { sliced } from "../support/long-run.ts";
 import { networkFault } from "../support/network-faults.ts";
 import { PeerRelay } from "../support/peer-relay.ts";
 import { ClusterProcess, withCluster } from "./node-process.ts";
@@ -51,7 +52,7 @@ async function expectSound(of: ClusterProcess, load: ClusterLoad): Promise<void>
   expect(await unequalKeys(of, load)).toEqual([]);
 }
 
-test.each(["kill", "stop"] as const)(
+test.each(sliced<("kill" | "stop")[]>(["kill", "stop"], ["kill"]))(
   "one of five nodes under load (%s): no write refused, none lost, no old read, its hints come, all copies are equal",
   async (how) => {
     const load = new ClusterLoad(cluster, { seed: how, bucket: how, through: ALL });

@@ -4,8 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { killRun } from "../support/kill-run.ts";
+import { sliced } from "../support/long-run.ts";
 
-test.each(["group", "always"] as const)(
+test.each(sliced<("group" | "always")[]>(["group", "always"], ["group"]))(
   "SIGKILL under load, again and again: start below 10 s, no acknowledged write lost, fsync %s",
   async (fsync) => {
     const root = mkdtempSync(join(tmpdir(), "hutch-kill-"));

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { Archive } from "../../examples/lease.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
+import { sliced } from "../support/long-run.ts";
 import { ROOT } from "../support/pages.ts";
 import { ClusterProcess } from "./node-process.ts";
 
@@ -13,7 +14,7 @@ import { ClusterProcess } from "./node-process.ts";
 setDefaultTimeout(120_000);
 
 const CLIENTS = 100;
-const NAMES = 12;
+const NAMES = sliced(12, 6);
 const directory = mkdtempSync(join(tmpdir(), "hutch-strong-"));
 let cluster: ClusterProcess;
 

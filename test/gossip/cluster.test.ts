@@ -1,9 +1,10 @@
 /** A few memberships and a bad network: scenarios, each over several seeds. */
 import { describe, expect, test } from "bun:test";
 import type { MemberRecord } from "../../src/gossip/member.ts";
+import { sliced } from "../support/long-run.ts";
 import { GossipRun, type GossipRunOptions, idOf, recordOf } from "./gossip-run.ts";
 
-const SEEDS = [1, 2, 3];
+const SEEDS = sliced([1, 2, 3], [1]);
 const ALL_UP = "+++++ +++++ +++++ +++++ +++++";
 
 function start(seed: number, options: Partial<GossipRunOptions> = {}): GossipRun {

@@ -7,6 +7,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { withDirectory } from "../e2e/node-process.ts";
+import { sliced } from "../support/long-run.ts";
 import { ROOT } from "../support/pages.ts";
 import { RELEASES } from "./releases.ts";
 
@@ -62,7 +63,12 @@ describe.each(SETTINGS)("the type check with %s", (_, options) => {
       expect(await typeErrorsOf(program, options)).toBe("");
     },
   );
+});
 
+/** The normal run checks each export once with the condition `bun` and once without it. */
+const EXPORT_SETTINGS = sliced(SETTINGS, [SETTINGS[0]!, SETTINGS[2]!]);
+
+describe.each(EXPORT_SETTINGS)("the type check with %s", (_, options) => {
   test.each([...SPECIFIERS])("accepts a program that imports only %s", async (specifier) => {
     const program = `import * as all from "${specifier}";\nconsole.log(all);\n`;
     expect(await typeErrorsOf(program, options)).toBe("");

@@ -4,10 +4,11 @@ import { repairNow } from "../../src/cluster/admin/upkeep.ts";
 import { dropRecords } from "../../src/cluster/layout/handover.ts";
 import { bucketPrefix, internalKeyOf } from "../../src/ring/partition.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { sliced } from "../support/long-run.ts";
 
 const BUCKET = "b";
 const KEYS = 24;
-const SEEDS = [1, 2];
+const SEEDS = sliced([1, 2], [2]);
 const WRITERS = 4;
 const CHANGE_MS_MAX = 120_000;
 const SIBLINGS = { Accept: "application/vnd.hutch.siblings+json" };

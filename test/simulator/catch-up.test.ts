@@ -2,6 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { CatchUpRun, runCatchUp } from "../support/catch-up-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
+import { sliced } from "../support/long-run.ts";
 
 setDefaultTimeout(120_000);
 
@@ -16,7 +17,7 @@ test.each([
 );
 
 // With seed 15454148 the writes of the clients held the window of the hints at its minimum.
-test.each([15_454_148, seed])(
+test.each([15_454_148, ...sliced([seed], [])])(
   "a node catches up while clients go on writing at full speed: seed %d",
   (own) => {
     const { ratio, hintsLeft, lost } = new CatchUpRun(own, 3).figures(500, true);

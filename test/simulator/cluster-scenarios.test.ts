@@ -9,6 +9,7 @@ import { SimWorld } from "../../src/simulated-world/world.ts";
 import { hlcOfWallMs } from "../../src/causality/hlc.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";
 import { SimCluster, type SimClusterOptions } from "../../src/simulator/cluster.ts";
+import { sliced } from "../support/long-run.ts";
 
 const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
 /** Gossip has noticed a death or a cut, and an end of it, long before. */
@@ -147,7 +148,7 @@ describe("deaths", () => {
   });
 
   test("a coordinator that dies in the middle leaves all or nothing, and the owners agree", () => {
-    for (let stopUs = 300; stopUs <= 3000; stopUs += 300) {
+    for (let stopUs = 300; stopUs <= 3000; stopUs += sliced(300, 600)) {
       const cluster = formed(`mid-write ${stopUs}`);
       expect(put(cluster, 0, "k", "old", { "X-Consistency": "ALL" }).status).toBe(204);
       const [coordinator] = cluster.ownersOf("b", "k");

@@ -5,6 +5,7 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimOperator } from "../../src/simulator/operator.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { runHasty } from "../support/hasty-run.ts";
+import { sliced } from "../support/long-run.ts";
 import {
   codeOf,
   countAt,
@@ -390,9 +391,12 @@ describe("a node that is no member yet applies its own join", () => {
 });
 
 // 37: a hint for a node that was leaving, of a key that it had owned in a retired layout only, held the leave up.
-test.each([37, ...freshSeeds(2)])("operators who do not wait for each other (seed %d)", (seed) => {
-  expect(runHasty(seed)).toBe("");
-});
+test.each([37, ...freshSeeds(sliced(2, 1))])(
+  "operators who do not wait for each other (seed %d)",
+  (seed) => {
+    expect(runHasty(seed)).toBe("");
+  },
+);
 
 describe("removals", () => {
   test.each(["before", "after"])(

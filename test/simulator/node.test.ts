@@ -1,9 +1,10 @@
 /** A whole node under the simulator; see test/support/node-run.ts for what is checked. */
 import { expect, test } from "bun:test";
+import { sliced } from "../support/long-run.ts";
 import { nodeRun } from "../support/node-run.ts";
 
 /** Each is six lives of a node, with some thousands of requests. */
-const SEEDS = Math.ceil(Number(process.env["HUTCH_SEEDS"] ?? 15) / 3);
+const SEEDS = Math.ceil(Number(process.env["HUTCH_SEEDS"] ?? sliced(15, 9)) / 3);
 
 test("a node through crashes, power losses, clock steps, slow and full disks loses no acknowledged write", () => {
   let acknowledged = 0;

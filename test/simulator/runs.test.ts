@@ -8,9 +8,10 @@ import { planSchema, readPlan, writePlan } from "../../src/simulator/plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
+import { sliced } from "../support/long-run.ts";
 
-/** `HUTCH_SEEDS` scales all simulations; 10 take about half a minute. */
-const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? 10);
+/** `HUTCH_SEEDS` scales all simulations; 10 seeds take about half a minute. */
+const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? sliced(10, 5));
 /** Of those, on a machine that is busy: the rest is left to the next commit. */
 const LIMIT_MS = 20_000;
 const SEEDS_MIN = 5;
@@ -75,7 +76,7 @@ test("without faults every operation is answered, and no write has two outcomes"
 
 test("a ring that changes costs nobody a request, as long as nothing else goes wrong", () => {
   const options: DrawOptions = { changes: ["join", "leave", "reweigh"], faults: [] };
-  for (const seed of freshSeeds(2)) {
+  for (const seed of freshSeeds(sliced(2, 1))) {
     const { ok, operations } = held(seed, options).figures;
     expect(ok).toBeGreaterThan(0.9 * operations);
   }

@@ -1,9 +1,10 @@
 /** Crash consistency of the store under the power-loss model; the long counts are in `bun run torture`. */
 import { expect, test } from "bun:test";
 import { crashRun } from "../support/crash-run.ts";
+import { sliced } from "../support/long-run.ts";
 
 const LONG_MS = 300_000;
-const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? 40);
+const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? sliced(40, 20));
 
 test(
   "power loss at any file system call loses no acknowledged write, strict profile",

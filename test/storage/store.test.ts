@@ -10,6 +10,7 @@ import { BunDisk } from "../../src/bun/disk.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import type { Store } from "../../src/storage/store.ts";
+import { sliced } from "../support/long-run.ts";
 import { openStore, SMALL_OPTIONS } from "../support/open-store.ts";
 
 const root = mkdtempSync(join(tmpdir(), "hutch-store-"));
@@ -43,7 +44,7 @@ function expectSame(store: Store, model: Map<string, string>): void {
     expect(hex(store.get(Uint8Array.fromHex(key))!.value)).toBe(value);
 }
 
-test.each([1, 2, 3])(
+test.each(sliced([1, 2, 3], [1]))(
   "Store answers as a map does, seed %d",
   async (seed) => {
     const prng = new Prng(seed);

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
+import { sliced } from "../support/long-run.ts";
 import { STRONG_SCENARIOS, strongScenario } from "../support/strong-scenarios.ts";
 import { runStrong, runStrongCommands } from "../support/strong-run.ts";
 import { runStrongRetries } from "../support/strong-retries-run.ts";
@@ -345,7 +346,7 @@ describe("every strong key has one order", () => {
 
   // 72791: the power went at a call that a fault had named, when all was to be well again.
   // 75001: a write was refused by one node and done by another, which had been asked before and was slow.
-  test.each([5, 43, 72791, 75001, ...freshSeeds(2)])(
+  test.each([5, 43, 72791, 75001, ...freshSeeds(sliced(2, 1))])(
     "seed %d",
     (seed) => {
       expect(runStrong(seed)).toBe("");

@@ -18,6 +18,7 @@ import {
   type StoreRead,
   WriteBatch,
 } from "../../../src/storage/store.ts";
+import { sliced } from "../../support/long-run.ts";
 import { type ManyNode, type ManyNodes, HOUR_MS, Q } from "../../support/many-nodes.ts";
 import { PUT } from "../../support/one-node.ts";
 import { partOf, startRepairCluster } from "../../support/repair-cluster.ts";
@@ -228,7 +229,7 @@ describe("anti-entropy: an exchange", () => {
   });
 
   test("whatever three nodes hold, rounds of all pairs make them equal", async () => {
-    for (let seed = 0; seed < 6; seed++) {
+    for (let seed = 0; seed < sliced(6, 3); seed++) {
       const prng = new Prng(`anti-entropy ${seed}`);
       const cluster = await started(3);
       const count = 10 ** (1 + (seed % 3));
