@@ -59,7 +59,7 @@ const P99_GOAL_MS = 10;
 /** A second with a higher p99 counts as slow. */
 const SLOW_MS = 100;
 const READY_POLL_MS = 100;
-/** Siblings are an answer, not an error, while replicas disagree about who mints. */
+/** Siblings are an answer, not an error, while replicas disagree about which of them assigns versions. */
 const SIBLINGS = "300";
 
 const isHutch = options.system === "hutch";

@@ -23,20 +23,20 @@ files="hutch.toml key.pem cert.pem ca.pem cluster.keys tokens.json"
 [ ! -e backup.env ] || files="$files backup.env"
 
 # All checks come first, so a refusal changes nothing.
-[ -n "$root" ] || [ "$(id -u)" = 0 ] || fail "Cannot install as $(id -un): want root, or sudo" 77
-command -v systemctl >/dev/null || fail "Cannot find systemctl: want a machine with systemd" 69
-[ -f "$program" ] || fail "Cannot find $program: want the executable of hutch as the argument" 64
+[ -n "$root" ] || [ "$(id -u)" = 0 ] || fail "Cannot install as $(id -un); run it as root, or with sudo" 77
+command -v systemctl >/dev/null || fail "Cannot find systemctl; use a machine with systemd" 69
+[ -f "$program" ] || fail "Cannot find $program; pass the executable of hutch as the argument" 64
 for file in $files hutch.service hutch-backup.service hutch-backup.timer; do
-  [ -f "$file" ] || fail "Cannot find $file in $PWD: want the whole folder that hutch init wrote" 78
+  [ -f "$file" ] || fail "Cannot find $file in $PWD; copy the whole folder that hutch init wrote" 78
 done
 "$program" config print --config hutch.toml >/dev/null ||
-  fail "Cannot check hutch.toml with $program: want a valid file, and an executable for $(uname -m)" 78
+  fail "Cannot check hutch.toml with $program; check the file, and that the executable is for $(uname -m)" 78
 [ ! -e "$etc/key.pem" ] || cmp -s key.pem "$etc/key.pem" ||
-  fail "Cannot replace $etc/key.pem: it is the key of another node; want the folder of this machine" 78
+  fail "Cannot replace $etc/key.pem: it is the key of another node; use the folder of this machine" 78
 for file in $files; do
   [ ! -e "$etc/$file" ] || cmp -s "$file" "$etc/$file" ||
     grep -qsxF "$(cd "$etc" && sha256sum "$file")" "$etc/installed.sha256" ||
-    fail "Cannot replace $etc/$file: it was edited on this machine; want the same file in this folder, or that one removed" 78
+    fail "Cannot replace $etc/$file: it was edited on this machine; copy that file into this folder, or remove it" 78
 done
 
 if [ -n "$root" ]; then

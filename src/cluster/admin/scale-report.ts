@@ -93,7 +93,7 @@ export class ScaleReport {
     if (away !== undefined) return `${view.nameOf(away.id)} is not up and ready`;
     const silent = members.find(({ load }) => load === UNKNOWN);
     if (silent === undefined) return "";
-    return `${view.nameOf(silent.id)} does not say how busy it is: it runs an older program, or has no time`;
+    return `${view.nameOf(silent.id)} does not say how busy it is: it runs an older version, or is overloaded`;
   }
 
   private ask(spanSeconds: number): Promise<Answers> {

@@ -303,7 +303,7 @@ export class Coordinator implements Mechanism {
     return this.listing.export(this.listable(bucketName, "export"), after, isWhole);
   }
 
-  /** Throws `too-old`, and `not-implemented` while a node runs an older program. */
+  /** Throws `too-old`, and `not-implemented` while a node runs an older version. */
   async watch(bucketName: string, request: WatchRequest): Promise<WatchEvents> {
     return this.watching.open(this.listable(bucketName, "watch"), request);
   }

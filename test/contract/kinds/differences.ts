@@ -49,7 +49,7 @@ export const DIFFERENCES: readonly Difference[] = [
       "PATCH adds to a set",
       "PATCH after PUT",
       "retry",
-      "delete by prefix",
+      "adapter clear",
       "Redis commands",
       "cache a page",
       "EXPIRE",
@@ -63,7 +63,7 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: "Only the linked cluster writes to a follower.",
   },
   {
-    operations: ["list", "delete by prefix", "watch"],
+    operations: ["list", "adapter clear", "watch"],
     buckets: ["cache"],
     outcome: "bad-request",
     reason: "A cache has no ordered index of its keys.",

@@ -113,7 +113,7 @@ export const OPERATIONS = {
     await cell.given("2", {}, cell.other);
     expect(await cell.via.list(cell.at, cell.prefix)).toEqual([cell.key, cell.other]);
   }),
-  "delete by prefix": operation("clear", async (cell) => {
+  "adapter clear": operation("clear", async (cell) => {
     const outside = `${cell.prefix.slice(0, -1)}-outside`;
     await cell.given("1", {}, outside);
     await cell.given("2");
