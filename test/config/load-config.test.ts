@@ -261,7 +261,7 @@ describe("loadConfig()", () => {
 
   test("a variable that asks for authentication is refused rather than ignored", () => {
     expect(errorsOf({ environment: { HUTCH_AUTH_FILE: "tokens" } })[0]).toContain(
-      "want auth-tokens",
+      "use auth-tokens",
     );
   });
 });

@@ -76,5 +76,5 @@ test("a new node believes the member that remembers a downgrade", () => {
   cluster.world.run(2 * NOTICE_MS);
   const { status, text } = cluster.request(added, "/v1/kv/b/k", INCREMENT);
   expect(status).toBe(503);
-  expect(text).toContain("want it started, or removed if it is lost");
+  expect(text).toContain("start it, or remove it if it is lost");
 });

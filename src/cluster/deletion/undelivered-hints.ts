@@ -34,8 +34,8 @@ export async function expectHintsDelivered(
   if (target === undefined) return;
   throw new HutchError(
     "unavailable",
-    `Cannot be sure to list all keys: hints for node "${view.nameOf(target)}" are not delivered yet, ` +
-      "want a new deletion when `hutch hints` shows none",
+    `Cannot be sure to list all keys: hints for node "${view.nameOf(target)}" are not delivered yet; ` +
+      "start a new deletion when `hutch hints` shows none",
   );
 }
 

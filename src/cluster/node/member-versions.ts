@@ -38,7 +38,7 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
     throw new HutchError(
       "unavailable",
       `Cannot ${what} yet: node "${silent.name}" is down, and has not reported its version; ` +
-        "want it started, or removed if it is lost",
+        "start it, or remove it if it is lost",
     );
 }
 

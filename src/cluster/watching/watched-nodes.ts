@@ -149,7 +149,7 @@ export class WatchedNodes {
       if (thrown instanceof HutchError && thrown.code === "not-implemented")
         throw new HutchError(
           "not-implemented",
-          `Cannot watch yet: node "${view.nameOf(node)}" runs a program that does not know how; ` +
+          `Cannot watch yet: node "${view.nameOf(node)}" runs a version without watches; ` +
             "upgrade it first",
         );
       if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
