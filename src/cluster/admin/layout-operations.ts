@@ -148,7 +148,9 @@ export class LayoutOperations {
       await this.#node.clock.sleep(FOLLOW_INTERVAL_MS);
     }
     const { layout } = this.#node.view;
-    if (layout.version > applied.version && isSameAssignment(layout, before))
+    // A change may move no partition, and a version that passes over members repeats the applied one.
+    const isReverted = isSameAssignment(layout, before) && !isSameContent(layout, applied);
+    if (layout.version > applied.version && isReverted)
       throw conflict(`to version ${applied.version}`, `version ${layout.version} took it back`);
     return `all nodes have followed to version ${layout.version}`;
   }
@@ -215,6 +217,12 @@ const ACK_PART = 0.1;
 function isSameAssignment(a: Layout, b: Layout): boolean {
   const ids = ({ members }: Layout): string => members.map(({ id }) => id).join();
   return ids(a) === ids(b) && a.owners.every((owner, at) => owner === b.owners[at]);
+}
+
+function isSameContent(a: Layout, b: Layout): boolean {
+  const members = (layout: Layout): string =>
+    layout.members.map(({ weight, zone }) => [weight, zone.dc, zone.rack, zone.host]).join();
+  return isSameAssignment(a, b) && members(a) === members(b);
 }
 
 function refuse([first]: readonly Objection[], isForced: boolean): void {

@@ -338,6 +338,19 @@ describe("the job of a change", () => {
     expect(job.detail).toContain("version 2");
   });
 
+  test("succeeds where it moves nothing and a later version repeats it, as passing over does", async () => {
+    const { operations, control, clock } = setUp({ names: ["n1", "n2", "n4"] });
+    control.under = progressOf();
+    await operations.stage([{ id: "n2", weight: 2 }]);
+    const job = await operations.apply(2, unforced);
+    await operations.stage([{ id: "n2", weight: 2 }]);
+    await control.apply(3);
+    control.under = undefined;
+    clock.advance(1000);
+    await turns();
+    expect(job).toMatchObject({ state: "done" });
+  });
+
   test("fails where a later version takes the change back", async () => {
     const { operations, control, clock } = setUp();
     control.under = progressOf();
