@@ -143,7 +143,8 @@ describe("in a directory", () => {
   test("an upload that was killed continues, and leaves one snapshot on the nodes at most", async () => {
     const place = join(directory, "interrupted");
     for (const name of ["abandoned", "again"]) {
-      using upload = await heldUpload(`${name} --to ${place}`, 8);
+      // Nine pieces are in flight at most, so some files are complete by then. Their sizes depend on timing.
+      using upload = await heldUpload(`${name} --to ${place}`, name === "abandoned" ? 8 : 13);
       await upload.command.end("SIGKILL");
       expect(localSnapshots()).toHaveLength(1);
     }
@@ -151,7 +152,7 @@ describe("in a directory", () => {
     await expect(verify(place)).rejects.toThrow("none is complete");
     const { exitCode, stdout, stderr } = await run(`take again --to ${place}`);
     expect([exitCode, localSnapshots()]).toEqual([0, []]);
-    expect(stdout).toMatch(/reused [\d.]+ MiB/);
+    expect(stdout).toMatch(/, reused [1-9]/);
     expect(stderr).toMatch(/continuing the upload.*cluster's secret/s);
     await verify(place);
   });

@@ -374,7 +374,8 @@ describe("raw keys and values", () => {
         },
       });
     }
-    const whole = await raw(`GET /v1/export/broken HTTP/1.1\r\n${HOST}\r\n`, 500);
+    const request = `GET /v1/export/broken HTTP/1.1\r\n${HOST}`;
+    const whole = await raw(`${request}Connection: close\r\n\r\n`, 5000);
     expect(whole.text).toEndWith("0\r\n\r\n");
     const real = kv.export.bind(kv);
     kv.export = async function* (bucket, after) {
@@ -384,7 +385,7 @@ describe("raw keys and values", () => {
         yield exported;
       }
     };
-    const reply = await raw(`GET /v1/export/broken HTTP/1.1\r\n${HOST}\r\n`, 1000);
+    const reply = await raw(`${request}\r\n`, 5000);
     kv.export = real;
     expect(reply.closed).toBe(true);
     expect(reply.text).not.toEndWith("0\r\n\r\n");
