@@ -29,3 +29,7 @@ test("the next change completes after the returning member has caught up: seed 7
 test("a replacement completes although only one serving replica has an old value: seed 2610037", () => {
   expect(runAbsent(2610037)).toBe("");
 }, 120_000);
+
+test("replicas that all wait for an old hint serve again: seed 2620115", () => {
+  expect(runAbsent(2620115)).toBe("");
+}, 120_000);

@@ -27,11 +27,18 @@ export class KeyEvidence {
     this.facts = facts;
   }
 
-  /** The responses of the replicas, including this node if it is one. Also learns their GC floors. */
-  async ask(place: KeyPlace, entries: readonly AskedEntry[]): Promise<readonly HeldAnswer[]> {
+  /** The responses of the serving replicas, and of this node if it is a replica. Also learns their GC floors. */
+  async ask(
+    place: KeyPlace,
+    entries: readonly AskedEntry[],
+    includesSyncing: boolean,
+  ): Promise<readonly HeldAnswer[]> {
+    const { id, view } = this.node;
     const { internalKey, partition } = place;
     const body = HELD.encode({ kind: "ask", internalKey, entries });
-    const heard = await survey(this.node.view.ownersOf(place), (node) =>
+    const isAsked = (node: NodeId): boolean =>
+      node === id || (includesSyncing ? view.isUp(node) : view.isServing(node));
+    const heard = await survey(view.ownersOf(place).filter(isAsked), (node) =>
       this.askOne(node, place, entries, body),
     );
     for (const { gcFloor } of heard.values()) this.facts.learnFloor(partition, gcFloor);
@@ -44,9 +51,8 @@ export class KeyEvidence {
     entries: readonly AskedEntry[],
     body: Uint8Array,
   ): Promise<HeldAnswer | undefined> {
-    const { id, view } = this.node;
-    if (node === id) return attempt(CorruptionError, () => this.here(place, entries));
-    return view.isServing(node) ? this.hear(node, body, heldAnswer(entries.length)) : undefined;
+    if (node === this.node.id) return attempt(CorruptionError, () => this.here(place, entries));
+    return this.hear(node, body, heldAnswer(entries.length));
   }
 
   /** Sends one request of topic `held`. */

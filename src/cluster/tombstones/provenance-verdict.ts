@@ -10,29 +10,37 @@
  *   open         Too few replicas have responded.
  *
  * Only serving replicas vote. On the others, an absent value is no evidence, and a present one may itself be suspect.
+ * The exception is a hint for a syncing node. Such a node serves only after its hints, so syncing replicas would wait
+ * for each other forever. Their lack of the value counts: it can only quarantine the hint, and removes no stored value.
  */
 import type { AskedEntry, HeldAnswer } from "./held-messages.ts";
 
 export type Verdict = "real" | "superseded" | "doubtful" | "open";
 
-/**
- * @param index of the entry in the responses
- * @param ownerCount the number of replicas in the read layout
- * @param removedCount those of them that were removed from the cluster, and will never respond
- */
+/** The replicas that decide on an entry. */
+export interface Electorate {
+  /** The number of replicas in the read layout. */
+  readonly ownerCount: number;
+  /** Those of them that were removed from the cluster, and will never respond. */
+  readonly removedCount: number;
+  /** A syncing replica that lacks the entry counts as lacking it. */
+  readonly includesSyncing: boolean;
+}
+
+/** @param index of the entry in the responses */
 export function verdictOf(
   entry: AskedEntry,
   index: number,
   answers: readonly HeldAnswer[],
-  ownerCount: number,
-  removedCount: number,
+  { ownerCount, removedCount, includesSyncing }: Electorate,
 ): Verdict {
   const quorum = Math.floor(ownerCount / 2) + 1;
   const count = { lists: 0, lacks: 0, superseded: 0 };
   let isVouchedFor = false;
   for (const { isServing, ownedSince, knowledge } of answers) {
     const word = knowledge[index];
-    if (!isServing || word === undefined) continue;
+    const isVote = isServing || (includesSyncing && word === "lacks");
+    if (!isVote || word === undefined) continue;
     count[word]++;
     if (word === "lists" && isContinuous(ownedSince, entry)) isVouchedFor = true;
   }

@@ -155,17 +155,23 @@ export class Suspects implements MergeGate {
       .filter(({ asked }) => !this.isVouchedFor(place, asked, source));
     if (open.length === 0) return new Map();
     const asked = open.map((one) => one.asked);
-    const verdicts = await this.judge(place, asked);
+    const isAwaitedHint = source?.purpose === "handoff" && !this.node.view.isServing(this.node.id);
+    const verdicts = await this.judge(place, asked, isAwaitedHint);
     return new Map(open.map(({ entry }, i) => [entry, verdicts[i]!])); // one for each
   }
 
   /** The replicas' verdicts on the entries, in order. Their GC floors are known afterwards. */
-  private async judge(place: KeyPlace, asked: readonly AskedEntry[]): Promise<Verdict[]> {
-    const answers = await this.evidence.ask(place, asked);
+  private async judge(
+    place: KeyPlace,
+    asked: readonly AskedEntry[],
+    includesSyncing: boolean,
+  ): Promise<Verdict[]> {
+    const answers = await this.evidence.ask(place, asked, includesSyncing);
     const { view } = this.node;
     const owners = view.ownersOf(place);
     const removedCount = owners.filter((id) => view.state.removed.has(id)).length;
-    return asked.map((entry, i) => verdictOf(entry, i, answers, owners.length, removedCount));
+    const electorate = { ownerCount: owners.length, removedCount, includesSyncing };
+    return asked.map((entry, i) => verdictOf(entry, i, answers, electorate));
   }
 
   private asked(before: Record, entry: Record[number]): AskedEntry {
@@ -249,7 +255,7 @@ export class Suspects implements MergeGate {
     const asked = own
       .map((entry) => this.asked([], entry))
       .filter(({ counters }) => counters.length > 0);
-    const judged = await this.judge(place, asked);
+    const judged = await this.judge(place, asked, false);
     const verdicts = new Map(asked.map(({ actor }, i) => [actor, judged[i]]));
     const floor = this.facts.gcFloorOf(partition);
     const now = this.evidence.recordOf(place);

@@ -120,5 +120,25 @@ test.each([
     knowledge: word === "-" ? [] : [word as "lists" | "lacks" | "superseded"],
   }));
   const asked = { actor: joinActor("0102030405060708", 3), counters: [10, 12] };
-  expect<Verdict>(verdictOf(asked, 0, answers, 3, removedCount)).toBe(verdict);
+  const electorate = { ownerCount: 3, removedCount, includesSyncing: false };
+  expect<Verdict>(verdictOf(asked, 0, answers, electorate)).toBe(verdict);
 });
+
+test.each([
+  ["lacks lacks lacks", false, "open"],
+  ["lacks lacks lacks", true, "doubtful"],
+  ["lists lists lacks", true, "open"],
+] as const)(
+  "syncing replicas that say %s, for an awaited hint %p: %s",
+  (words, isHint, verdict) => {
+    const answers = words.split(" ").map((word) => ({
+      isServing: false,
+      ownedSince: 5,
+      gcFloor: 0,
+      knowledge: [word as "lists" | "lacks"],
+    }));
+    const asked = { actor: joinActor("0102030405060708", 3), counters: [10, 12] };
+    const electorate = { ownerCount: 3, removedCount: 0, includesSyncing: isHint };
+    expect<Verdict>(verdictOf(asked, 0, answers, electorate)).toBe(verdict);
+  },
+);
