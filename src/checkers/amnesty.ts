@@ -1,12 +1,14 @@
 /**
- * The data that a cluster may legitimately lose. Two cases are not violations:
+ * The data that a cluster may legitimately lose. Three cases are not violations:
  *
  *   collected   a state of which every value was dead for longer than gc-delay is dropped by all replicas, with the
  *               dots in it
  *   burnt       disks were destroyed on purpose, and with them the writes on no other disk: those with fewer
  *               acknowledgements than lost disks (S1)
+ *   quarantined only fallback nodes had the write for longer than gc-delay, and a replica keeps it for the operator
+ *               (docs/decisions/old-hints.md)
  *
- * A read that lacks a dot is a violation only if neither case applies.
+ * A read that lacks a dot is a violation only if no case applies.
  */
 import {
   type History,
@@ -34,6 +36,8 @@ export interface AmnestyOptions {
   /** Virtual time of a dot, in ms, from its counter. */
   readonly timeOfCounter: (counter: number) => number;
   readonly losses: readonly DiskLoss[];
+  /** The dots that are in the quarantine of some node at the end. */
+  readonly quarantined?: ReadonlySet<string>;
 }
 
 export class Amnesty {
@@ -47,7 +51,19 @@ export class Amnesty {
 
   /** May `dot` be unknown to all nodes at `atMs`? */
   covers(place: string, dot: string, atMs: number): boolean {
-    return this.isBurnt(place, dot, atMs) || this.mayBeCollected(place, dot, atMs);
+    return (
+      this.isBurnt(place, dot, atMs) ||
+      this.mayBeCollected(place, dot, atMs) ||
+      this.isQuarantined(place, dot, atMs)
+    );
+  }
+
+  /** A write that a replica has acknowledged must never depend on the operator. */
+  isQuarantined(place: string, dot: string, atMs: number): boolean {
+    const { quarantined, gcDelayMs } = this.options;
+    if (quarantined?.has(dot) !== true || atMs - this.timeOf(dot) < gcDelayMs) return false;
+    const write = this.byKey.get(place)?.find((own) => isWrite(own) && own.dot === dot);
+    return write?.primary === 0;
   }
 
   /**

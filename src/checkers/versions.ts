@@ -114,6 +114,7 @@ class KeyJudge {
       if (write.outcome !== "ok") continue;
       for (const { dot } of read.versions) this.checkNotResurrected(read, dot, write);
       if (covers(read.seen, write.dot) || isShown(read, write)) continue;
+      if (this.amnesty?.isQuarantined(this.key, write.dot, read.endMs) === true) continue;
       if (!this.isCollected(read, write))
         this.report("S1", `acknowledged ${name(write)} is lost: the final state does not know it`);
     }

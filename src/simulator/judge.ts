@@ -20,7 +20,7 @@ import { WALL_START_MS } from "../simulated-world/clock.ts";
 import type { Changes } from "./changes.ts";
 import type { SimCluster } from "./cluster.ts";
 import { type Fault, type FaultKind, GRAY_KINDS, type Plan } from "./plan.ts";
-import { ringsOf } from "./run-parts.ts";
+import { quarantinedDots, ringsOf } from "./run-parts.ts";
 import type { Troubles } from "./troubles.ts";
 
 export interface Evidence {
@@ -47,6 +47,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     clockErrorMs: cluster.config.driftMaxMs,
     timeOfCounter: (counter) => wallMsOfHlc(counter) - WALL_START_MS,
     losses: changes.losses,
+    quarantined: quarantinedDots(cluster),
   });
   const burnt = amnesty.forgive(history);
   const violations = [

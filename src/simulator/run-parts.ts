@@ -2,6 +2,7 @@
  * The steps of a run that need only the cluster: creating buckets before it, and reading layouts, keys and histories
  * after it.
  */
+import { dotText } from "../causality/actor.ts";
 import type { History, Operation, Violation } from "../checkers/history.ts";
 import { finalRead, propertiesOf } from "./clients.ts";
 import type { SimCluster } from "./cluster.ts";
@@ -63,4 +64,14 @@ export function storyOf(
   const keys = new Set(violations.map(({ key }) => key).filter((key) => known.has(key)));
   const stories = [...keys].slice(0, STORIES_MAX).map((key) => `${key}:\n${history.describe(key)}`);
   return [`${violations.length} violations`, ...lines, ...stories, "logs:", lastWords].join("\n");
+}
+
+/** The dots of the values that running nodes keep for the operator. */
+export function quarantinedDots(cluster: SimCluster): ReadonlySet<string> {
+  const dots = cluster.present
+    .filter((i) => cluster.isStarted(i))
+    .flatMap((i) => cluster.clusterOf(i).tombstones.suspects.quarantine.list(Infinity))
+    .flatMap(({ record }) => record)
+    .flatMap(({ actor, values }) => values.map(({ counter }) => dotText(actor, counter)));
+  return new Set(dots);
 }

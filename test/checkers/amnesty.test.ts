@@ -224,3 +224,16 @@ describe("where the amnesty draws its lines", () => {
     expect(get.outcome).toBe("ok");
   });
 });
+
+test("S1: only an old write that no replica has acknowledged may end in the quarantine", () => {
+  const blamed = (primary: number, quarantined: string[], startMs: number): string[] => {
+    const story = new Story();
+    story.put("x", `${A}.1`, seen({ [A]: 1 }), { ok: 1, primary });
+    const amnesty = amnestyOf(story, { quarantined: new Set(quarantined) });
+    return story.blame([], seen({}), { startMs, endMs: startMs + 10 }, amnesty);
+  };
+  expect(blamed(0, [`${A}.1`], 5000)).toEqual([]);
+  expect(blamed(0, [`${A}.2`], 5000)).toEqual(["S1"]);
+  expect(blamed(1, [`${A}.1`], 5000)).toEqual(["S1"]);
+  expect(blamed(0, [`${A}.1`], 500)).toEqual(["S1"]);
+});

@@ -26,10 +26,10 @@ test("the next change completes after the returning member has caught up: seed 7
   expect(faults["change completed"]).toBe(2);
 }, 60_000);
 
-test("a replacement completes although only one serving replica has an old value: seed 2610037", () => {
-  expect(runAbsent(2610037)).toBe("");
-}, 120_000);
+const SEEDS: readonly [what: string, seed: number][] = [
+  ["a replacement completes although only one serving replica has an old value", 2610037],
+  ["replicas that all wait for an old hint serve again", 2620115],
+  ["a write that only a fallback node has held beyond gc-delay is quarantined", 2640012],
+];
 
-test("replicas that all wait for an old hint serve again: seed 2620115", () => {
-  expect(runAbsent(2620115)).toBe("");
-}, 120_000);
+test.each(SEEDS)("%s: seed %d", (_, seed) => expect(runAbsent(seed)).toBe(""), 120_000);
