@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { runAbsent, runAbsentScenarios } from "../support/absent-run.ts";
+import { sliced } from "../support/long-run.ts";
 
 test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
   expect(runAbsentScenarios(1)).toBe("");
@@ -27,9 +28,13 @@ test("the next change completes after the returning member has caught up: seed 7
 }, 60_000);
 
 const SEEDS: readonly [what: string, seed: number][] = [
-  ["a replacement completes although only one serving replica has an old value", 2610037],
   ["replicas that all wait for an old hint serve again", 2620115],
+  ["a replacement completes although only one serving replica has an old value", 2610037],
   ["a write that only a fallback node has held beyond gc-delay is quarantined", 2640012],
 ];
 
-test.each(SEEDS)("%s: seed %d", (_, seed) => expect(runAbsent(seed)).toBe(""), 120_000);
+test.each(sliced(SEEDS, SEEDS.slice(0, 1)))(
+  "%s: seed %d",
+  (_, seed) => expect(runAbsent(seed)).toBe(""),
+  120_000,
+);
