@@ -2190,6 +2190,23 @@ function hashOf(place) {
   return hash ^ hash >>> 16;
 }
 
+// src/client/certificate-errors.ts
+var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
+var REMEDIES = {
+  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
+  CERT_NOT_YET_VALID: "compare the clocks of both machines",
+  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
+};
+var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
+function codeOf(thrown) {
+  const { code, cause } = thrown;
+  return String(code ?? cause?.code);
+}
+function certificateRemedy(thrown) {
+  const code = codeOf(thrown);
+  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
+}
+
 // src/client/retry-budget.ts
 var SHARE = 0.2;
 var PER_SECOND = 10;
@@ -2244,6 +2261,7 @@ class Transport {
       deadlineMs: outgoing === undefined ? platform.nowMs() + timeoutMs : Infinity,
       tried: [],
       failures: [],
+      remedy: "",
       isUncertain: false
     };
     call.signal?.throwIfAborted();
@@ -2371,10 +2389,11 @@ function asRequestError(thrown, running, url) {
   if (thrown instanceof HutchError)
     return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
   const failure = `${url} (${reasonOf(thrown)})`;
+  running.remedy ||= certificateRemedy(thrown);
   if (!running.failures.includes(failure))
     running.failures.push(failure);
   const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);
-  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}`, { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
+  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}` + (running.remedy && `; ${running.remedy}`), { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
 }
 function reasonOf(thrown) {
   const { cause } = thrown;
@@ -2382,6 +2401,8 @@ function reasonOf(thrown) {
 }
 function wasNeverSent(thrown) {
   const { code, cause } = thrown;
+  if (certificateRemedy(thrown) !== "")
+    return true;
   return NEVER_SENT.has(String(code)) || NEVER_SENT.has(String(cause?.code));
 }
 function finalError({ isUncertain, request }, error) {
@@ -2392,6 +2413,92 @@ function finalError({ isUncertain, request }, error) {
     requestId: error.requestId,
     retry: "safe-with-idempotency-key",
     cause: error
+  });
+}
+
+// src/base/home.ts
+function atHome(path, home) {
+  return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
+}
+
+// src/client/node-send.ts
+var DECODERS = {
+  gzip: "createGunzip",
+  deflate: "createInflate",
+  brotli: "createBrotliDecompress",
+  zstd: "createZstdDecompress"
+};
+var STATUSES_WITHOUT_BODY = [204, 205, 304];
+function nodeSend(builtin, agent) {
+  return (url, { method = "GET", headers, body, signal }) => new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const options = { method, headers, agent };
+    const request = builtin("node:https").request(url, options);
+    const abort = () => {
+      reject(signal.reason);
+      request.destroy();
+    };
+    signal?.addEventListener("abort", abort);
+    request.on("close", () => signal?.removeEventListener("abort", abort));
+    request.on("error", reject);
+    request.on("response", (incoming) => {
+      incoming.on("end", () => request.writableEnded || request.destroy());
+      try {
+        resolve(responseOf(builtin, incoming, method));
+      } catch (thrown) {
+        request.destroy(thrown);
+      }
+    });
+    if (body instanceof ReadableStream)
+      pump(body, request).catch((error) => request.destroy(error));
+    else
+      request.end(body);
+  });
+}
+async function pump(body, request) {
+  const reader = body.getReader();
+  const closed = new Promise((resolve) => request.on("close", resolve));
+  let wake;
+  const sent = (piece) => new Promise((resolve) => request.write(piece, wake = resolve));
+  const send = async () => {
+    await sent("");
+    while (!request.destroyed) {
+      const { done, value } = await reader.read();
+      if (done)
+        return void request.end();
+      await sent(value);
+    }
+  };
+  await Promise.all([send(), closed.then(() => (wake(), reader.cancel()))]);
+}
+function responseOf(builtin, incoming, method) {
+  const { statusCode: status = 0, rawHeaders } = incoming;
+  const headers = new Headers;
+  for (let index = 0;index < rawHeaders.length; index += 2)
+    headers.append(rawHeaders[index], rawHeaders[index + 1]);
+  if (method === "HEAD" || STATUSES_WITHOUT_BODY.includes(status)) {
+    incoming.resume();
+    return new Response(null, { status, headers });
+  }
+  const name = DECODERS[formatOf(headers.get("Content-Encoding") ?? "") ?? ""] ?? "";
+  const decoder = Reflect.get(builtin("node:zlib"), name)?.();
+  if (decoder !== undefined)
+    builtin("node:stream").pipeline(incoming, decoder, () => {
+      return;
+    });
+  return new Response(streamOf2(decoder ?? incoming), { status, headers });
+}
+function streamOf2(source) {
+  const chunks = source[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done === true)
+        controller.close();
+      else
+        controller.enqueue(new Uint8Array(value));
+    },
+    cancel: () => void source.destroy()
   });
 }
 
@@ -2456,6 +2563,86 @@ function newIdempotencyKey() {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
+// src/client/trust.ts
+var PEM = "-----BEGIN CERTIFICATE-----";
+var IDLE_MS = 4000;
+function trustingSend(ca) {
+  const runtime = runtimeOf();
+  if (ca === undefined) {
+    const path = runtime?.env["HUTCH_CA"];
+    if (runtime === undefined || !path)
+      return;
+    return following(runtime, () => withDefaults(runtime, readAuthorities(runtime, path)));
+  }
+  if (runtime === undefined)
+    throw badCa("it needs Bun, or Node 20.16 or later");
+  const text = typeof ca === "string" ? ca : new TextDecoder().decode(ca);
+  if (text.includes(PEM))
+    return following(runtime, () => ({ pem: text, fault: "" }));
+  if (text.includes(`
+`))
+    throw badCa("want certificates as PEM, or the path of such a file");
+  const { fault } = readAuthorities(runtime, text);
+  if (fault !== "")
+    throw badCa(fault);
+  return following(runtime, () => readAuthorities(runtime, text));
+}
+function badCa(reason) {
+  return new RequestError("bad-config", `Cannot use the option ca: ${reason}`);
+}
+function runtimeOf() {
+  const { process: runtime, navigator } = globalThis;
+  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
+  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
+}
+function readAuthorities(runtime, path) {
+  try {
+    const file = atHome(path, runtime.env["HOME"] ?? "~");
+    const pem = runtime.getBuiltinModule("node:fs").readFileSync(file, "utf8");
+    return pem.includes(PEM) ? { pem, fault: "" } : { pem: "", fault: `"${path}" is not PEM` };
+  } catch (thrown) {
+    return { pem: "", fault: messageOf(thrown) };
+  }
+}
+function withDefaults(runtime, { pem, fault }) {
+  const tls = runtime.getBuiltinModule("node:tls");
+  const defaults = tls.getCACertificates?.() ?? [
+    ...tls.rootCertificates,
+    readAuthorities(runtime, runtime.env["NODE_EXTRA_CA_CERTS"] ?? "").pem
+  ];
+  return { pem: [pem, ...defaults].join(`
+`), fault };
+}
+function following(runtime, read) {
+  let ca = read().pem;
+  let send = sendWith(runtime, ca);
+  return async (url, request) => {
+    try {
+      return await send(url, request);
+    } catch (thrown) {
+      if (certificateRemedy(thrown) === "")
+        throw thrown;
+      const { pem, fault } = read();
+      if (fault !== "") {
+        const error = new Error(`${messageOf(thrown)}; no authority was read: ${fault}`);
+        throw Object.assign(error, { code: codeOf(thrown) });
+      }
+      if (pem !== ca)
+        [ca, send] = [pem, sendWith(runtime, pem)];
+      throw thrown;
+    }
+  };
+}
+function sendWith(runtime, ca) {
+  if (runtime.versions.bun !== undefined)
+    return (url, request) => webPlatform.send(url, { ...request, tls: { ca } });
+  const builtin = (name) => runtime.getBuiltinModule(name);
+  const secureContext = builtin("node:tls").createSecureContext({ ca });
+  const { Agent } = builtin("node:https");
+  const send = nodeSend(builtin, new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS }));
+  return (url, request) => (url.startsWith("https:") ? send : webPlatform.send)(url, request);
+}
+
 // src/client/hutch-client.ts
 var TIMEOUT_MS_DEFAULT = 1e4;
 var RETRIES_DEFAULT = 3;
@@ -2487,7 +2674,7 @@ function callsOf(options) {
   checkNumbers(timeoutMs, retries);
   const platform = {
     ...webPlatform,
-    ...options.fetch === undefined ? {} : sendingBy(options.fetch),
+    ...sendingOf(options, urls),
     ...options.platform
   };
   const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length));
@@ -2508,6 +2695,16 @@ function callsOf(options) {
     session: sessionOf(options.session),
     consistency: options.consistency
   });
+}
+function sendingOf(options, urls) {
+  const ca = options.ca || undefined;
+  if (options.fetch !== undefined) {
+    if (ca !== undefined)
+      throw badCa("it has no effect on the option fetch; pass one of them");
+    return sendingBy(options.fetch);
+  }
+  const send = urls.some((url) => url.startsWith("https:")) ? trustingSend(ca) : undefined;
+  return send === undefined ? {} : { send, sendWhole: undefined };
 }
 function sendingBy(send) {
   return { send, sendWhole: webPlatform.sendWhole === undefined ? undefined : send };

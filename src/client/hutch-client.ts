@@ -6,8 +6,8 @@
  *   await carts.put("7", { items: ["apple"] });
  *
  * One client for a process: it holds the state of the nodes. Nothing of it has to be closed; it
- * keeps no timer and no connection of its own. Without dependencies, and with only the APIs that
- * browsers, Workers, Deno, Node 20 and Bun have in common.
+ * keeps no process alive. It has no dependencies and, apart from `trust.ts`, uses only the APIs
+ * that browsers, Workers, Deno, Node 20 and Bun have in common.
  */
 
 import { Bucket, type BucketOptions } from "./bucket.ts";
@@ -22,6 +22,7 @@ import { readJson } from "./readings.ts";
 import { RingView } from "./ring-view.ts";
 import { SESSION_LANES, Session } from "./session.ts";
 import { Transport } from "./transport.ts";
+import { badCa, trustingSend } from "./trust.ts";
 import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./types.ts";
 import { webPlatform } from "./web-platform.ts";
 import type { Send } from "./wire.ts";
@@ -34,7 +35,12 @@ export interface HutchClientOptions {
   readonly urls: readonly string[];
   /** The token for the `Authorization` header. A function is called for each attempt. */
   readonly token?: string | (() => string) | undefined;
-  /** Default: the global one. */
+  /**
+   * The only certificate authorities to trust, on Node and Bun: PEM, or the path of such a file.
+   * Default: the runtime's, and those in the file that `HUTCH_CA` names.
+   */
+  readonly ca?: string | Uint8Array | undefined;
+  /** Default: the global one. A function given here has to trust the nodes' authority by itself. */
   readonly fetch?: Send | undefined;
   /** For a whole call with all its attempts; 0: no limit. Default: 10 s. */
   readonly timeoutMs?: number | undefined;
@@ -122,7 +128,7 @@ function callsOf(options: HutchClientOptions): Calls {
   checkNumbers(timeoutMs, retries);
   const platform: Platform = {
     ...webPlatform,
-    ...(options.fetch === undefined ? {} : sendingBy(options.fetch)),
+    ...sendingOf(options, urls),
     ...options.platform,
   };
   // Many clients that start at once do not all begin with the first address.
@@ -144,6 +150,17 @@ function callsOf(options: HutchClientOptions): Calls {
     session: sessionOf(options.session),
     consistency: options.consistency,
   });
+}
+
+function sendingOf(options: HutchClientOptions, urls: readonly string[]): Partial<Platform> {
+  // An empty variable may be passed on as the option.
+  const ca = options.ca || undefined;
+  if (options.fetch !== undefined) {
+    if (ca !== undefined) throw badCa("it has no effect on the option fetch; pass one of them");
+    return sendingBy(options.fetch);
+  }
+  const send = urls.some((url) => url.startsWith("https:")) ? trustingSend(ca) : undefined;
+  return send === undefined ? {} : { send, sendWhole: undefined };
 }
 
 /** A platform that cannot send streams cannot do so through this function either. */

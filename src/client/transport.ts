@@ -21,6 +21,7 @@
  */
 
 import { HutchError, messageOf } from "../base/errors.ts";
+import { certificateRemedy } from "./certificate-errors.ts";
 import { RequestError } from "./errors.ts";
 import type { NodePool, PoolNode } from "./node-pool.ts";
 import { type Platform, sleep, unlessAborted } from "./platform.ts";
@@ -84,6 +85,8 @@ interface Running {
   readonly failures: string[];
   /** An attempt of a write ended with an unknown outcome. */
   isUncertain: boolean;
+  /** What to do about a certificate that an attempt could not verify; "" if there was none. */
+  remedy: string;
 }
 
 export class Transport {
@@ -117,6 +120,7 @@ export class Transport {
       deadlineMs: outgoing === undefined ? platform.nowMs() + timeoutMs : Infinity,
       tried: [],
       failures: [],
+      remedy: "",
       isUncertain: false,
     };
     call.signal?.throwIfAborted();
@@ -275,11 +279,13 @@ function asRequestError(thrown: unknown, running: Running, url: string): Request
   if (thrown instanceof HutchError)
     return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
   const failure = `${url} (${reasonOf(thrown)})`;
+  running.remedy ||= certificateRemedy(thrown);
   if (!running.failures.includes(failure)) running.failures.push(failure);
   const isSafe = !running.call.isWrite || (!running.isUncertain && wasNeverSent(thrown));
   return new RequestError(
     "node-unreachable",
-    `Cannot reach a node: no response from ${running.failures.join(", ")}`,
+    `Cannot reach a node: no response from ${running.failures.join(", ")}` +
+      (running.remedy && `; ${running.remedy}`),
     { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown },
   );
 }
@@ -292,6 +298,7 @@ function reasonOf(thrown: unknown): string {
 
 function wasNeverSent(thrown: unknown): boolean {
   const { code, cause } = thrown as { code?: unknown; cause?: { code?: unknown } };
+  if (certificateRemedy(thrown) !== "") return true;
   return NEVER_SENT.has(String(code)) || NEVER_SENT.has(String(cause?.code));
 }
 

@@ -1,6 +1,6 @@
 /**
- * The platform APIs that browsers, Workers, Deno, Node and Bun share. The only file of the client
- * that names them.
+ * The platform APIs that browsers, Workers, Deno, Node and Bun share. Only `trust.ts` and
+ * `node-send.ts` name others.
  */
 
 import { pastProxy } from "../base/this-machine.ts";

@@ -36,7 +36,11 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
     packages: ["hono", "hono/*", "zod", "@hono/zod-validator"],
   },
   // The ring's hash, which has to be the same everywhere; that file is plain TypeScript.
-  client: { folders: ["base", "causality", "kernels/kernels-js.ts"] },
+  client: {
+    folders: ["base", "causality", "kernels/kernels-js.ts"],
+    // Their types only: `test/client/build.test.ts` holds that the bundle imports nothing.
+    packages: ["node:http", "node:https", "node:stream"],
+  },
   // Of the client only what applications import of it: it stays a file of its own.
   adapters: { folders: ["base", "client/index.ts"] },
   config: { folders: ["base"], packages: ["zod"] },
@@ -90,7 +94,11 @@ const BANNED: readonly (readonly [name: string, pattern: RegExp])[] = [
 ];
 const REAL_WORLD = new Set(["bun", "cli", "load", "ui"]);
 /** They hand the world to what runs in browsers and edge workers, and to what runs inside of Next.js. */
-const REAL_WORLD_FILES = new Set(["src/client/web-platform.ts", "src/adapters/next/world.ts"]);
+const REAL_WORLD_FILES = new Set([
+  "src/client/web-platform.ts",
+  "src/client/trust.ts",
+  "src/adapters/next/world.ts",
+]);
 /** It writes and reads instants, and never asks what time it is. */
 const FILE_OF_DATES = "src/base/dates.ts";
 /** The same names inside a browser or a test would be fine; these two are fine nowhere in `src`. */

@@ -6,8 +6,8 @@
 *   await carts.put("7", { items: ["apple"] });
 *
 * One client for a process: it holds the state of the nodes. Nothing of it has to be closed; it
-* keeps no timer and no connection of its own. Without dependencies, and with only the APIs that
-* browsers, Workers, Deno, Node 20 and Bun have in common.
+* keeps no process alive. It has no dependencies and, apart from `trust.ts`, uses only the APIs
+* that browsers, Workers, Deno, Node 20 and Bun have in common.
 */
 import { Bucket, type BucketOptions } from "./bucket.js";
 import { Calls } from "./calls.js";
@@ -19,7 +19,12 @@ export interface HutchClientOptions {
 	readonly urls: readonly string[];
 	/** The token for the `Authorization` header. A function is called for each attempt. */
 	readonly token?: string | (() => string) | undefined;
-	/** Default: the global one. */
+	/**
+	* The only certificate authorities to trust, on Node and Bun: PEM, or the path of such a file.
+	* Default: the runtime's, and those in the file that `HUTCH_CA` names.
+	*/
+	readonly ca?: string | Uint8Array | undefined;
+	/** Default: the global one. A function given here has to trust the nodes' authority by itself. */
 	readonly fetch?: Send | undefined;
 	/** For a whole call with all its attempts; 0: no limit. Default: 10 s. */
 	readonly timeoutMs?: number | undefined;

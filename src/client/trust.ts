@@ -1,0 +1,121 @@
+/**
+ * The certificate authorities that a client trusts on Node and Bun.
+ *
+ *   the option `ca`    these authorities only
+ *   `HUTCH_CA`         the authorities of that file, in addition to the runtime's
+ *
+ * A file is read again after a failed verification, so that a running application follows a
+ * renewal of the authority with its next attempt.
+ */
+
+import { messageOf } from "../base/errors.ts";
+import { atHome } from "../base/home.ts";
+import { certificateRemedy, codeOf } from "./certificate-errors.ts";
+import { RequestError } from "./errors.ts";
+import { type Builtin, nodeSend } from "./node-send.ts";
+import { webPlatform } from "./web-platform.ts";
+import type { Send } from "./wire.ts";
+
+const PEM = "-----BEGIN CERTIFICATE-----";
+/** Shorter than a node's idle timeout, so that no request meets a connection that is closing. */
+const IDLE_MS = 4000;
+
+/** The part of Node's and Bun's `process` that this file needs. */
+interface Runtime {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly versions: { readonly bun?: string };
+  readonly getBuiltinModule: Builtin;
+}
+
+interface Authorities {
+  readonly pem: string;
+  /** Why their file could not be used; "" if it could. */
+  readonly fault: string;
+}
+
+/**
+ * Returns `undefined` where the global `fetch` will do.
+ *
+ * @throws RequestError `bad-config` if `ca` cannot be used
+ */
+export function trustingSend(ca: string | Uint8Array | undefined): Send | undefined {
+  const runtime = runtimeOf();
+  if (ca === undefined) {
+    const path = runtime?.env["HUTCH_CA"];
+    if (runtime === undefined || !path) return undefined;
+    return following(runtime, () => withDefaults(runtime, readAuthorities(runtime, path)));
+  }
+  if (runtime === undefined) throw badCa("it needs Bun, or Node 20.16 or later");
+  const text = typeof ca === "string" ? ca : new TextDecoder().decode(ca);
+  if (text.includes(PEM)) return following(runtime, () => ({ pem: text, fault: "" }));
+  // The text is not shown, because it may be a private key.
+  if (text.includes("\n")) throw badCa("want certificates as PEM, or the path of such a file");
+  const { fault } = readAuthorities(runtime, text);
+  if (fault !== "") throw badCa(fault);
+  return following(runtime, () => readAuthorities(runtime, text));
+}
+
+export function badCa(reason: string): RequestError {
+  return new RequestError("bad-config", `Cannot use the option ca: ${reason}`);
+}
+
+/** Deno and Workers imitate `process`, but have their own settings for authorities. */
+function runtimeOf(): Runtime | undefined {
+  const { process: runtime, navigator } = globalThis as {
+    readonly process?: Runtime;
+    readonly navigator?: { readonly userAgent?: string };
+  };
+  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
+  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
+}
+
+function readAuthorities(runtime: Runtime, path: string): Authorities {
+  try {
+    const file = atHome(path, runtime.env["HOME"] ?? "~");
+    const pem = runtime.getBuiltinModule("node:fs").readFileSync(file, "utf8");
+    return pem.includes(PEM) ? { pem, fault: "" } : { pem: "", fault: `"${path}" is not PEM` };
+  } catch (thrown) {
+    return { pem: "", fault: messageOf(thrown) };
+  }
+}
+
+/** An unusable file is reported when a verification fails: the runtime's authorities may suffice. */
+function withDefaults(runtime: Runtime, { pem, fault }: Authorities): Authorities {
+  const tls = runtime.getBuiltinModule("node:tls");
+  // Node has `getCACertificates` from 22.15.
+  const defaults = tls.getCACertificates?.() ?? [
+    ...tls.rootCertificates,
+    readAuthorities(runtime, runtime.env["NODE_EXTRA_CA_CERTS"] ?? "").pem,
+  ];
+  return { pem: [pem, ...defaults].join("\n"), fault };
+}
+
+/** Sends with the authorities that `read` last returned without a fault. */
+function following(runtime: Runtime, read: () => Authorities): Send {
+  let ca = read().pem;
+  let send = sendWith(runtime, ca);
+  return async (url, request) => {
+    try {
+      return await send(url, request);
+    } catch (thrown) {
+      if (certificateRemedy(thrown) === "") throw thrown;
+      const { pem, fault } = read();
+      if (fault !== "") {
+        const error = new Error(`${messageOf(thrown)}; no authority was read: ${fault}`);
+        throw Object.assign(error, { code: codeOf(thrown) });
+      }
+      if (pem !== ca) [ca, send] = [pem, sendWith(runtime, pem)];
+      throw thrown;
+    }
+  };
+}
+
+function sendWith(runtime: Runtime, ca: string): Send {
+  if (runtime.versions.bun !== undefined)
+    return (url, request) => webPlatform.send(url, { ...request, tls: { ca } } as RequestInit);
+  const builtin: Builtin = (name: string) => runtime.getBuiltinModule(name) as never;
+  const secureContext = builtin("node:tls").createSecureContext({ ca });
+  const { Agent } = builtin("node:https");
+  const send = nodeSend(builtin, new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS }));
+  return (url, request) => (url.startsWith("https:") ? send : webPlatform.send)(url, request);
+}
