@@ -20,6 +20,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       certificates: [
         ...certificateOf("tls-cert", ports.certificateExpiresAtMs?.()),
         ...certificateOf("peer-cert", peers?.certificateExpiresAtMs?.()),
+        ...certificateOf("peer-ca", peers?.authorityExpiresAtMs?.()),
       ],
       openFiles: meter?.openFileUsage?.() ?? null,
       lastBackupMs: admin.backups.latestMs,

@@ -178,6 +178,13 @@ groups:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: Replace the certificate and send SIGHUP to the node.
           runbook_url: docs/operations.md#certificate-expires
+      - alert: HutchAuthorityExpires
+        expr: hutch_peer_authority_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate authority of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Renew the authority, give it to all nodes and clients, and then renew the certificates.
+          runbook_url: docs/operations.md#certificate-expires
       - alert: HutchLinkDown
         expr: hutch_link_up == 0
         for: 1h

@@ -2389,7 +2389,8 @@ function asRequestError(thrown, running, url) {
   if (thrown instanceof HutchError)
     return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
   const failure = `${url} (${reasonOf(thrown)})`;
-  running.remedy ||= certificateRemedy(thrown);
+  if (!("advice" in Object(thrown)))
+    running.remedy ||= certificateRemedy(thrown);
   if (!running.failures.includes(failure))
     running.failures.push(failure);
   const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);

@@ -2,6 +2,7 @@
 import * as workers from "../../src/adapters/workers/kv-namespace.ts";
 import { BUCKET_NAME } from "../../src/base/bucket-name.ts";
 import { SERIES_MAX } from "../../src/base/metrics.ts";
+import { OLD_LISTENERS_MAX } from "../../src/bun/http-server.ts";
 import { CLIENTS_MAX } from "../../src/bun/redis-listener.ts";
 import { PARTS_MAX } from "../../src/causality/change-parts.ts";
 import { CHANGES_MAX } from "../../src/causality/change.ts";
@@ -141,6 +142,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
+    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests of the oldest are cut"],
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
     ["deletions by prefix at once", String(deletion.DELETIONS_RUNNING_MAX), OVERLOADED],
     ["deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "The oldest job that has ended is forgotten."],

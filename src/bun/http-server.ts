@@ -39,13 +39,13 @@ export interface HttpServer {
   /** The number of requests without a response yet. */
   pendingRequests(): number;
   /**
-   * Takes effect with the next connection. Bun's `reload()` leaves the certificate as it is, so
-   * another listener takes the port: requests in flight end on the old one, and for well under a
-   * millisecond a connection is refused.
+   * Settles when new connections get this certificate. Bun's `reload()` leaves the certificate as
+   * it is, so another listener takes the port, and for well under a millisecond a connection is
+   * refused. Requests on the old listener end by themselves, however long they take.
    *
    * @throws HutchError where the port is gone
    */
-  useCertificate(certificate: Pick<Certificate, "cert" | "key">): void;
+  useCertificate(certificate: Pick<Certificate, "cert" | "key">): Promise<void>;
   /**
    * Takes no new connections and settles when the requests in flight have completed, at the latest
    * after `graceMs`.
@@ -71,51 +71,111 @@ const FIRST_HEAD_SECONDS = 8;
 const SILENCE_STEP_SECONDS = 4;
 const SILENCE_SECONDS_MAX = 255;
 const STOP_GRACE_MS = 10_000;
+/** Listeners of earlier certificates that still have requests. Beyond it, those of the oldest are cut. */
+export const OLD_LISTENERS_MAX = 8;
+/**
+ * A listener that stops closes its idle connections, which loses a request that is on its way.
+ * Responses are therefore held back this long before a renewal, so that no busy client's connection
+ * is idle at that moment.
+ */
+const RENEWAL_HOLD_MS = 100;
 
 /** @throws HutchError `port-in-use`, `permission-denied`, `bad-config` */
 export function startHttpServer(options: HttpServerOptions): HttpServer {
-  const { hostname } = options;
-  let server = listen(options, options.port, options.certificate);
-  // Bun knows the port when `serve` has returned; only Unix sockets have none.
-  const port = server.port!;
-  return {
-    hostname,
-    port,
-    pendingRequests: () => server.pendingRequests,
-    useCertificate: (certificate) => {
-      // The work on the old listener ends by itself: a request is short, and a stream is the
-      // dashboard's, which connects again.
-      void stop(server, STOP_GRACE_MS);
-      server = listen(options, port, certificate);
-    },
-    stop: (graceMs) => stop(server, graceMs ?? STOP_GRACE_MS),
-  };
+  return new RenewableServer(options);
 }
 
-function listen(
-  options: HttpServerOptions,
-  port: number,
-  certificate: HttpServerOptions["certificate"],
-): Bun.Server<undefined> {
-  const { app, hostname, logger } = options;
-  const idleSeconds = allowedSilence(options.idleTimeout ?? IDLE_SECONDS);
-  try {
-    return Bun.serve({
-      hostname,
-      port,
-      ...(certificate && { tls: { cert: certificate.cert, key: certificate.key } }),
-      development: false,
-      reusePort: options.isShared === true,
-      maxRequestBodySize: BODY_BYTES_MAX,
-      idleTimeout: FIRST_HEAD_SECONDS,
-      fetch: (request, timeouts) => {
-        timeouts.timeout(request, idleSeconds);
-        return app.fetch(request, timeouts);
-      },
-      error: (error) => internalProblem(error, logger),
-    });
-  } catch (thrown) {
-    throw listenError(thrown, `"${hostname}:${port}"`);
+class RenewableServer implements HttpServer {
+  readonly hostname: string;
+  readonly port: number;
+  readonly #options: HttpServerOptions;
+  #current: Listener;
+  /** The oldest comes first. */
+  readonly #old = new Set<Listener>();
+  #nextCertificate: HttpServerOptions["certificate"];
+  #isStopping = false;
+
+  constructor(options: HttpServerOptions) {
+    this.#options = options;
+    this.#current = new Listener(options);
+    this.hostname = options.hostname;
+    // Bun knows the port when `serve` has returned; only Unix sockets have none.
+    this.port = this.#current.server.port!;
+  }
+
+  pendingRequests(): number {
+    let count = this.#current.server.pendingRequests;
+    for (const { server } of this.#old) count += server.pendingRequests;
+    return count;
+  }
+
+  useCertificate(certificate: Pick<Certificate, "cert" | "key">): Promise<void> {
+    this.#nextCertificate = certificate;
+    return (this.#current.replaced ??= Bun.sleep(RENEWAL_HOLD_MS).then(() => this.#replace()));
+  }
+
+  #replace(): void {
+    if (this.#isStopping) return;
+    const retired = this.#current;
+    this.#old.add(retired);
+    void retired.server.stop().then(() => this.#old.delete(retired));
+    const certificate = this.#nextCertificate;
+    this.#current = new Listener({ ...this.#options, port: this.port, certificate });
+    if (this.#old.size > OLD_LISTENERS_MAX) this.#cutOldest();
+  }
+
+  #cutOldest(): void {
+    const [oldest] = this.#old;
+    const { server } = oldest!; // the set is above its maximum
+    this.#options.logger.warn("old_listener_closed", { requests: server.pendingRequests });
+    this.#old.delete(oldest!);
+    void server.stop(true);
+  }
+
+  async stop(graceMs = STOP_GRACE_MS): Promise<void> {
+    this.#isStopping = true;
+    await Promise.all([this.#current, ...this.#old].map(({ server }) => stop(server, graceMs)));
+  }
+}
+
+/** The port with one certificate, or with none. */
+class Listener {
+  readonly server: Bun.Server<undefined>;
+  /** Set when a renewal begins. It settles when another listener has the port. */
+  replaced: Promise<void> | undefined;
+
+  constructor(options: HttpServerOptions) {
+    const { app, hostname, port, certificate, logger } = options;
+    const idleSeconds = allowedSilence(options.idleTimeout ?? IDLE_SECONDS);
+    const deliver = (response: Response): Response | Promise<Response> => this.#deliver(response);
+    try {
+      this.server = Bun.serve({
+        hostname,
+        port,
+        ...(certificate && { tls: { cert: certificate.cert, key: certificate.key } }),
+        development: false,
+        reusePort: options.isShared === true,
+        maxRequestBodySize: BODY_BYTES_MAX,
+        idleTimeout: FIRST_HEAD_SECONDS,
+        fetch: (request, timeouts) => {
+          timeouts.timeout(request, idleSeconds);
+          const response = app.fetch(request, timeouts);
+          if (certificate === undefined) return response;
+          return response instanceof Promise ? response.then(deliver) : deliver(response);
+        },
+        error: (error) => internalProblem(error, logger),
+      });
+    } catch (thrown) {
+      throw listenError(thrown, `"${hostname}:${port}"`);
+    }
+  }
+
+  /** Once it has stopped, Bun closes each connection after its response without saying so. */
+  #deliver(response: Response): Response | Promise<Response> {
+    if (this.replaced === undefined) return response;
+    response.headers.set("Connection", "close");
+    // The caller of `useCertificate` gets the error of a renewal.
+    return Promise.allSettled([this.replaced]).then(() => response);
   }
 }
 

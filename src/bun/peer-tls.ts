@@ -22,14 +22,48 @@ export interface PeerTls {
 export function checkPeerTls({ cert, key, ca }: PeerTls): void {
   checkCertificate(cert, key);
   try {
-    new X509Certificate(ca);
+    if (certificatesIn(ca).length === 0) throw new Error("it holds no certificate");
   } catch (cause) {
     throw new HutchError("bad-config", `Cannot use peer-ca: ${messageOf(cause)}`, { cause });
   }
 }
 
-export function expiryMsOf({ cert, key }: PeerTls): number {
-  return checkCertificate(cert, key).expiresAtMs;
+/** In Unix ms. */
+export interface PeerExpiries {
+  readonly certificateMs: number;
+  /**
+   * Only the authorities that have issued the node's certificate count, so an old one may expire in
+   * the file once the node has moved to its successor. It is `undefined` if the file holds no issuer.
+   */
+  readonly authorityMs: number | undefined;
+}
+
+/** `tls` has passed `checkPeerTls`. */
+export function expiriesOf({ cert, ca }: PeerTls): PeerExpiries {
+  const own = new X509Certificate(cert);
+  const candidates = [...certificatesIn(cert).slice(1), ...certificatesIn(ca)];
+  return { certificateMs: Date.parse(own.validTo), authorityMs: issuersExpiryMs(own, candidates) };
+}
+
+/** A chain ends with its first expiry, and the chain that lasts longest counts. */
+function issuersExpiryMs(
+  subject: X509Certificate,
+  candidates: readonly X509Certificate[],
+): number | undefined {
+  const isIssuer = (candidate: X509Certificate): boolean =>
+    subject.issuer === candidate.subject && subject.verify(candidate.publicKey);
+  const others = candidates.filter((candidate) => !isIssuer(candidate));
+  const ends = candidates
+    .filter(isIssuer)
+    .map((issuer) =>
+      Math.min(Date.parse(issuer.validTo), issuersExpiryMs(issuer, others) ?? Infinity),
+    );
+  return ends.length === 0 ? undefined : Math.max(...ends);
+}
+
+function certificatesIn(pem: string): X509Certificate[] {
+  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  return blocks.map((block) => new X509Certificate(block));
 }
 
 export const TLS_VERSION_MIN = "TLSv1.2";

@@ -14,7 +14,7 @@ import { BunDatagrams } from "./datagrams.ts";
 import { formatPeerAddress, PeerAddresses } from "./peer-address.ts";
 import type { Resolve } from "./peer-names.ts";
 import { listenError } from "./listen-error.ts";
-import { checkPeerTls, expiryMsOf, type PeerTls } from "./peer-tls.ts";
+import { checkPeerTls, expiriesOf, type PeerExpiries, type PeerTls } from "./peer-tls.ts";
 import { LinkConnection } from "./transport-client.ts";
 import { type Accept, type LinkServer, PlainLinkServer } from "./transport-server.ts";
 import { TlsLinkServer } from "./transport-server-tls.ts";
@@ -85,6 +85,8 @@ function hostsOf(hostname: string): readonly string[] {
 export class BunTransport implements Transport {
   private readonly server: LinkServer;
   private tls: PeerTls | undefined;
+  /** Those of the current certificate; `undefined` without TLS. */
+  expiries: PeerExpiries | undefined;
   private readonly hostname: string;
   private readonly addresses: PeerAddresses;
   private readonly connections = new Set<LinkConnection>();
@@ -93,6 +95,7 @@ export class BunTransport implements Transport {
   private constructor(options: PeerPortsOptions, server: LinkServer) {
     this.hostname = options.hostname;
     this.tls = options.tls;
+    this.expiries = options.tls && expiriesOf(options.tls);
     this.addresses = new PeerAddresses(options.resolve);
     this.server = server;
   }
@@ -116,6 +119,7 @@ export class BunTransport implements Transport {
     checkPeerTls(tls);
     this.server.setTls(tls);
     this.tls = tls;
+    this.expiries = expiriesOf(tls);
   }
 
   /** Incoming connections that failed in the TLS handshake. */
@@ -127,15 +131,15 @@ export class BunTransport implements Transport {
     if (this.tls === undefined) return;
     const help = "Connections of others that ended in the handshake of TLS";
     metrics.count("hutch_peer_handshakes_refused", help, () => this.refusedHandshakes);
-    let [read, expiryMs] = [this.tls, expiryMsOf(this.tls)];
     metrics.gauge(
       "hutch_peer_certificate_expiry_timestamp_seconds",
       "When the certificate for other nodes ends, Unix time",
-      () => {
-        const { tls } = this;
-        if (tls !== read && tls !== undefined) [read, expiryMs] = [tls, expiryMsOf(tls)];
-        return expiryMs / 1000;
-      },
+      () => (this.expiries?.certificateMs ?? 0) / 1000,
+    );
+    metrics.gauge(
+      "hutch_peer_authority_expiry_timestamp_seconds",
+      "When the authority that issued the certificate for other nodes ends, Unix time",
+      () => (this.expiries?.authorityMs ?? this.expiries?.certificateMs ?? 0) / 1000,
     );
   }
 

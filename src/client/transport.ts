@@ -279,7 +279,8 @@ function asRequestError(thrown: unknown, running: Running, url: string): Request
   if (thrown instanceof HutchError)
     return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
   const failure = `${url} (${reasonOf(thrown)})`;
-  running.remedy ||= certificateRemedy(thrown);
+  // A `fetch` that brings its own advice, as the command line's does, knows better.
+  if (!("advice" in Object(thrown))) running.remedy ||= certificateRemedy(thrown);
   if (!running.failures.includes(failure)) running.failures.push(failure);
   const isSafe = !running.call.isWrite || (!running.isUncertain && wasNeverSent(thrown));
   return new RequestError(

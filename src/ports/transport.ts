@@ -107,6 +107,8 @@ export interface PeerPorts {
   readonly keyNames?: () => readonly string[];
   /** When the current peer certificate expires, in Unix ms. */
   readonly certificateExpiresAtMs?: () => number | undefined;
+  /** When the authority that issued it expires, in Unix ms. */
+  readonly authorityExpiresAtMs?: () => number | undefined;
   /** Defines their additional metrics for `/metrics`. */
   readonly defineMetrics?: (metrics: import("../base/metrics.ts").Metrics) => void;
 }

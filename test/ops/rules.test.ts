@@ -74,6 +74,7 @@ const CAUSES = {
   },
   HutchClockSkew: { 'hutch_http_problems_total{code="clock-skew"}': "0x5 1x115" },
   HutchCertificateExpires: { hutch_tls_certificate_expiry_timestamp_seconds: "600000x120" },
+  HutchAuthorityExpires: { hutch_peer_authority_expiry_timestamp_seconds: "600000x120" },
   HutchLinkDown: { 'hutch_link_up{bucket="shop",link="http://us:7001"}': "0x120" },
   HutchLinkIncomplete: { 'hutch_link_refused_keys{bucket="shop",link="http://us:7001"}': "1x120" },
   HutchPeersRefused: { hutch_peer_handshakes_refused_total: "0+60x120" },

@@ -168,6 +168,36 @@ test("another certificate is shown from the next connection on, one that cannot 
   expect(Number(shown) * 1000 - Date.now()).toBeGreaterThan(396 * 24 * 3600 * 1000);
 });
 
+test("an authority is replaced in three steps that cut no link, and only the issuer's expiry counts", async () => {
+  const YEAR_MS = 365 * 24 * 3600 * 1000;
+  const old = makeAuthority("hutch", Date.now() - 9 * YEAR_MS);
+  const next = makeAuthority("hutch", Date.now());
+  const both = next.certificatePem + old.certificatePem;
+  const tlsOf = (authority, ca) => ({ ...testTls("n1", { authority }), ca });
+  const { address, transport, answerer } = await server();
+  const yearsLeft = () => {
+    const metrics = new Metrics();
+    transport.defineMetrics(metrics);
+    const [, seconds] = /authority_expiry_timestamp_seconds (\d+)/.exec(metricsText(metrics))!;
+    return Math.round((Number(seconds) * 1000 - Date.now()) / YEAR_MS);
+  };
+  const worlds = [bunPeers(tlsOf(old, both)), bunPeers(tlsOf(next, both))];
+  const welcomed = async () =>
+    (await Promise.all(worlds.map((world) => call(address, world)))).map(
+      (said) => said === "welcome",
+    );
+  transport.setTls(tlsOf(old, old.certificatePem));
+  expect(await welcomed()).toEqual([true, false]);
+  transport.setTls(tlsOf(old, both));
+  expect([await welcomed(), yearsLeft()]).toEqual([[true, true], 1]);
+  transport.setTls(tlsOf(next, both));
+  expect([await welcomed(), yearsLeft()]).toEqual([[true, true], 10]);
+  transport.setTls(tlsOf(next, next.certificatePem));
+  expect(await welcomed()).toEqual([false, true]);
+  expect(answerer.endings).toEqual([]);
+  for (const world of worlds) await world.closeAll();
+});
+
 test("two servers cannot have one port", async () => {
   const { address } = await server();
   const port = Number(address.split(":")[1]);

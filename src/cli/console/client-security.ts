@@ -12,7 +12,6 @@ import { AuditFile } from "../../bun/audit-file.ts";
 import type { Certificate } from "../../bun/certificate.ts";
 import { BunClock } from "../../bun/clock.ts";
 import { BunOutbound } from "../../bun/outbound.ts";
-import type { HttpServer } from "../../bun/http-server.ts";
 import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
 import { isLoopback } from "../../base/this-machine.ts";
@@ -32,7 +31,9 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 /** A certificate that expires within this time causes a daily warning. */
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
 
-type CertifiedPort = Pick<HttpServer, "useCertificate">;
+interface CertifiedPort {
+  useCertificate(certificate: Certificate): void | Promise<void>;
+}
 
 export class ClientSecurity {
   readonly #config: Config;
@@ -84,7 +85,7 @@ export class ClientSecurity {
       setInterval(() => this.#warnOfExpiry(), DAY_MS).unref();
     }
     if (this.#access ?? this.#certificate ?? this.#auditFile ?? this.#outbound)
-      process.on("SIGHUP", () => this.#reload(ports, onFailure));
+      process.on("SIGHUP", () => void this.#reload(ports, onFailure));
   }
 
   #readCertificate(): Certificate | undefined {
@@ -94,7 +95,10 @@ export class ClientSecurity {
     return readCertificate(tlsCert, tlsKey);
   }
 
-  #reload(ports: readonly CertifiedPort[], onFailure: (error: HutchError) => void): void {
+  async #reload(
+    ports: readonly CertifiedPort[],
+    onFailure: (error: HutchError) => void,
+  ): Promise<void> {
     const { authTokens } = this.#config;
     this.#again("tokens", () => {
       if (this.#access === undefined) return undefined;
@@ -112,7 +116,7 @@ export class ClientSecurity {
     if (certificate === undefined || isSame(certificate, this.#certificate)) return;
     this.#certificate = certificate;
     try {
-      for (const port of ports) port.useCertificate(certificate);
+      await Promise.all(ports.map(async (port) => port.useCertificate(certificate)));
     } catch (error) {
       // The old listener is closed and the new one failed, so the node is unreachable.
       if (error instanceof HutchError) onFailure(error);

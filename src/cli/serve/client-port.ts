@@ -60,10 +60,12 @@ export class ClientPort implements HttpServer, ServerLoad {
     return this.#own.pendingRequests() + (this.#shared?.pendingRequests() ?? 0);
   }
 
-  useCertificate(certificate: Parameters<HttpServer["useCertificate"]>[0]): void {
+  async useCertificate(certificate: Parameters<HttpServer["useCertificate"]>[0]): Promise<void> {
     this.#options = { ...this.#options, certificate };
-    this.#own.useCertificate(certificate);
-    this.#shared?.useCertificate(certificate);
+    await Promise.all([
+      this.#own.useCertificate(certificate),
+      this.#shared?.useCertificate(certificate),
+    ]);
   }
 
   async stop(graceMs?: number): Promise<void> {

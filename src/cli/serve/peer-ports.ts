@@ -10,7 +10,7 @@ import { bunCipher } from "../../bun/cipher.ts";
 import { BunClock } from "../../bun/clock.ts";
 import { BunRandom } from "../../bun/random.ts";
 import { checkPeerTls, namesIn, type PeerTls } from "../../bun/peer-tls.ts";
-import { bindPeerPorts } from "../../bun/transport.ts";
+import { bindPeerPorts, type BunTransport } from "../../bun/transport.ts";
 import { KeyRing } from "../../cluster/peers/sealed/key-ring.ts";
 import { sealPeers } from "../../cluster/peers/sealed/sealed-peers.ts";
 import type { Config } from "../../config.ts";
@@ -21,26 +21,24 @@ import { readKeyFile, refusePipes } from "../console/key-file.ts";
 import { readCertificate, readCertificates } from "../console/pem-file.ts";
 import { withPortAdvice } from "../console/terminal.ts";
 
-type ExpiringTls = PeerTls & { readonly expiresAtMs: number };
-
 /** Throws `bad-config` before anything is bound where the keys cannot be had. */
 export async function bindPeers(config: Config, logger: Logger): Promise<PeerPorts> {
   const { clusterKeyFile, peer } = config;
   const ring = clusterKeyFile === "" ? undefined : new KeyRing(bunCipher, keysOf(clusterKeyFile));
-  let tls = peerTlsOf(config);
+  const tls = peerTlsOf(config);
   const bound = await bindPeerPorts({ hostname: peer.host, port: peer.port, logger, tls }).catch(
     (error: unknown) => {
       throw withPortAdvice(error, "--peer");
     },
   );
-  const useTls = (next: ExpiringTls): void => {
-    bound.transport.setTls(next);
-    tls = next;
+  const { transport } = bound;
+  const expiries = {
+    certificateExpiresAtMs: () => transport.expiries?.certificateMs,
+    authorityExpiresAtMs: () => transport.expiries?.authorityMs,
   };
-  const certificateExpiresAtMs = (): number | undefined => tls?.expiresAtMs;
   if (tls !== undefined || ring !== undefined)
-    process.on("SIGHUP", () => readAgain(config, useTls, ring, logger));
-  if (ring === undefined) return { ...bound, certificateExpiresAtMs };
+    process.on("SIGHUP", () => readAgain(config, transport, ring, logger));
+  if (ring === undefined) return { ...bound, ...expiries };
   tellKeys(ring, logger);
   const sealed = sealPeers(bound, {
     cipher: bunCipher,
@@ -51,21 +49,21 @@ export async function bindPeers(config: Config, logger: Logger): Promise<PeerPor
     clusterName: config.cluster,
     addresses: [config.advertise, formatAddress(peer), ...bound.addresses],
   });
-  return { ...sealed, certificateExpiresAtMs, keyNames: () => ring.names };
+  return { ...sealed, ...expiries, keyNames: () => ring.names };
 }
 
 /**
  * The contents of the three files; undefined where none is wanted.
  * @throws HutchError `bad-config`, also for the certificate of another node
  */
-function peerTlsOf({ nodeId, peerCert, peerKey, peerCa }: Config): ExpiringTls | undefined {
+function peerTlsOf({ nodeId, peerCert, peerKey, peerCa }: Config): PeerTls | undefined {
   if (peerCert === "") return undefined;
   refusePipes(peerCert, peerKey, peerCa);
-  const { cert, key, expiresAtMs } = readCertificate(peerCert, peerKey);
+  const { cert, key } = readCertificate(peerCert, peerKey);
   const tls = { cert, key, ca: readCertificates(peerCa) };
   checkPeerTls(tls);
   const names = namesIn(tls);
-  if (names.includes(nodeId)) return { ...tls, expiresAtMs };
+  if (names.includes(nodeId)) return tls;
   const named = names.length === 0 ? "nobody" : names.map((name) => `"${name}"`).join(", ");
   throw new HutchError(
     "bad-config",
@@ -81,13 +79,13 @@ function keysOf(clusterKeyFile: string): Uint8Array[] {
 
 function readAgain(
   config: Config,
-  useTls: (tls: ExpiringTls) => void,
+  transport: BunTransport,
   ring: KeyRing | undefined,
   logger: Logger,
 ): void {
   try {
     const tls = peerTlsOf(config);
-    if (tls !== undefined) useTls(tls);
+    if (tls !== undefined) transport.setTls(tls);
     ring?.set(keysOf(config.clusterKeyFile));
     if (tls !== undefined) logger.info("peer_certificate_loaded");
     if (ring !== undefined) tellKeys(ring, logger);

@@ -154,16 +154,19 @@ function certificateFindings(nodes: readonly CheckedNode[], nowMs: number): Find
     ({ expiresAtMs }) => expiresAtMs > nowMs && expiresAtMs < nowMs + CERTIFICATE_WARNING_MS,
   );
   const settings = (some: typeof all): string => listed(some.map(({ setting }) => setting));
-  const remedy = "Renew each certificate, replace its file and its key, and send SIGHUP.";
+  const remedyOf = (some: typeof all): string =>
+    some.some(({ setting }) => setting === "peer-ca")
+      ? "Renew the authority (`hutch init DIR --renew-authority`, if that command made it), then each certificate."
+      : "Renew each certificate, replace its file and its key, and send SIGHUP.";
   return [
     ...about(
       expired,
-      { code: "certificate-expired", severity: "problem", remedy },
+      { code: "certificate-expired", severity: "problem", remedy: remedyOf(expired) },
       (names) => `A certificate has expired on ${names} (${settings(expired)}).`,
     ),
     ...about(
       expiring,
-      { code: "certificate-expires", severity: "warning", remedy },
+      { code: "certificate-expires", severity: "warning", remedy: remedyOf(expiring) },
       (names, first) =>
         `A certificate expires soon on ${names} (${settings(expiring)}), ` +
         `the first in ${spanText(first.expiresAtMs - nowMs)}.`,
