@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { YAML } from "bun";
 import manifest from "../../package.json" with { type: "json" };
+import { instructions } from "../../scripts/drills/image/dockerfile.ts";
 import { EXIT } from "../../src/cli/console/exit-codes.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { settingValues } from "../support/serve-arguments.ts";
@@ -15,18 +16,8 @@ const repository = join(import.meta.dir, "..", "..");
 const ops = join(repository, "ops");
 const read = (...path: string[]): string => readFileSync(join(ops, ...path), "utf8");
 
-/** Instructions with their arguments; a line that ends with a backslash goes on. */
-function instructionsOf(dockerfile: string): (readonly [name: string, rest: string])[] {
-  const lines = dockerfile.replaceAll(/\\\n\s*/g, "").split("\n");
-  const told = lines.filter((line) => line !== "" && !line.startsWith("#"));
-  return told.map((line) => {
-    const [, name, rest] = /^([A-Z]+) (.+)$/.exec(line)!;
-    return [name!, rest!];
-  });
-}
-
 describe("the Dockerfile", () => {
-  const all = instructionsOf(read("docker", "Dockerfile"));
+  const all = instructions();
   const last = all.slice(all.findLastIndex(([name]) => name === "FROM"));
   const valueOf = (name: string): string => last.findLast(([each]) => each === name)![1];
 

@@ -1,0 +1,114 @@
+/**
+ * `bun run drill:image`: builds `ops/docker/Dockerfile` with buildah, runs the image with runc, and
+ * has Docker Compose check `compose.yaml`. It needs root.
+ *
+ * No registry of images is used. Both base images are made from a Debian root of `debootstrap`,
+ * which stays in the user's cache; the build stage also gets the Bun that runs this script.
+ */
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Container, type ImageConfig } from "./image/container.ts";
+import { DOCKERFILE, instructions } from "./image/dockerfile.ts";
+import { CACHE, cannotRun, condaPrograms, eventually, ROOT, run } from "./programs.ts";
+
+const missing = ["buildah", "runc", "debootstrap"].filter((name) => Bun.which(name) === null);
+if (missing.length > 0) cannotRun(`it needs \`apt-get install ${missing.join(" ")}\``);
+if (process.getuid?.() !== 0) cannotRun("it needs root, for namespaces and mounts");
+if (Bun.spawnSync(["unshare", "--mount", "--pid", "--net", "--fork", "true"]).exitCode !== 0)
+  cannotRun("it needs the privilege to create namespaces (CAP_SYS_ADMIN)");
+
+const compose = await condaPrograms("compose", ["docker-compose"], ["docker-compose"]);
+const directory = mkdtempSync(join(tmpdir(), "hutch-image-"));
+/** vfs works on every file system, and leaves no mount behind. */
+const STORAGE = [
+  "--storage-driver=vfs",
+  `--root=${directory}/images`,
+  `--runroot=${directory}/run`,
+];
+const buildah = async (...words: readonly string[]): Promise<string> =>
+  (await run(["buildah", ...STORAGE, ...words], { cwd: ROOT })).trim();
+
+try {
+  await checkCompose();
+  await makeBaseImages(await debianRoot());
+  await buildImage();
+  await runImage();
+  console.log("the image drill passed");
+} finally {
+  rmSync(directory, { recursive: true, force: true });
+}
+
+async function checkCompose(): Promise<void> {
+  const words = ["-f", "ops/docker/compose.yaml", "config", "--format=json"];
+  const { services } = JSON.parse(
+    await run([join(compose, "docker-compose"), ...words], { cwd: ROOT }),
+  );
+  assert.deepEqual(Object.keys(services), ["n1", "n2", "n3"]);
+  assert.equal(join(services.n1.build.context, services.n1.build.dockerfile), DOCKERFILE);
+  console.log("Docker Compose accepts compose.yaml");
+}
+
+async function debianRoot(): Promise<string> {
+  const root = join(CACHE, "image-root");
+  if (existsSync(root)) return root;
+  console.log(`installing Debian 12 into ${root}`);
+  mkdirSync(CACHE, { recursive: true });
+  const partial = mkdtempSync(`${root}-`);
+  await run(["debootstrap", "--variant=minbase", "bookworm", join(partial, "root")]);
+  renameSync(join(partial, "root"), root);
+  rmSync(partial, { recursive: true });
+  return root;
+}
+
+async function makeBaseImages(root: string): Promise<void> {
+  const [bunImage, debianImage] = instructions()
+    .filter(([name]) => name === "FROM")
+    .map(([, rest]) => rest.split(" ")[0]!);
+  const base = await buildah("from", "scratch");
+  await buildah("copy", base, root, "/");
+  await buildah(
+    "config",
+    "--env=PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    base,
+  );
+  await buildah("commit", "--format=docker", base, debianImage!);
+  await buildah("copy", base, process.execPath, "/usr/local/bin/bun");
+  // `bun install` has to trust what it trusts on this machine.
+  const authorities = process.env["NODE_EXTRA_CA_CERTS"];
+  if (authorities) {
+    await buildah("copy", base, authorities, "/etc/extra-ca.pem");
+    await buildah("config", "--env=NODE_EXTRA_CA_CERTS=/etc/extra-ca.pem", base);
+  }
+  await buildah("commit", "--format=docker", "--rm", base, bunImage!);
+}
+
+async function buildImage(): Promise<void> {
+  console.log("building the image");
+  const options = ["--pull=never", "--format=docker", "--isolation=chroot", "--network=host"];
+  await buildah("build", ...options, "-f", DOCKERFILE, "-t", "hutch", ".");
+}
+
+/** It runs twice on one volume, with the variables of the `docker run` in `install.md`. */
+async function runImage(): Promise<void> {
+  const image: ImageConfig = JSON.parse(await buildah("inspect", "--type=image", "hutch")).Docker
+    .config;
+  const root = await buildah("mount", await buildah("from", "--pull=never", "hutch"));
+  const command = /^docker run .*/m.exec(readFileSync(join(ROOT, "docs/install.md"), "utf8"))![0];
+  const variables = [...command.matchAll(/-e (\S+)/g)].map(([, variable]) => variable!);
+  const container = await Container.create({ directory, root, image, variables });
+  const hutch = (...words: readonly string[]): Promise<string> =>
+    container.exec([...image.Entrypoint, ...words]);
+  await container.during(async () => {
+    assert.equal(await container.exec(["id", "-un"]), "hutch\n");
+    await assert.rejects(container.exec(["touch", "/tmp/file"]), /Read-only file system/);
+    await eventually(() => hutch("put", "demo/k", "kept"));
+  });
+  await container.during(async () =>
+    assert.equal(await eventually(() => hutch("get", "demo/k")), "kept"),
+  );
+  console.log(
+    `the image runs as ${image.User} on a read-only root, and keeps a value over a restart`,
+  );
+}
