@@ -21,9 +21,7 @@ test.each(COMMANDS)("the command of %s saves a backup and records its time", (_,
   withNode((node) =>
     withDirectory(async (directory) => {
       await fetch(node.key("demo", "key"), { method: "PUT", body: "value" });
-      const expanded = args.map((arg) =>
-        arg.replace(/\$[({]BACKUP_PLACE[)}]/, directory).replace("http://hutch:7001", node.url),
-      );
+      const expanded = args.map((arg) => arg.replace(/\$[({]BACKUP_PLACE[)}]/, directory));
       const { exitCode, stderr } = await hutch(expanded, { environment: { HUTCH_URL: node.url } });
       expect([exitCode, stderr]).toEqual([0, expect.not.stringContaining("warning")]);
       expect(readdirSync(directory)).not.toEqual([]);

@@ -15,6 +15,7 @@ import {
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { withDirectory } from "../e2e/node-process.ts";
+import { pageText } from "../support/pages.ts";
 
 setDefaultTimeout(30_000);
 
@@ -72,6 +73,16 @@ describe("docs/install.md", () => {
     for (const file of files) expect(existsSync(join(root, file))).toBe(true);
     for (const [, link] of page.matchAll(/\]\(([^)#]+)/g))
       expect(`${link} ${existsSync(join(root, "docs", link!))}`).toBe(`${link} true`);
+  });
+
+  test("gives the namespace to every kubectl command of the manual that needs it", () => {
+    const pages = ["install", "scaling", "backup"].map((name) => pageText(`docs/${name}.md`));
+    const commands = pages.join("\n").match(/kubectl [^`\n]+/g)!;
+    const isGlobal = /^kubectl (?:create namespace|apply -k|scale$)/;
+    const lacking = commands.filter(
+      (each) => !isGlobal.test(each) && !each.includes("--namespace hutch"),
+    );
+    expect([commands.length > 10, lacking]).toEqual([true, []]);
   });
 
   test("gives Kubernetes the secret under the names that the manifests use", () => {

@@ -45,7 +45,7 @@ const manifests = readdirSync(folder)
   .flatMap((file) => YAML.parse(readFileSync(join(folder, file), "utf8")) as Manifest | Manifest[]);
 const kustomization = YAML.parse(readFileSync(join(folder, "kustomization.yaml"), "utf8")) as {
   resources: string[];
-  configMapGenerator: { name: string; files: string[] }[];
+  configMapGenerator: { name: string; files?: string[] }[];
   images: { name: string; newTag: string }[];
 };
 
@@ -105,9 +105,8 @@ describe("the manifests of what scales it", () => {
     const [{ args, securityContext }] = deployment!.spec.template.spec.containers;
     const command = buildProgram("scale").commands.find((each) => each.name() === args[0])!;
     expect(command.parseOptions(args.slice(1))).toEqual({ operands: [], unknown: [] });
-    const { kubernetes, url } = command.opts();
+    const { kubernetes } = command.opts();
     expect(kubernetes).toBe(`statefulset/${one("StatefulSet").metadata.name}`);
-    expect(url).toBe(`http://${one("Service").metadata.name}:7001`);
     const rules = role!["rules"] as { resources: string[]; verbs: string[] }[];
     expect(rules.map(({ resources, verbs }) => `${verbs} ${resources}`)).toEqual([
       "get statefulsets",
@@ -164,6 +163,7 @@ describe("the Kubernetes manifests", () => {
     expect(kustomization.images[0]!.newTag).toBe(manifest.version);
     expect(pod.initContainers[0].image).toBe(container.image);
     for (const { name, files } of kustomization.configMapGenerator) {
+      if (files === undefined) continue;
       expect(pod.volumes.map(({ configMap }: any) => configMap?.name)).toContain(name);
       for (const file of files) expect(statSync(join(folder, file)).isFile()).toBe(true);
     }

@@ -42,13 +42,17 @@ spec:
                 - save
                 - $(BACKUP_PLACE)
                 - --keep=14
-                - --url=http://hutch:7001
               envFrom:
                 - secretRef: { name: hutch-backup }
               env:
                 # Kubernetes leaves an unknown $(NAME) as it is. With this entry a missing key stops the pod instead.
                 - name: BACKUP_PLACE
                   valueFrom: { secretKeyRef: { name: hutch-backup, key: BACKUP_PLACE } }
+                # These take precedence over the secret.
+                - name: HUTCH_URL
+                  valueFrom: { configMapKeyRef: { name: hutch-client, key: HUTCH_URL } }
+                - name: HUTCH_CA
+                  valueFrom: { configMapKeyRef: { name: hutch-client, key: HUTCH_CA } }
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
@@ -58,6 +62,13 @@ spec:
                 limits: { memory: 512Mi }
               volumeMounts:
                 - { name: temporary, mountPath: /tmp }
+                - { name: authority, mountPath: /etc/hutch, readOnly: true }
           volumes:
             - name: temporary
               emptyDir: { sizeLimit: 1Gi }
+            # Only a cluster with TLS has this secret. The private key stays out of this pod.
+            - name: authority
+              secret:
+                secretName: hutch-tls
+                optional: true
+                items: [{ key: ca.crt, path: ca.crt }]

@@ -67,10 +67,13 @@ spec:
             - --min=3
             - --max=12
             - --kubernetes=statefulset/hutch
-            - --url=http://hutch:7001
           env:
             - name: HUTCH_TOKEN
               valueFrom: { secretKeyRef: { name: hutch-scale, key: token } }
+            - name: HUTCH_URL
+              valueFrom: { configMapKeyRef: { name: hutch-client, key: HUTCH_URL } }
+            - name: HUTCH_CA
+              valueFrom: { configMapKeyRef: { name: hutch-client, key: HUTCH_CA } }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -78,3 +81,12 @@ spec:
           resources:
             requests: { cpu: 10m, memory: 64Mi }
             limits: { memory: 256Mi }
+          volumeMounts:
+            - { name: authority, mountPath: /etc/hutch, readOnly: true }
+      volumes:
+        # Only a cluster with TLS has this secret. The private key stays out of this pod.
+        - name: authority
+          secret:
+            secretName: hutch-tls
+            optional: true
+            items: [{ key: ca.crt, path: ca.crt }]

@@ -183,7 +183,9 @@ export function nameTaken(name: string): HutchError {
   return new HutchError(
     "duplicate-node-id",
     `Cannot let the node in: another one is called "${name}"; use another name, the data ` +
-      `directory that belongs to it, or --replace ${name} if that one is lost for good`,
+      `directory that belongs to it, or --replace ${name} if that one is lost for good; where ` +
+      `one node cannot be given a flag, as in a StatefulSet, run \`hutch remove ${name} --force\` ` +
+      "and start this node again",
   );
 }
 
