@@ -14,8 +14,7 @@ const PER_NODE = 60;
 const NODES = 3;
 const HIGH = PER_NODE * NODES * 1.5;
 const LOW = 10;
-/** For each node. Admission control starts at 16, and would shed load whenever other tests take the CPU. */
-const OPEN_MAX = 15;
+const OPEN_MAX = 32;
 const TICK_MS = 20;
 
 /** Reads and writes at a rate; what fails is kept. */
@@ -25,7 +24,7 @@ class Load {
   rate = HIGH;
   readonly #urls: readonly string[];
   #sent = 0;
-  readonly #open = new Array<number>(NODES).fill(0);
+  #open = 0;
   #isOver = false;
   readonly #ended: Promise<void>;
 
@@ -45,18 +44,18 @@ class Load {
       const nowMs = performance.now();
       due += ((nowMs - lastMs) * this.rate) / 1000;
       lastMs = nowMs;
-      for (; due >= 1; due--) void this.#send(this.#sent++);
+      for (; due >= 1; due--) if (this.#open < OPEN_MAX) void this.#send(this.#sent++);
     }
-    while (this.#open.some((open) => open > 0)) await Bun.sleep(TICK_MS);
+    while (this.#open > 0) await Bun.sleep(TICK_MS);
   }
 
   async #send(count: number): Promise<void> {
-    const node = count % NODES;
-    if (this.#open[node]! >= OPEN_MAX) return;
-    this.#open[node]!++;
-    const url = `${this.#urls[node]}/v1/kv/shop/${count % 100}`;
+    this.#open++;
+    const url = `${this.#urls[count % NODES]}/v1/kv/shop/${count % 100}`;
     try {
-      const answer = await fetch(url, count % 3 === 0 ? { method: "PUT", body: `${count}` } : {});
+      const write = count % 3 === 0 ? { method: "PUT", body: `${count}` } : {};
+      // With a long timeout a request waits for admission while other tests take the CPU.
+      const answer = await fetch(url, { ...write, headers: { "X-Timeout": "60s" } });
       const text = await answer.text();
       // What nobody has written yet is not there.
       if (![200, 204, 300, 404].includes(answer.status)) this.failures.push(text);
@@ -64,7 +63,7 @@ class Load {
     } catch (error) {
       this.failures.push(String(error));
     }
-    this.#open[node]!--;
+    this.#open--;
   }
 }
 

@@ -450,30 +450,32 @@ describe("slow requests", () => {
         random: new BunRandom(),
         clock,
         logger: silentLogger,
-        limits: { slowBodiesPerAddressMax: 3 },
+        limits: { slowBodiesPerAddressMax: 50 },
       }),
       hostname: "127.0.0.1",
       port: 0,
       logger: silentLogger,
     });
     const statuses: number[] = [];
-    // From 16 operations on, admission control would shed the other requests whenever the machine is busy.
-    const sockets = Array.from({ length: 12 }, () => {
+    const sockets = Array.from({ length: 200 }, () => {
       const socket = connect(guarded.port, "127.0.0.1");
-      socket.on("connect", () => socket.write(`${PUT}Content-Length: 100\r\n\r\nb`));
+      socket.on("connect", () =>
+        socket.write(`${PUT}X-Timeout: 60s\r\nContent-Length: 100\r\n\r\nb`),
+      );
       socket.on("data", (data) => statuses.push(Number(data.toString().slice(9, 12))));
       socket.on("error", () => undefined);
       return socket;
     });
     try {
       const url = `http://127.0.0.1:${guarded.port}/v1/kv/demo/meanwhile`;
-      for (const endMs = clock.monoMs() + 5000; statuses.length < 9; await clock.sleep(50)) {
+      for (const endMs = clock.monoMs() + 5000; statuses.length < 150; await clock.sleep(50)) {
         expect(clock.monoMs()).toBeLessThan(endMs);
-        expect((await fetch(url, { method: "PUT", body: "v" })).status).toBe(204);
+        const headers = { "X-Timeout": "60s" };
+        expect((await fetch(url, { method: "PUT", body: "v", headers })).status).toBe(204);
       }
       // The next look at them is a second away, and five seconds are theirs.
       await clock.sleep(1200);
-      expect([statuses.length, new Set(statuses)]).toEqual([9, new Set([408])]);
+      expect([statuses.length, new Set(statuses)]).toEqual([150, new Set([408])]);
     } finally {
       for (const socket of sockets) socket.destroy();
       await guarded.stop(0);

@@ -40,6 +40,18 @@ test("a burst that the node can work off in time waits, and nothing is refused",
   );
 });
 
+test("a slow node serves a long burst whose requests have long timeouts, and sheds it otherwise", () => {
+  const statusesWith = (headers: Record<string, string>) => {
+    const { cluster, put, statusesOf } = busyCluster("patient", 10);
+    const sent = Array.from({ length: 500 }, (_, at) =>
+      cluster.sleep(3 * at).then(() => put(`loud/k${at}`, headers)),
+    );
+    return new Set(statusesOf(sent));
+  };
+  expect(statusesWith({ "X-Timeout": "60s" })).toEqual(new Set([204]));
+  expect(statusesWith({})).toContain(503);
+});
+
 test("requests that cannot wait overtake a burst together, and a standing queue one at a time", async () => {
   let nowMs = 0;
   const admission = new Admission({ monoMs: () => nowMs } as Clock);

@@ -10,7 +10,6 @@ import { timeoutOf } from "./headers.ts";
 const LIMITED = /^\/(?:v1\/(?:kv|kv64|batch|import|export|backup|watch)|redis|unstorage)(?:\/|$)/;
 /** The runtime holds the body of a waiting request in memory. Longer bodies have limits of their own. */
 const WAITING_BODY_BYTES_MAX = 1024 * 1024;
-const PATIENCE_MS_MAX = 1000;
 
 const DETAIL =
   "Cannot take the request: the node is overloaded; nothing was done; retry after a pause";
@@ -36,11 +35,11 @@ export function whenAdmitted(
   const { admission } = exchange.services;
   const token = exchange.grant?.id ?? "";
   const bucket = bucketOffset === 0 ? "" : rawBucketOf(exchange, bucketOffset);
-  if (admission.refuses(token, bucket)) return refusal(exchange);
+  const patienceMs = timeoutOf(exchange) / 2;
+  if (admission.refuses(token, bucket, patienceMs)) return refusal(exchange);
   const { contentLength, isChunked } = exchange.head;
   if (isChunked || contentLength > WAITING_BODY_BYTES_MAX)
     return admission.overtake(run) ?? refusal(exchange);
-  const patienceMs = Math.min(PATIENCE_MS_MAX, timeoutOf(exchange) / 2);
   return new Promise((resolve) => {
     const begin = (waitedMs: number): void => {
       exchange.queuedMs = waitedMs;

@@ -4,7 +4,7 @@
  *
  *   below the limit (`concurrency-limit.ts`)   the request runs
  *   above it                                   it waits for its turn (`fair-queue.ts`), which absorbs a burst
- *   its lane has `WAIT_MS` of work waiting     it is refused at once
+ *   its lane has `WAIT_MS` of work waiting     it is refused at once, unless it has a long timeout
  *
  * Invariant: a request that is refused has had no effect.
  */
@@ -15,6 +15,11 @@ import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { FairQueue, type Lane } from "./fair-queue.ts";
 
 const WAIT_MS = 500;
+/**
+ * The patience that the default timeout gives. A client with more has chosen waiting over failing, so an estimate of
+ * its wait is no reason to refuse it.
+ */
+const USUAL_PATIENCE_MS = 2 * WAIT_MS;
 /**
  * The limit over all lanes. Beyond it only a lane with fewer than `ROOM_MIN` takes more, up to
  * twice as much.
@@ -89,15 +94,15 @@ export class Admission {
   }
 
   /** Call this when `isOpen` is false; counts the refusal. */
-  refuses(token: string, bucket: string): boolean {
+  refuses(token: string, bucket: string, patienceMs: number): boolean {
     const lane = this.#queue.find(token, bucket);
     const waiting = lane?.waiters.size ?? 0;
     const fullness = Math.max(
       this.#queue.size / WAITING_MAX,
       this.#waitingBytes / WAITING_BYTES_MAX,
     );
-    const isRefused =
-      waiting >= (lane?.room ?? Infinity) || fullness >= (waiting < ROOM_MIN ? 2 : 1);
+    const room = patienceMs > USUAL_PATIENCE_MS ? Infinity : (lane?.room ?? Infinity);
+    const isRefused = waiting >= room || fullness >= (waiting < ROOM_MIN ? 2 : 1);
     if (isRefused) this.#countRefusal();
     return isRefused;
   }
