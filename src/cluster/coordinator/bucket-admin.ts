@@ -398,6 +398,7 @@ export class BucketAdmin {
   private async deleteWithKind(name: string): Promise<boolean> {
     const { buckets } = this.node;
     const base = buckets.entryOf(name);
+    const { isDurable } = this.node.bucket(name).kind;
     await this.expectDeletable(name);
     const propose = async (): Promise<BucketEntry> => {
       // A majority has every acknowledged write of a strong bucket, so the listing is enough.
@@ -405,8 +406,24 @@ export class BucketAdmin {
       return buckets.entryAfterDelete(name, this.layouts !== undefined);
     };
     const change = { bucket: name, base, allowed: "anything", propose } as const;
-    if (!(await changeKind(this.node, this.voter, change))) return false;
-    await this.changeNAfterKind(name, DEFAULT_BUCKET_PROPERTIES.n);
+    const isDeleted = await changeKind(this.node, this.voter, change).catch((thrown: unknown) => {
+      if (isDurable || !lacksVoter(thrown)) throw thrown;
+      return this.deleteCacheWithoutVote(name, base);
+    });
+    if (isDeleted) await this.changeNAfterKind(name, DEFAULT_BUCKET_PROPERTIES.n);
+    return isDeleted;
+  }
+
+  /** A cache has no durable key to hide. A member that misses the deletion learns of it from gossip. */
+  private async deleteCacheWithoutVote(
+    name: string,
+    base: BucketEntry | undefined,
+  ): Promise<boolean> {
+    const { buckets, fences } = this.node;
+    if (fences.has(name) || buckets.entryOf(name) !== base) return false;
+    await fences.hold(name, async () =>
+      this.exchange.spread([await buckets.delete(name, this.layouts !== undefined)]),
+    );
     return true;
   }
 
@@ -444,6 +461,11 @@ export class BucketAdmin {
 
 /** Consistency levels that older versions do not know. They would fail all requests to a bucket with such a default. */
 const namesClusters = (consistency: string): boolean => /^(local|each)_/i.test(consistency.trim());
+
+/** Whether a change of kind was aborted because a member is unreachable or too old to vote. */
+function lacksVoter(thrown: unknown): boolean {
+  return thrown instanceof HutchError && ["unavailable", "not-implemented"].includes(thrown.code);
+}
 
 function notStrong(why: string): HutchError {
   return new HutchError("bad-property", `Cannot make the bucket strong: ${why}`, {

@@ -176,3 +176,25 @@ test("a cache is deleted at once while it is written with long timeouts", () => 
   expect(cluster.request(0, "/v1/buckets/busy", { method: "DELETE" }).status).toBe(204);
   expect(cluster.nowMs - startMs).toBeLessThan(1000);
 });
+
+test.each(["down", "dead but not suspected"])(
+  "a cache is deleted while a member is %s",
+  (state) => {
+    const cluster = formed("cache without a member");
+    expect(setBucket(cluster, 0, "pages", CACHE).status).toBe(200);
+    expect(setBucket(cluster, 0, "names", STRONG).status).toBe(200);
+    cluster.powerLoss(2);
+    if (state === "down") cluster.world.run(30_000);
+    expect(cluster.request(0, "/v1/buckets/pages", { method: "DELETE" }).status).toBe(204);
+    expect(cluster.request(0, "/v1/buckets/names", { method: "DELETE" }).status).toBe(503);
+    expect(cluster.request(1, "/v1/kv/pages/a", { method: "PUT", body: "durable" }).status).toBe(
+      204,
+    );
+    cluster.restart(2);
+    cluster.quiesce();
+    for (const index of cluster.present) {
+      expect(cluster.request(index, "/v1/buckets/pages").text).toContain('"cache":null');
+      expect(cluster.request(index, "/v1/kv/pages/a").text).toBe("durable");
+    }
+  },
+);
