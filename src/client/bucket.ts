@@ -35,7 +35,6 @@ import {
   readWritten,
   unreadable,
 } from "./readings.ts";
-import type { PatchOf } from "./patch-types.ts";
 import { sleep } from "./platform.ts";
 import {
   type DeletePrefixOptions,
@@ -217,15 +216,15 @@ export class Bucket<Value, Input = Value> {
 
   /**
    * Updates a CRDT (a counter, set or map), which many clients can change concurrently without
-   * siblings. Returns the new value, or `undefined` if nothing is left. The compiler checks the
-   * fields against the bucket's type.
+   * siblings. Returns the new value, or `undefined` if nothing is left. A patch may name fields
+   * outside of the bucket's type; `PatchOf` checks that it does not.
    *
    *   await hits.patch("home", { increment: 1 });
    *   await carts.patch("7", { increment: { tea: 2 }, delete: ["milk"] });
    */
-  async patch<const Given extends Patch>(
+  async patch<Given extends Patch = Patch>(
     key: string,
-    change: Given & NoInfer<PatchOf<Value | Input, Given>>,
+    change: Patch | NoInfer<Given>,
     options: PatchOptions = {},
   ): Promise<Value | undefined> {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);

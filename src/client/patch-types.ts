@@ -1,5 +1,6 @@
 /**
- * Checks the fields of a patch against the type of the bucket's values, at compile time.
+ * Checks the fields of a patch against the type of the bucket's values, at compile time. The check is optional,
+ * because a stored value may have fields that its type lacks.
  *
  * Only names that are known at compile time are checked. A computed name, a value of the type `Patch`, and a bucket
  * whose type has no fields (`unknown`, text, bytes) are left to the node.

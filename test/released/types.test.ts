@@ -80,9 +80,9 @@ test("the type check rejects a program that misuses an export", async () => {
   expect(await typeErrorsOf(program, { lib: ["ESNext"] })).toContain("TS2345");
 });
 
-test("a patch follows the bucket's type, and patches that name no field still compile", async () => {
+test("every patch that a release took compiles, and PatchOf checks one against a type", async () => {
   const program = `
-    import { type Bucket, HutchClient, type Patch, text } from "hutch/client";
+    import { type Bucket, HutchClient, type Patch, type PatchOf, text } from "hutch/client";
     const client = new HutchClient({ urls: [] });
     interface User { name?: string; theme: "dark" | "light"; visits: number; tags: string[] }
     const users = client.bucket<User>("users");
@@ -98,6 +98,16 @@ test("a patch follows the bucket's type, and patches that name no field still co
     client.bucket("b", { codec: text() }).patch("k", { increment: { any: 1 } });
     export const count = <T>(bucket: Bucket<T>) => bucket.patch("k", { increment: 1 });
     export const pass = <T>(bucket: Bucket<T>) => bucket.patch("k", untyped);
+    export const visit = <V extends { visits: number }>(b: Bucket<V>) => b.patch("k", { increment: { visits: 1 } });
+    export const forward = <P extends Patch>(change: P) => users.patch("k", change);
+    const held = { set: { theme: "dark" }, delete: ["name"] };
+    users.patch("k", held);
+    users.patch("k", { delete: ["legacyField"], set: { addedLater: 1 } });
+    users.patch<{ increment: { visits: 1 } }>("k", { increment: { visits: 1 } });
+    // @ts-expect-error
+    users.patch("k", { set: { name: "Ann" }, incremnt: 1 });
+    const checked = <const P extends Patch>(change: P & NoInfer<PatchOf<User, P>>): Patch => change;
+    users.patch("k", checked({ set: { theme: "dark", tags: ["a"] }, increment: { visits: 1 } }));
     const buckets = { a: { conflicts: "lww", ttl: "2h" }, b: { cache: { bytesMax: "1MiB" } } };
     client.ensure(buckets);
     ${[
@@ -109,7 +119,7 @@ test("a patch follows the bucket's type, and patches that name no field still co
       '{ delete: ["nmae"] }',
       '{ set: { name: "Ann" }, incremnt: 1 }',
     ]
-      .map((wrong) => `// @ts-expect-error\nusers.patch("k", ${wrong});`)
+      .map((wrong) => `// @ts-expect-error\nchecked(${wrong});`)
       .join("\n")}`;
   expect(await typeErrorsOf(program, { lib: ["ESNext"], customConditions: ["bun"] })).toBe("");
 });

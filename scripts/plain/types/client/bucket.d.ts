@@ -1,7 +1,6 @@
 import type { Calls } from "./calls.js";
 import { type Codec } from "./codecs.js";
 import { Lease, type LeaseOptions } from "./lease.js";
-import type { PatchOf } from "./patch-types.js";
 import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./prefix-deletion.js";
 import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./types.js";
 import { type UploadSource } from "./upload.js";
@@ -66,13 +65,13 @@ export declare class Bucket<
 	deletePrefix(prefix: string, options?: DeletePrefixOptions): Promise<PrefixDeletion>;
 	/**
 	* Updates a CRDT (a counter, set or map), which many clients can change concurrently without
-	* siblings. Returns the new value, or `undefined` if nothing is left. The compiler checks the
-	* fields against the bucket's type.
+	* siblings. Returns the new value, or `undefined` if nothing is left. A patch may name fields
+	* outside of the bucket's type; `PatchOf` checks that it does not.
 	*
 	*   await hits.patch("home", { increment: 1 });
 	*   await carts.patch("7", { increment: { tea: 2 }, delete: ["milk"] });
 	*/
-	patch<const Given extends Patch>(key: string, change: Given & NoInfer<PatchOf<Value | Input, Given>>, options?: PatchOptions): Promise<Value | undefined>;
+	patch<Given extends Patch = Patch>(key: string, change: Patch | NoInfer<Given>, options?: PatchOptions): Promise<Value | undefined>;
 	/** Writes a value under a new key, which sorts by time. */
 	add(value: Input, options?: WriteOptions): Promise<Written>;
 	/**
