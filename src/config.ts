@@ -182,6 +182,9 @@ export const SETTINGS = {
   redisKeyBytesMax: setting("requests", size("1", "1KiB"), 1024,
     "The maximum length of a key that a Redis command writes. If only key-bytes-max is set, that limit applies to " +
     "Redis commands too."),
+  redisWorkMax: setting("requests", count(2_500_000, 1_000_000_000_000), 100_000_000,
+    "The units of work that one Redis command or script may take, at about 20 ns each. The node serves no other " +
+    "request meanwhile. A bucket that allows values above 1 MiB gets more in proportion. Set it alike on all nodes."),
   valueBytesMax: setting("requests", size("1", "1TiB"), bytes("1TiB"),
     "The upper bound for the bucket property valueBytesMax, which is 1 MiB by default. A request holds a value of " +
     "up to 16 MiB in memory. Buckets that allow more stream values above 1 MiB in chunks."),
@@ -251,8 +254,8 @@ export const SETTINGS = {
     "with a bucket for large values. A smaller size lowers write amplification, but slows down reads of such " +
     "values."),
   tableVersion: setting("storage", count(1, 2), 2,
-    "Version of the SSTable format that the node writes. Set 1 during an upgrade, because earlier releases cannot " +
-    "read version 2; repair and tombstone collection then read whole partitions."),
+    "Version of the SSTable format that the node writes. Set 1 during an upgrade, because the first two releases " +
+    "cannot read version 2; repair and tombstone collection then read whole partitions."),
   tableBytes: setting("storage", size("4KiB", "4GiB"), bytes("32MiB"),
     "The size at which compaction starts the next SSTable. In a level of more than 512 SSTables they grow beyond " +
     "it, up to 256 MiB. A larger one means fewer files and coarser compactions."),

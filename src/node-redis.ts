@@ -26,7 +26,9 @@ export function sharedAlone(): Shared {
 export function respNodeOf(config: Config, services: HttpServices, cursors: ScanCursors): RespNode {
   const { kv: store, clock, random, scripts, channels, access, readGuard: guard } = services;
   const { requestTimeoutMs: timeoutMs, redisKeyBytesMax: keyBytesMax, valueBytesMax } = config;
-  TurnWork.of(clock).memory = services.memory;
+  const turnWork = TurnWork.of(clock);
+  turnWork.memory = services.memory;
+  turnWork.workMax = config.redisWorkMax;
   return {
     world: { store, clock, random, cursors, scripts, channels, timeoutMs, keyBytesMax, guard },
     openRuns: new OpenRuns(),

@@ -16,7 +16,9 @@ export interface Target {
 export async function oneNode(args: readonly string[] = []): Promise<Target> {
   const port = freePort();
   const ports = ["--redis-port", `${port}`, "--peer", `127.0.0.1:${freePort()}`];
-  const node = await startHutch([...ports, "--log-level", "error", ...args]);
+  // The goal of 100 ms for one command holds at the lowest limit of work.
+  const limit = ["--redis-work-max", "2500000"];
+  const node = await startHutch([...ports, ...limit, "--log-level", "error", ...args]);
   return { ...node, name: "one node", port, httpUrl: node.url };
 }
 

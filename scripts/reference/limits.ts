@@ -62,7 +62,7 @@ import * as channels from "../../src/redis/channels.ts";
 import * as lua from "../../src/redis/lua/operators.ts";
 import { SCRIPT_LENGTH_MAX } from "../../src/redis/lua/script.ts";
 import * as manyKeys from "../../src/redis/many-keys.ts";
-import { WORK_MAX } from "../../src/redis/meter.ts";
+import * as gathered from "../../src/redis/gathered-replies.ts";
 import * as transaction from "../../src/redis/open-transaction.ts";
 import { REPLY_BYTES_MAX } from "../../src/redis/reply.ts";
 import { WORDS_MAX } from "../../src/redis/resp-connection.ts";
@@ -164,8 +164,9 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["string, hash, list, set or sorted set", `the bucket's limit for a value, ${size(bucket.valueBytesMax)} by default`, REDIS_ERROR],
     ["arguments of a command", count(WORDS_MAX), "a protocol error"],
     ["reply", size(REPLY_BYTES_MAX), REDIS_ERROR],
+    ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others [wait](decisions/gathered-replies.md)"],
     ["values of other keys that a writing command reads", size(CARRIED_BYTES_MAX), REDIS_ERROR],
-    ["CPU time of a command or script", `${count(WORK_MAX)} [units of work](decisions/script-limits.md), about 50 ms; more if the bucket allows larger values`, `${REDIS_ERROR}, and nothing is stored`],
+    ["CPU time of a command or script", `${count(SETTINGS.redisWorkMax.default)} [units of work](decisions/script-limits.md) (\`redis-work-max\`), about 2 s; more if the bucket allows larger values`, `${REDIS_ERROR}, and nothing is stored`],
     ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
     ["scripts that a node caches", count(SCRIPTS_MAX), "the oldest is evicted"],
     ["transaction on the Redis port", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],

@@ -18,6 +18,13 @@ export class Semaphore {
     return Promise.resolve();
   }
 
+  /** Takes a slot if one is free, and returns whether it did. */
+  tryTake(): boolean {
+    if (this.#free === 0) return false;
+    this.#free--;
+    return true;
+  }
+
   giveBack(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#free++;

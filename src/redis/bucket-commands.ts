@@ -131,6 +131,11 @@ export class BucketCommands {
     this.#reads = new PacedReads(world.guard);
   }
 
+  /** The number of this client's reads that run at once, which is low after a large value. */
+  get readWindow(): number {
+    return this.#reads.window;
+  }
+
   /** A command of the table. @throws CommandError for a mistake of the client's; HutchError */
   async run(given: readonly string[]): Promise<Reply> {
     const parsed = knownCommand(given);
@@ -257,7 +262,8 @@ export class BucketCommands {
   }
 
   #meter(): Meter {
-    return new Meter(wholeBytesMax(this.world.store.bucket(this.bucket)));
+    const { store, clock } = this.world;
+    return new Meter(wholeBytesMax(store.bucket(this.bucket)), TurnWork.of(clock));
   }
 
   #roomOf(entries: Map<string, Entry | undefined>, meter = this.#meter()): Room {

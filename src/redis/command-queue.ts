@@ -60,6 +60,10 @@ export class CommandQueue {
     return this.#bucket.world.store.knowsSteps === true;
   }
 
+  get readWindow(): number {
+    return this.#bucket.readWindow;
+  }
+
   get bucket(): string {
     return this.#bucket.bucket;
   }

@@ -53,10 +53,16 @@ export class Databases {
     return this.#selected;
   }
 
-  /** For `FLUSHALL`. @throws CommandError, HutchError unless the client may empty each of them */
+  /**
+   * For `FLUSHALL`: the databases that the client can select.
+   *
+   * @throws CommandError, HutchError unless there is one, and the client may empty each of them
+   */
   allToFlush(): readonly CommandQueue[] {
     if (this.#isRefused) refuseWithoutDatabase();
-    return [...new Set(this.#node.buckets)].map((bucket) => {
+    const all = [...new Set(this.#node.buckets)];
+    const selectable = all.filter((bucket) => this.#canSelect(bucket));
+    return (selectable.length > 0 ? selectable : all).map((bucket) => {
       explained(
         `flush all databases: the token may not empty bucket ${bucket}; use FLUSHDB`,
         () => {
@@ -66,6 +72,16 @@ export class Databases {
       );
       return this.#queueOf(bucket);
     });
+  }
+
+  #canSelect(bucket: string): boolean {
+    try {
+      this.#gate.requireBucket(bucket);
+      return true;
+    } catch (thrown) {
+      if (isForbidden(thrown)) return false;
+      throw thrown;
+    }
   }
 
   /** @throws CommandError, HutchError; no database is selected then */
@@ -110,9 +126,13 @@ function explained(refusal: string, check: () => void): void {
   try {
     check();
   } catch (cause) {
-    if (!(cause instanceof HutchError) || cause.code !== "forbidden") throw cause;
+    if (!isForbidden(cause)) throw cause;
     throw new CommandError(`NOPERM Cannot ${refusal}`, { cause });
   }
+}
+
+function isForbidden(thrown: unknown): boolean {
+  return thrown instanceof HutchError && thrown.code === "forbidden";
 }
 
 function refuseWithoutDatabase(): never {

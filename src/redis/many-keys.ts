@@ -12,6 +12,7 @@ import { MANY } from "./command.ts";
 import { expectWords } from "./command-table.ts";
 import { fixedPrefixOf, matcherOf } from "./glob.ts";
 import { Meter } from "./meter.ts";
+import { TurnWork } from "./turn-work.ts";
 import { CommandError, OK, type Reply, Status, timeReply } from "./reply.ts";
 import { evaluateIn, scriptKeysOf } from "./run-words.ts";
 import { maySweep, planSweep } from "./sweeping-script.ts";
@@ -110,7 +111,7 @@ async function pageOf(
   const start = after.length === 0 ? after : new Uint8Array([...after, 0]);
   const request = { ...FIRST_PAGE, prefix, start, limit: count, withValues: type !== "" };
   const { keys, cursor } = await wholePage(bucket.world.store, bucket.bucket, request);
-  const matches = matcherOf(pattern, new Meter());
+  const matches = matcherOf(pattern, new Meter(undefined, TurnWork.of(bucket.world.clock)));
   const wanted = keys.filter((listed) => type === "" || typeOf(listed) === type);
   const names = wanted.map(({ key }) => byteText(key)).filter(matches);
   return { keys: names, last: cursor === "" ? NO_BYTES : (keys.at(-1)?.key ?? NO_BYTES) };

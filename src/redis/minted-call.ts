@@ -45,7 +45,7 @@ export function runCall(
   turn?: TurnWork,
 ): CallOutcome {
   const { key, commands, others } = call;
-  const meter = new Meter(setting.bytesMax);
+  const meter = new Meter(setting.bytesMax, turn);
   const entries = new Map(
     others.map((other) => [other.key, decodedOnDemand(other.entry, meter, entryOf)] as const),
   );

@@ -1,5 +1,6 @@
 /** The keys that a connection has watched, and the commands that it has queued between `MULTI` and `EXEC`. */
 import type { CommandQueue } from "./command-queue.ts";
+import type { GatheredReplies } from "./gathered-replies.ts";
 import { CommandError, Failure, OK, type Reply, Status } from "./reply.ts";
 import { WORD_BYTES } from "./resp.ts";
 import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
@@ -15,9 +16,10 @@ export type Queued = readonly string[];
 
 /** The interface that `EXEC` needs from its connection. */
 export interface TransactionHost {
+  readonly gathered: GatheredReplies;
   /** The queue of the currently selected database. */
   queue(): CommandQueue;
-  /** @throws CommandError, HutchError unless the client may empty all databases */
+  /** @throws CommandError, HutchError unless the client may empty the databases that it can select */
   allToFlush(): readonly CommandQueue[];
   /** Runs a command of the connection itself, such as `SELECT`; `undefined` for other commands. */
   runOwn(words: Queued): Reply | undefined;
@@ -124,7 +126,7 @@ export class OpenTransaction {
 }
 
 function transactionOf(queued: readonly Queued[], host: TransactionHost): Transaction {
-  const transaction = new Transaction();
+  const transaction = new Transaction(host.gathered);
   for (const words of queued) {
     const own = ownOutcome(words, host);
     // The commands after a `SELECT` that fails would write to the wrong database.
@@ -148,8 +150,11 @@ export function isFlushAll(words: Queued): boolean {
 }
 
 /** Outside of `MULTI`. It runs after the client's earlier commands in each database, and before its later ones. */
-export async function flushAll(queues: readonly CommandQueue[]): Promise<Reply> {
-  const transaction = new Transaction();
+export async function flushAll(
+  queues: readonly CommandQueue[],
+  gathered: GatheredReplies,
+): Promise<Reply> {
+  const transaction = new Transaction(gathered);
   transaction.addFlushes(queues);
   const outcome = (await transaction.run())![0]!; // nothing is watched
   if (outcome.status === "rejected") throw outcome.reason;

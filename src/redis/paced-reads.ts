@@ -41,6 +41,11 @@ export class PacedReads {
     this.#guard = guard;
   }
 
+  /** The number of reads that may run at once. */
+  get window(): number {
+    return this.#window;
+  }
+
   /** Returns synchronously if the read may begin at once and is itself synchronous. */
   run<Result>(read: () => Result | Promise<Result>): Result | Promise<Result> {
     if (this.#isOpen && this.#waiting.length === 0) return this.#begin(read);

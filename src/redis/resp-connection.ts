@@ -11,6 +11,7 @@ import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from ".
 import { mistakeIn } from "./command-queue.ts";
 import { commandNamed } from "./command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
+import { GatheredReplies } from "./gathered-replies.ts";
 import { CommandError, Failure, OK, Pairs, type Reply, Status } from "./reply.ts";
 import {
   type CommandLimits,
@@ -47,6 +48,8 @@ interface Answer {
   readonly commandBytes: number;
   /** The size of a message for a subscriber, as `Subscriber` counts it. */
   readonly messageBytes?: number;
+  /** Set for `EXEC`. */
+  readonly gathered?: GatheredReplies | undefined;
 }
 
 /** The slots for one client's commands in flight. Further commands wait. */
@@ -287,17 +290,24 @@ export class RespConnection implements SocketClient {
     const isQueued = this.#transaction.isOpen && name !== "EXEC";
     const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
     const observed = this.#gate.observe(name, isQueued ? undefined : operationOf(name));
+    const gathered = name === "EXEC" ? new GatheredReplies(this.#node.world.clock) : undefined;
     let reply: RespReply | Promise<RespReply>;
     try {
       this.#guard(name, words.length === 0 ? undefined : bytes);
       const isPlain = command !== undefined && !isQueued && this.#subscriber.count === 0;
-      reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed);
+      reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed, gathered);
     } catch (thrown) {
       reply = this.#failureOf(thrown, observed);
     }
     const places =
       (command?.isWrite === true ? 1 : READING_PLACES) + Math.floor(textBytes / PLACE_BYTES);
-    const answer: Answer = { reply: undefined, version: this.#version, places, commandBytes };
+    const answer: Answer = {
+      reply: undefined,
+      version: this.#version,
+      places,
+      commandBytes,
+      gathered,
+    };
     this.#answers.push(answer);
     this.#places += places;
     this.#commandBytes += commandBytes;
@@ -336,6 +346,7 @@ export class RespConnection implements SocketClient {
 
   #settle(answer: Answer, reply: RespReply): void {
     answer.reply = reply;
+    answer.gathered?.sending();
     if (this.#answers[0] === answer) this.#advanceSoon();
   }
 
@@ -343,18 +354,20 @@ export class RespConnection implements SocketClient {
     name: string,
     words: readonly string[],
     observed: ObservedCommand,
+    gathered: GatheredReplies | undefined,
   ): RespReply | Promise<RespReply> {
     const control =
       (this.#transaction.isOpen
         ? undefined
         : subscriberReply(this.#subscriber, this.#version, name, words)) ??
-      this.#control(name, words, observed);
+      this.#control(name, words, observed, gathered);
     if (control !== undefined) return control;
     if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
       return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
     const own = this.#runOwn(name, words);
     if (own !== undefined) return own;
-    if (name === "FLUSHALL" && isFlushAll(words)) return flushAll(this.#databases.allToFlush());
+    if (name === "FLUSHALL" && isFlushAll(words))
+      return flushAll(this.#databases.allToFlush(), new GatheredReplies(this.#node.world.clock));
     return this.#onKeys(name, words);
   }
 
@@ -369,6 +382,7 @@ export class RespConnection implements SocketClient {
     name: string,
     words: readonly string[],
     observed: ObservedCommand,
+    gathered: GatheredReplies | undefined,
   ): RespReply | Promise<RespReply> | undefined {
     switch (name) {
       case "MULTI":
@@ -379,6 +393,7 @@ export class RespConnection implements SocketClient {
         return this.#transaction.discard();
       case "EXEC":
         return this.#transaction.exec({
+          gathered: gathered!, // `#take` makes one for this command
           queue: () => this.#databases.selected,
           allToFlush: () => this.#databases.allToFlush(),
           runOwn: (queued) => this.#runOwn(queued[0]!.toUpperCase(), queued),
@@ -450,12 +465,13 @@ export class RespConnection implements SocketClient {
     if (scratch.buffer.length > 4 * PIECE_BYTES) scratch = new ByteWriter(PIECE_BYTES);
     scratch.reset();
     let count = 0;
-    for (const { reply, version, places, commandBytes, messageBytes } of this.#answers) {
+    for (const { reply, version, places, commandBytes, messageBytes, gathered } of this.#answers) {
       if (reply === undefined || scratch.length > PIECE_BYTES) break;
       if (!this.#replyWriter.write(scratch, reply, version, PIECE_BYTES)) break;
       this.#places -= places;
       this.#commandBytes -= commandBytes;
       if (messageBytes !== undefined) this.#subscriber.sent(messageBytes);
+      gathered?.release();
       count++;
     }
     if (scratch.length === 0 && count === 0) return false;
@@ -463,6 +479,8 @@ export class RespConnection implements SocketClient {
     const likely = Math.ceil((PENDING_BYTES * Math.max(1, count)) / scratch.length);
     this.#placesMax = Math.min(PLACES_MAX, READING_PLACES * likely);
     this.#outlet.write(scratch.buffer, scratch.length);
+    // A long piece leaves a grown buffer and the socket's copy behind, and one reply may have many such pieces.
+    if (scratch.length > PIECE_BYTES) this.#node.world.guard?.noteGarbage(2 * scratch.length);
     return true;
   }
 }

@@ -57,7 +57,8 @@ export async function planSweep(
   list: (words: readonly string[]) => Promise<Reply>,
 ): Promise<Sweep | undefined> {
   const keys = scriptKeysOf(words);
-  const [meter, nowMs, seed] = [new Meter(), world.clock.wallMs(), world.random.u32()];
+  const meter = new Meter(undefined, TurnWork.of(world.clock));
+  const [nowMs, seed] = [world.clock.wallMs(), world.random.u32()];
   const listings: Reply[] = [];
   for (;;) {
     const replay = new Replay(listings, meter);

@@ -8,11 +8,14 @@
  *   - Any other command on several keys runs alone, and divides the transaction into the steps before and after it.
  *   - Commands without a key, such as `PUBLISH`, run after the steps.
  *   - When a step or a divider cannot be stored, or the replies exceed their budget, nothing later runs.
+ *   - A transaction with large replies waits for room between its steps (`gathered-replies.ts`).
  *   - The step of a watched key runs first, and only if the key has the version that `WATCH` read.
  */
+import { HutchError } from "../base/errors.ts";
 import { ANY_VERSION } from "./atomic-step.ts";
 import { CommandQueue, type Placed } from "./command-queue.ts";
 import { CommandError, OK, REPLY_BYTES_MAX, type Reply, ReplyRoom, textBytesOf } from "./reply.ts";
+import type { GatheredReplies } from "./gathered-replies.ts";
 import { Abandoned } from "./meter.ts";
 
 export type Outcome = PromiseSettledResult<Reply>;
@@ -37,6 +40,7 @@ interface Unit {
   readonly parts: Part[];
   /** The reply budget of the whole transaction. */
   readonly replies: ReplyRoom;
+  readonly gathered: GatheredReplies;
 }
 
 interface Segment {
@@ -76,7 +80,12 @@ export class Transaction {
   readonly #segments: Segment[] = [{ steps: new Map(), others: [] }];
   /** The outcome of each command, once all has run. */
   readonly #results: (() => Outcome)[] = [];
-  readonly #replies = new ReplyRoom();
+  readonly #shared: Pick<Unit, "replies" | "gathered">;
+
+  /** @param gathered the caller releases it when the replies are sent */
+  constructor(gathered: GatheredReplies) {
+    this.#shared = { replies: new ReplyRoom(), gathered };
+  }
 
   /** @throws CommandError, HutchError where the command can never run, or the client may not run it */
   add(queue: CommandQueue, given: readonly string[]): void {
@@ -111,13 +120,13 @@ export class Transaction {
     const { key, keys } = part.placed;
     const { steps, others } = this.#segments.at(-1)!;
     if (key === undefined) {
-      others.push({ queue, key, parts: [part], replies: this.#replies });
+      others.push({ queue, key, parts: [part], ...this.#shared });
       const isDivider = keys?.length !== 0 && words[0]!.toUpperCase() !== "PUBLISH";
       if (isDivider) this.#segments.push({ steps: new Map(), others: [] });
       return part;
     }
     const name = nameOf(queue, key);
-    const step = steps.get(name) ?? { queue, key, parts: [], replies: this.#replies };
+    const step = steps.get(name) ?? { queue, key, parts: [], ...this.#shared };
     step.parts.push(part);
     steps.delete(name);
     steps.set(name, step);
@@ -199,7 +208,11 @@ async function runInStages(
   for (let start = 0, end = 1; start < units.length; start = end++) {
     let bytes = bytesOf(units[start]!);
     const isAlike = (): boolean => shapes[start] !== undefined && shapes[end] === shapes[start];
-    while (end - start < STAGE_MAX && bytes < STAGE_BYTES && isAlike())
+    const { gathered } = units[start]!;
+    const waiting = gathered.whenRoom();
+    if (waiting !== undefined) await waiting;
+    const stageMax = Math.min(STAGE_MAX, stepsAtOnce(units[start]!, shapes[start], start));
+    while (end - start < stageMax && bytes < STAGE_BYTES && isAlike())
       bytes += bytesOf(units[end++]!);
     const stage = units
       .slice(start, end)
@@ -213,6 +226,18 @@ const STAGE_MAX = 256;
 /** A stage is full with so many bytes of commands: they are all written in one turn of the loop. */
 const STAGE_BYTES = 4 * 1024 * 1024;
 
+const FIRST_STAGE = 4;
+/** The shape of a step that only reads. */
+const READING = "";
+/** Matches the shape of a step that writes, and may reply with a whole value. */
+const RETURNING_WRITES = /GET|POP|EVAL|RANGE|MEMBERS|VALS|KEYS/;
+
+/** Replies are counted after each stage, so the stages of steps that return values start small. */
+function stepsAtOnce({ queue }: Unit, shape: string | undefined, doneCount: number): number {
+  if (shape === READING) return queue.readWindow;
+  return RETURNING_WRITES.test(shape ?? "") ? FIRST_STAGE + 3 * doneCount : Infinity;
+}
+
 function bytesOf({ parts }: Unit): number {
   return parts.reduce((sum, { placed }) => sum + textBytesOf(placed.words), 0);
 }
@@ -220,25 +245,41 @@ function bytesOf({ parts }: Unit): number {
 /** Equal for steps that may run concurrently. */
 function shapeOf({ key, parts }: Unit): string | undefined {
   if (key === undefined) return undefined;
-  if (parts.every(({ placed }) => !placed.mayWrite)) return "";
+  if (parts.every(({ placed }) => !placed.mayWrite)) return READING;
   return parts.map(({ placed }) => placed.words[0]!.toUpperCase()).join();
 }
 
 /** As in Redis, the error of one command, such as `WRONGTYPE`, does not stop the others. */
 async function runUnit(
-  { key, parts, replies }: Unit,
+  { key, parts, replies, gathered }: Unit,
   queue: CommandQueue,
   version: string,
 ): Promise<"done" | "changed" | "failed"> {
   const commands = parts.map(({ placed }) => placed);
-  const outcomes =
+  const run = (): Promise<readonly Outcome[] | undefined> =>
     key === undefined
-      ? await Promise.allSettled([queue.run(commands[0]!.words)])
-      : await queue.step(key, commands, version);
+      ? Promise.allSettled([queue.run(commands[0]!.words)])
+      : queue.step(key, commands, version);
+  const isRepeatable = key !== undefined && commands.every(({ mayWrite }) => !mayWrite);
+  const outcomes = await (isRepeatable ? gathered.read(run, readBytesOf) : run());
   if (outcomes === undefined) return "changed";
+  if (!isRepeatable) gathered.count(replyBytesOf(outcomes));
   for (const [at, part] of parts.entries()) part.outcome = within(replies, outcomes[at]!);
   const isCut = parts.some(({ outcome }) => outcome === NO_ROOM);
   return isCut || outcomes.some(isUnstored) ? "failed" : "done";
+}
+
+/** A read that found no memory counts as too large, so that it is repeated in its turn. */
+function readBytesOf(outcomes: readonly Outcome[] = []): number {
+  const lacksMemory = (one: Outcome): boolean =>
+    one.status === "rejected" &&
+    one.reason instanceof HutchError &&
+    one.reason.code === "overloaded";
+  return outcomes.some(lacksMemory) ? Infinity : replyBytesOf(outcomes);
+}
+
+function replyBytesOf(outcomes: readonly Outcome[]): number {
+  return textBytesOf(outcomes.map((one) => (one.status === "fulfilled" ? one.value : null)));
 }
 
 /** A reply that does not fit is dropped as soon as it is there, and not kept until the transaction ends. */

@@ -8,13 +8,21 @@
  */
 import type { Clock } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory.ts";
-import { MADE_BYTES_MAX, type Meter, TURN_WORK_MAX } from "./meter.ts";
+import {
+  MADE_BYTES_MAX,
+  type Meter,
+  TURN_WORK_MAX,
+  USUAL_WORK_MAX,
+  type WorkLimits,
+} from "./meter.ts";
 
 /** Light calls pass the limit by little. */
 const HEAVY_WORK = 1.1 * TURN_WORK_MAX;
 const OF_CLOCK = new WeakMap<Clock, TurnWork>();
 
-export class TurnWork {
+export class TurnWork implements WorkLimits {
+  /** Set by the node. */
+  workMax = USUAL_WORK_MAX;
   /** Set by the node, where it has a memory guard. */
   memory: MemoryPressure | undefined = undefined;
   readonly #clock: Clock;

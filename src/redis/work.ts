@@ -36,8 +36,8 @@ const DECODED_MEMBER_WORK = 16;
 export const REPLY_ITEM_WORK = 16;
 const REPLY_BYTES_A_UNIT = 8;
 /**
- * A command on one key pays at most this share of the limit for its pass over the value and for the items of its reply.
- * So it can run on every value that the bucket holds, but not twice in one step.
+ * A command on one key pays at most this share of the assured work for its pass over the value and for the items of
+ * its reply. So it can run on every value that the bucket holds, whatever the limit is.
  */
 const ONE_KEY_SHARE = 0.8;
 
@@ -51,7 +51,7 @@ export function runPaid(parsed: Parsed, room: Room): Reply {
   const keys = keysOf(parsed);
   const { meter } = room;
   const work = workOf(parsed, keys, room);
-  meter.pay(keys.length > 1 ? work : Math.min(work, ONE_KEY_SHARE * meter.workMax));
+  meter.pay(keys.length > 1 ? work : Math.min(work, ONE_KEY_SHARE * meter.assuredWork));
   return run(parsed, room);
 }
 
@@ -60,7 +60,7 @@ export function runForClient(parsed: Parsed, room: Room): Reply {
   const { meter } = room;
   const before = meter.work;
   const reply = runPaid(parsed, room);
-  const shareLeft = Math.max(0, ONE_KEY_SHARE * meter.workMax - (meter.work - before));
+  const shareLeft = Math.max(0, ONE_KEY_SHARE * meter.assuredWork - (meter.work - before));
   meter.pay(Math.min(shareLeft, REPLY_ITEM_WORK * itemCountOf(reply)));
   // The reply to MGET is as long as the values that were read for it, unless it names a key many times.
   const bytes = textBytesOf(reply);

@@ -280,19 +280,19 @@ describe("databases", () => {
     }
   });
 
-  test("a token for one bucket is told why, and FLUSHALL deletes nothing", () => {
-    const client = site().clientOf("app");
-    expect(
-      client.ask("SET a 1", "FLUSHALL", "MULTI", "FLUSHALL", "EXEC", "GET a", "SELECT 1"),
-    ).toEqual([
-      "OK",
-      refusal("app.db1"),
-      "OK",
-      "QUEUED",
-      refusal("EXECABORT"),
-      "1",
-      refusal("app.db1"),
+  test("a token for one bucket empties only that one with FLUSHALL, and is told why it has no other", () => {
+    const { clientOf } = site();
+    const [client, admin] = [clientOf("app"), clientOf("admin")];
+    admin.ask("SELECT 1", "SET a other");
+    expect(client.ask("SET a 1", "FLUSHALL", "GET a")).toEqual(["OK", "OK", null]);
+    expect(client.ask("SET a 1", "MULTI", "FLUSHALL", "EXEC", "GET a").slice(3)).toEqual([
+      ["OK"],
+      null,
     ]);
+    expect(client.ask("SELECT 1")).toEqual([refusal("app.db1")]);
+    for (const id of ["reader", "elsewhere"])
+      expect(clientOf(id).ask("FLUSHALL")).toEqual([refusal("NOPERM")]);
+    expect(admin.ask("GET a")).toEqual(["other"]);
   });
 
   test("after a refused SELECT no key is used until one succeeds", () => {

@@ -5,7 +5,7 @@ import { byteText, byteTextOfJson, bytesOfText, jsonTextOf } from "../../src/red
 import { BASE_LIBRARY } from "../../src/redis/lua/base-library.ts";
 import { LIBRARIES, ScriptRun } from "../../src/redis/lua/script-run.ts";
 import { LuaError, type LuaFunction, LuaTable, type LuaValue } from "../../src/redis/lua/values.ts";
-import { Abandoned, Meter } from "../../src/redis/meter.ts";
+import { Abandoned, Meter, USUAL_WORK_MAX } from "../../src/redis/meter.ts";
 import { Failure, OK, type Reply } from "../../src/redis/reply.ts";
 import { HEAVY_COMMANDS, HEAVY_SCRIPTS, HEAVY_SETUP } from "./heavy-scripts.ts";
 import { TestKeys } from "./test-keys.ts";
@@ -186,4 +186,16 @@ test("the quick ways of byte texts give what the decoder gives", () => {
     expect(jsonTextOf(text)).toBe(slowly(text));
     expect(byteTextOfJson(jsonTextOf(text))).toBe(text);
   }
+});
+
+test("work beyond the usual needs memory, and the usual work does not", () => {
+  const memory = { isOver: false, hasRoomFor: () => !memory.isOver };
+  const meter = new Meter(undefined, { workMax: 10 * USUAL_WORK_MAX, memory });
+  memory.isOver = true;
+  meter.pay(USUAL_WORK_MAX);
+  memory.isOver = false;
+  meter.pay(USUAL_WORK_MAX);
+  memory.isOver = true;
+  expect(() => meter.pay(USUAL_WORK_MAX)).toThrow("raise memory-limit");
+  expect(() => meter.copy(1e8)).toThrow("in one piece");
 });

@@ -38,7 +38,11 @@ class TestClient {
         this.order.push("written");
       },
     });
-    const clock = { wallMs: () => 0, sleep: () => Promise.resolve() };
+    const clock = {
+      wallMs: () => 0,
+      sleep: () => Promise.resolve(),
+      after: () => ({ cancel() {} }),
+    };
     const [random, cursors] = [{ u32: () => 1 }, new NumberedCursors()];
     const node = {
       world: {
@@ -224,7 +228,7 @@ test("an answer that would never end is refused", async () => {
   const client = new TestClient();
   const refusal = "-ERR Cannot reply with more than 67108864 bytes; request less at once\r\n";
   expect(await client.ask(`MGET${" a".repeat(1000)}\r\n`)).toBe(refusal);
-  const tooMuch = "units of work; nothing of it is stored; do less at once\r\n";
+  const tooMuch = "nothing of it is stored; do less at once, or raise redis-work-max\r\n";
   const script =
     "local a, t = redis.call('GET', KEYS[1]), {} for i = 1, 1000 do t[i] = a end return t";
   expect(await client.ask(`EVAL_RO "${script}" 1 a\r\n`)).toEndWith(tooMuch);

@@ -13,7 +13,9 @@ import { BucketCommands } from "../../redis/bucket-commands.ts";
 import { byteText, byteTextOf } from "../../redis/byte-text.ts";
 import { operationOf } from "../../redis/client-gate.ts";
 import { CommandQueue, mistakeIn } from "../../redis/command-queue.ts";
-import { CommandError, type Reply, ReplyRoom } from "../../redis/reply.ts";
+import { isReading } from "../../redis/command-table.ts";
+import { GatheredReplies } from "../../redis/gathered-replies.ts";
+import { CommandError, type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
 import { KEY_CURSORS } from "../../redis/scan-cursors.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { timeoutOf } from "../exchange/headers.ts";
@@ -152,16 +154,25 @@ async function runMany(
     const error = `EXECABORT Transaction discarded because of previous errors: ${mistake}`;
     return answerOf(exchange, { status: 400, error });
   }
-  const replies = isTransaction ? runTransaction(exchange, queue, given) : undefined;
+  const gathered = new GatheredReplies(exchange.services.clock);
+  const replies = isTransaction ? runTransaction(exchange, queue, given, gathered) : undefined;
   const room = new ReplyRoom();
+  // A read cannot be repeated once a later command may have changed its key.
+  const lastWriteAt = given.findLastIndex(([name]) => !isReading(name!.toUpperCase()));
   const running = given.map((words, at) =>
     settled(exchange, words, async () => {
       if (replies !== undefined) return replyOf((await replies)[at]!);
       chargeCommand(exchange, at);
-      return room.take(await queue.run(words));
+      const run = (): Promise<Reply> => queue.run(words);
+      return room.take(await (at > lastWriteAt ? gathered.read(run, textBytesOf) : run()));
     }),
   );
-  return answerOf(exchange, await asOperations(exchange, given.length, () => Promise.all(running)));
+  try {
+    const all = await asOperations(exchange, given.length, () => Promise.all(running));
+    return await answerOf(exchange, all);
+  } finally {
+    gathered.release();
+  }
 }
 
 /** The request has paid for its first command. @throws HutchError `rate-limited` */
@@ -174,8 +185,9 @@ function runTransaction(
   exchange: Exchange,
   queue: CommandQueue,
   commands: readonly string[][],
+  gathered: GatheredReplies,
 ): Promise<readonly Outcome[]> {
-  const transaction = new Transaction();
+  const transaction = new Transaction(gathered);
   for (const [at, words] of commands.entries()) {
     chargeCommand(exchange, at);
     transaction.add(queue, words);
