@@ -11,12 +11,13 @@ import { explainOlderNode } from "./key-sender.ts";
 /** Rejects with `bucket-not-empty` where the bucket `target` is of another kind than the saved one. */
 export async function restoreProperties(
   client: Client,
-  bucket: NamedBucket,
+  bucket: NamedBucket & { readonly size?: unknown },
   target: string,
   savedMs: number,
 ): Promise<void> {
   // The links lead to the partners of the saved cluster, which a copy must not join unasked.
-  const { name: _, links = [], ...properties } = bucket;
+  // The command of an older release saves the `size` that a newer node shows, which is no property.
+  const { name: _, size: _size, links = [], ...properties } = bucket;
   const path = `/v1/restore/${target}?until=${savedMs}`;
   const patch = (): Promise<unknown> =>
     client.ask("PATCH", path, properties).catch(explainOlderNode);
