@@ -1,6 +1,6 @@
-/** A release cannot read references in the log. It refuses the store before it takes their blob for an orphan. */
+/** An early release cannot read references in the log. It refuses the store before it takes their blob for an orphan. */
 import { expect, test } from "bun:test";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import type { recover } from "../../src/storage/recovery.ts";
@@ -8,9 +8,9 @@ import type { StorePorts } from "../../src/storage/store.ts";
 import { withDirectory } from "../e2e/node-process.ts";
 import { OPTIONS, streamingStore, worldOn } from "../storage/blobs/streaming-store.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
-import { RELEASES } from "./releases.ts";
+import { BEFORE_FORMAT_5 } from "./releases.ts";
 
-for (const release of RELEASES.map((path) => basename(path)))
+for (const release of BEFORE_FORMAT_5)
   test.skipIf(!hasHistoryOf(release))(
     `${release} refuses a log with references, even without an SSTable (needs the repository's history)`,
     () =>

@@ -10,6 +10,7 @@
  *   alone          data directory of a node that had no others
  *   far            data directory of a node whose cluster shares a linked bucket with n1, n2 and n3
  *   backup         `hutch snapshot save`, and a table of `hutch export`
+ *   absent ...     the state of operations, and the folders of `hutch init` (`operations.ts`)
  *   contents.json  all keys with their causal state, from the release itself; `alone.json` the same of the node alone
  *   reads.json     the values that a client reads, with their headers and digests (`reads.ts`)
  *   made.json      when that was, the hints, tokens that clients hold, and what the configuration of n1 means
@@ -27,6 +28,7 @@ import { answersOf, printedBy } from "./answers.ts";
 import { ReleasedCluster } from "./cluster.ts";
 import { makeData } from "./data-maker.ts";
 import { namesIn } from "./names.ts";
+import { makeOperations } from "./operations.ts";
 
 const [from = "", release = ""] = process.argv.slice(2);
 if (from === "" || release === "") throw new Error("want: make.ts CHECKOUT FOLDER");
@@ -49,9 +51,16 @@ if (!existsSync(join(release, "made.json")))
     cpSync(directory, release, { recursive: true });
   });
 
+const names = await namesIn(checkout);
+if ("init" in names.commands && !existsSync(join(release, "operations.json")))
+  await withDirectory(async (directory) => {
+    await makeOperations(checkout, directory);
+    cpSync(directory, release, { recursive: true });
+  });
+
 // On a copy: the data stay as they are.
 await ReleasedCluster.onCopyOf(release, checkout, async (cluster) => {
   note("printed.json", await printedBy(cluster, textOf("program.ts")));
   note("answers.json", await answersOf(cluster, textOf("requests.sh")));
 });
-note("names.json", await namesIn(checkout));
+note("names.json", names);

@@ -6,9 +6,14 @@ import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../support/pages.ts";
 
-export function hasHistoryOf(commit: string): boolean {
-  const { exitCode } = Bun.spawnSync(["git", "-C", ROOT, "cat-file", "-e", `${commit}^{commit}`]);
-  return exitCode === 0;
+/** @throws Error where `CI` is set and a clone with history lacks the commit, because a skip would hide that */
+export function hasHistoryOf(commit: string, root = ROOT, ci = process.env["CI"] ?? ""): boolean {
+  const git = (...args: string[]) => Bun.spawnSync(["git", "-C", root, ...args]);
+  if (git("cat-file", "-e", `${commit}^{commit}`).exitCode === 0) return true;
+  const isFullClone = git("rev-parse", "--is-shallow-repository").stdout.toString() === "false\n";
+  if (ci !== "" && isFullClone)
+    throw new Error(`Cannot run release ${commit}: this clone lacks the commit; fetch all history`);
+  return false;
 }
 
 /** Makes a checkout in `directory`, from which `hutch` can run. */

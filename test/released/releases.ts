@@ -5,3 +5,6 @@ import { join } from "node:path";
 export const RELEASES: readonly string[] = readdirSync(import.meta.dir, { withFileTypes: true })
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => join(import.meta.dir, name));
+
+/** The releases that know neither SSTables of version 2 nor references to blobs in the log. */
+export const BEFORE_FORMAT_5: readonly string[] = ["97ae4f1", "1f0a7ed"];

@@ -7,7 +7,7 @@ import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { ROOT } from "../support/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
-import { RELEASES } from "./releases.ts";
+import { BEFORE_FORMAT_5, RELEASES } from "./releases.ts";
 
 setDefaultTimeout(120_000);
 
@@ -69,13 +69,14 @@ for (const release of RELEASES.map((path) => basename(path)))
     () =>
       withDirectory(async (directory) => {
         const released = await checkOut(release, join(directory, "released"));
+        const isEarly = BEFORE_FORMAT_5.includes(release);
         const programs = [released, released, released];
         const options = { args: ARGS, checkoutOf: (index) => programs[index] };
         const cluster = await ClusterProcess.start(3, directory, options);
         const keys = new Keys(cluster);
         const runAs = async (index, program, args = []) => {
           await cluster.kill(index, "SIGTERM");
-          if (programs[index] === released)
+          if (isEarly && programs[index] === released)
             expect(tableVersionsIn(cluster.dataDir(index))).toEqual([1]);
           programs[index] = program;
           await cluster.restart(index, args);
@@ -87,8 +88,8 @@ for (const release of RELEASES.map((path) => basename(path)))
           await untilAllUp(cluster);
           await keys.write(0);
 
-          // With the old table version the way back stays open.
-          await runAs(0, ROOT, ["--table-version", "1"]);
+          // With the release's table version the way back stays open.
+          await runAs(0, ROOT, isEarly ? ["--table-version", "1"] : []);
           await compact(cluster, 0);
           await runAs(0, released);
 
@@ -98,7 +99,7 @@ for (const release of RELEASES.map((path) => basename(path)))
           await cluster.kill(2, "SIGTERM");
           expect(tableVersionsIn(cluster.dataDir(2))).toEqual([2]);
           programs[2] = released;
-          await expect(cluster.restart(2)).rejects.toThrow("ended with");
+          if (isEarly) await expect(cluster.restart(2)).rejects.toThrow("ended with");
           programs[2] = ROOT;
           await cluster.restart(2);
           await untilAllUp(cluster);

@@ -1,0 +1,84 @@
+/** The operations that a release has left unfinished, or has recorded, go on in this version (`operations.ts`). */
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { chmodSync, cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { BunDisk } from "../../src/bun/disk.ts";
+import { filesOf } from "../../src/storage/file-names.ts";
+import { readLog } from "../../src/storage/log/log-scan.ts";
+import { hutch, withDirectory } from "../e2e/node-process.ts";
+import { OpenedCluster } from "./opened.ts";
+import { KEPT_KEYS, MEMBERS, type Operations } from "./operations.ts";
+import { RELEASES } from "./releases.ts";
+
+setDefaultTimeout(60_000);
+
+const releases = RELEASES.filter((release) => existsSync(join(release, "operations.json"))).map(
+  (release) => ({ name: basename(release), release }),
+);
+
+describe.each(releases)("release $name", ({ release }) => {
+  const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
+  const { absent, collected } = JSON.parse(textOf(release, "operations.json")) as Operations;
+
+  test("its killed node has left prepared zeros in the log", () =>
+    withDirectory(async (directory) => {
+      cpSync(join(release, "alone"), directory, { recursive: true });
+      const disk = new BunDisk(directory);
+      const { bytes, soundEnd } = readLog(disk, filesOf(disk, "wal").at(-1)!.name);
+      expect(bytes.length).toBeGreaterThan(soundEnd);
+    }));
+
+  test("a deletion by prefix resumes, and a member that was passed over catches up", () => {
+    const cluster = new OpenedCluster(join(release, "absent"), absent.atMs);
+    const job = `/v1/deletions/names/${absent.deletion}`;
+    for (const name of ["n1", "n2", "n4"]) cluster.start(name, name);
+    cluster.waitFor("n1", job);
+    expect(JSON.parse(cluster.ask("n1", job).text)).toMatchObject({ state: "running" });
+    cluster.waitFor("n2", "/v1/cluster/layout", ({ passedOver }) => passedOver?.join() === "n3");
+    cluster.waitFor("n1", job, ({ state }) => state === "done");
+    cluster.start("n3", "n3");
+    for (const name of MEMBERS) {
+      cluster.waitFor(name, "/v1/cluster/layout", ({ passedOver }) => passedOver === undefined);
+      cluster.waitFor(
+        name,
+        "/v1/kv/names?consistency=ALL",
+        ({ keys }) => keys.length === KEPT_KEYS,
+      );
+      cluster.waitFor(name, "/v1/kv/names?prefix=old/", ({ keys }) => keys.length === 0);
+    }
+  });
+
+  test("a floor, a quota and the time of a backup still hold", () => {
+    const cluster = new OpenedCluster(release, collected.atMs);
+    cluster.start("collected");
+    cluster.waitFor("collected", "/v1/buckets/full", ({ size }) => size?.bytes > 1);
+    const ask = (path: string, init?: RequestInit): string =>
+      cluster.ask("collected", path, init).text;
+    const restore = (bucket: string): string => {
+      const path = `/v1/restore/${bucket}?from=${collected.savedMs}&until=${collected.savedMs}`;
+      const headers = { "Content-Type": "application/octet-stream" };
+      return ask(path, { method: "POST", headers, body: collected.saved });
+    };
+    expect(restore("names")).toContain('"restored":0');
+    expect(restore("other")).toContain('"restored":1');
+    cluster.world.run(30_000);
+    expect(ask("/v1/kv/full/b", { method: "PUT", body: "x" })).toContain("quota-exceeded");
+    expect(ask("/metrics")).toMatch(/^hutch_\w*backup\w*\{kind="export"\} [1-9]/m);
+  });
+
+  test("hutch init adds a machine to its folders, and keeps their secrets", () =>
+    withDirectory(async (directory) => {
+      const original = join(release, "deploy");
+      cpSync(original, directory, { recursive: true });
+      // Git keeps no such modes.
+      for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true }))
+        chmodSync(join(entry.parentPath, entry.name), entry.isFile() ? 0o600 : 0o700);
+      const { exitCode, stderr } = await hutch(["init", directory, "--add", "d=192.0.2.4"]);
+      expect(exitCode, stderr).toBe(0);
+      for (const file of ["operator/ca-key.pem", "operator/app.token", "a/cluster.keys"])
+        expect(textOf(directory, file)).toBe(textOf(original, file));
+      for (const file of ["cluster.keys", "ca.pem", "tokens.json"])
+        expect(textOf(directory, "d", file)).toBe(textOf(original, "a", file));
+      expect(textOf(directory, "d/hutch.toml")).toContain("192.0.2.1");
+    }));
+});

@@ -1,0 +1,134 @@
+/**
+ * The stored state of operations, which exists since `27fe801`. A released program writes it, and
+ * `operations.test.ts` resumes it with the current one.
+ *
+ *   absent      four nodes that were killed during a deletion by prefix, after a layout change had passed over n3
+ *   collected   a node that has collected a tombstone, with a quota and the time of a backup
+ *   deploy      the folders of `hutch init`
+ */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePort, hutch, NodeProcess } from "../e2e/node-process.ts";
+import { type Ask, askWith, jsonBody } from "./cluster.ts";
+import { sendTo } from "./reads.ts";
+
+export const MEMBERS = ["n1", "n2", "n3", "n4"] as const;
+export const KEPT_KEYS = 20;
+const DOOMED_KEYS = 300;
+const FIRST_PEER_PORT = 11_711;
+const POLL_MS = 50;
+const WAIT_MS_MAX = 120_000;
+const SMALL_FILES = { "memtable-bytes": "16KiB", "disk-reserve": "1MiB" };
+const EARLY_COLLECTION = {
+  "gc-delay": "4s",
+  "request-timeout-max": "2s",
+  "hint-ttl": "1s",
+  "hint-window": "1s",
+  "drift-max": "500ms",
+};
+
+/** The contents of `operations.json`. Times are Unix ms. */
+export interface Operations {
+  readonly absent: { readonly atMs: number; readonly deletion: string };
+  readonly collected: {
+    readonly atMs: number;
+    /** The backup of the key whose tombstone was collected, and its time. */
+    readonly saved: string;
+    readonly savedMs: number;
+  };
+}
+
+export async function makeOperations(checkout: string, directory: string): Promise<void> {
+  const machines = "a=192.0.2.1,b=192.0.2.2,c=192.0.2.3";
+  await run(checkout, directory, ["init", "deploy", "--machines", machines]);
+  const operations: Operations = {
+    collected: await makeCollected(checkout, directory),
+    absent: await makeAbsent(checkout, join(directory, "absent")),
+  };
+  writeFileSync(join(directory, "operations.json"), `${JSON.stringify(operations, null, 1)}\n`);
+}
+
+async function run(checkout: string, directory: string, args: readonly string[]): Promise<void> {
+  const { exitCode, stderr } = await hutch(args, { checkout, directory });
+  if (exitCode !== 0) throw new Error(`hutch ${args.join(" ")}: ${stderr}`);
+}
+
+async function until(ask: Ask, path: string, isSo: (text: string) => boolean): Promise<void> {
+  for (const endMs = Date.now() + WAIT_MS_MAX; ; await Bun.sleep(POLL_MS)) {
+    const text = await (await ask(`GET ${path}`)).text();
+    if (isSo(text)) return;
+    if (Date.now() > endMs) throw new Error(`${path} stays ${text}`);
+  }
+}
+
+async function makeCollected(
+  checkout: string,
+  directory: string,
+): Promise<Operations["collected"]> {
+  const settings = Object.entries({ ...SMALL_FILES, ...EARLY_COLLECTION });
+  const args = settings.flatMap(([name, value]) => [`--${name}`, value]);
+  const node = await NodeProcess.start("collected", { checkout, directory, args });
+  const ask = askWith(sendTo(node.url));
+  try {
+    await ask("PUT /v1/kv/names/gone", { body: "x" });
+    const saved = await (await ask("GET /v1/backup/names?key=gone")).text();
+    const savedMs = Date.now();
+    await ask("DELETE /v1/kv/names/gone");
+    await until(ask, "/v1/export/names", (text) => text === "");
+    await ask("PUT /v1/kv/full/a", { body: "x".repeat(4096) });
+    await ask("PUT /v1/buckets/full", jsonBody({ quotaBytes: 1 }));
+    await ask("POST /v1/admin/backups/export");
+    return { atMs: Date.now(), saved, savedMs };
+  } finally {
+    await node.end("SIGKILL");
+  }
+}
+
+function configurationOf(name: string, index: number): string {
+  const addressOf = (at: number): string => `127.0.0.1:${FIRST_PEER_PORT + at}`;
+  const settings = {
+    ...SMALL_FILES,
+    preset: "local",
+    partitions: "16",
+    "node-id": name,
+    rack: `rack${index + 1}`,
+    peer: addressOf(index),
+    seeds: [0, 1, 2].map(addressOf).join(),
+    "cluster-key-file": "cluster.keys",
+    "pass-over-after": "1s",
+  };
+  return Object.entries(settings)
+    .map(([setting, value]) => `${setting} = "${value}"\n`)
+    .join("");
+}
+
+async function makeAbsent(checkout: string, directory: string): Promise<Operations["absent"]> {
+  mkdirSync(directory);
+  await run(checkout, directory, ["keys", "new", "--file", "cluster.keys"]);
+  const nodes: NodeProcess[] = [];
+  const start = (index: number): Promise<NodeProcess> => {
+    const name = MEMBERS[index]!;
+    writeFileSync(join(directory, `${name}.toml`), configurationOf(name, index));
+    const args = ["--config", `${name}.toml`, "--peer", `127.0.0.1:${FIRST_PEER_PORT + index}`];
+    const onSpawn = (node: NodeProcess): void => void (nodes[index] = node);
+    return NodeProcess.start(name, { checkout, directory, port: freePort(), args, onSpawn });
+  };
+  try {
+    await Promise.all([0, 1, 2].map(start));
+    const ask = askWith(sendTo(nodes[0]!.url));
+    const write = { headers: { "X-Consistency": "ALL" }, body: "x" };
+    for (let at = 0; at < KEPT_KEYS; at++) await ask(`PUT /v1/kv/names/kept/${at}`, write);
+    for (let at = 0; at < DOOMED_KEYS; at++) await ask(`PUT /v1/kv/names/old/${at}`, write);
+    await nodes[2]!.end("SIGKILL");
+    await start(3);
+    await until(ask, "/v1/cluster/layout", (text) => {
+      const { passedOver, change } = JSON.parse(text) as { passedOver?: string[]; change: unknown };
+      return passedOver !== undefined && change === null;
+    });
+    const begun = await ask("POST /v1/deletions/names?prefix=old/");
+    const { id } = (await begun.json()) as { id: string };
+    return { atMs: Date.now(), deletion: id };
+  } finally {
+    await Promise.all(nodes.map((node) => node.end("SIGKILL")));
+  }
+}
