@@ -55,9 +55,9 @@ export class SimDatagrams implements Datagrams {
 
   private carry(to: PeerAddress, target: string, bytes: Uint8Array, delayUs: number): void {
     const { network, machine, address } = this.endpoint;
-    if (network.isCut(machine.name, target)) return;
+    if (network.isCut(machine.name, target, "datagrams")) return;
     network.later(delayUs, network.wire, "datagram arrives", () => {
-      if (network.isCut(machine.name, target)) return;
+      if (network.isCut(machine.name, target, "datagrams")) return;
       network.portsAt(to)?.datagrams.arrive(bytes.slice(), address);
     });
   }

@@ -21,7 +21,7 @@ import {
   type RefusedLink,
   type Transport,
 } from "../ports/transport.ts";
-import type { SimPath } from "./network-path.ts";
+import type { SimPath, Traffic } from "./network-path.ts";
 import type { SimProcess, SimScheduler } from "./scheduler.ts";
 
 export interface SimMachine {
@@ -38,8 +38,8 @@ export interface Network {
   /** The listener at the address; `undefined` if its process is dead. */
   portsAt(address: PeerAddress): SimPorts | undefined;
   path(from: string, to: string): SimPath;
-  /** Nothing gets from one to the other. */
-  isCut(from: string, to: string): boolean;
+  /** Nothing gets from one to the other, or no `traffic` of this kind. */
+  isCut(from: string, to: string, traffic?: Traffic): boolean;
   later(delayUs: number, owner: SimProcess, label: string, run: () => void): void;
 }
 
@@ -69,6 +69,8 @@ class SimDirection {
   private readonly network: Network;
   private readonly from: SimLinkEnd;
   private readonly to: SimLinkEnd;
+  /** The end that has opened the link. */
+  private readonly client: SimLinkEnd;
   private parcels: Parcel[] = [];
   private lastDueUs = 0;
   private isMoving = false;
@@ -76,8 +78,9 @@ class SimDirection {
   /** When the lane gives up; -1 while it is not blocked. */
   private giveUpUs = -1;
 
-  constructor(from: SimLinkEnd, to: SimLinkEnd) {
+  constructor(from: SimLinkEnd, to: SimLinkEnd, client: SimLinkEnd) {
     this.network = from.endpoint.network;
+    this.client = client;
     this.from = from;
     this.to = to;
   }
@@ -103,8 +106,9 @@ class SimDirection {
   }
 
   private isCut(): boolean {
-    const [from, to] = [this.from.endpoint.machine.name, this.to.endpoint.machine.name];
-    return this.network.isCut(from, to) || this.network.isCut(to, from);
+    const server = this.client === this.from ? this.to : this.from;
+    const [caller, callee] = [this.client.endpoint.machine.name, server.endpoint.machine.name];
+    return this.network.isCut(caller, callee, "calls") || this.network.isCut(callee, caller);
   }
 
   private move(): void {
@@ -176,8 +180,8 @@ export class SimLinkEnd implements Link {
   static join(client: SimLinkEnd, server: SimLinkEnd): void {
     client.peer = server;
     server.peer = client;
-    client.outgoing = new SimDirection(client, server);
-    server.outgoing = new SimDirection(server, client);
+    client.outgoing = new SimDirection(client, server, client);
+    server.outgoing = new SimDirection(server, client, client);
     if (!client.isOver) client.endpoint.links.add(client);
     server.endpoint.links.add(server);
   }
@@ -404,7 +408,7 @@ class Dial {
     }
     const delayUs = network.path(machine.name, target).messageDelayUs();
     network.later(delayUs, network.wire, `call arrives at ${this.to}`, () => {
-      if (!network.isCut(machine.name, target)) this.ring(target, hello);
+      if (!network.isCut(machine.name, target, "calls")) this.ring(target, hello);
     });
   }
 

@@ -31,6 +31,9 @@ export interface PathFaults {
   readonly bytesPerSecond?: number;
 }
 
+/** A firewall may drop datagrams, or the links that one side opens, and let the rest through. */
+export type Traffic = "datagrams" | "calls";
+
 /** The fate of one datagram, with one delay for each copy that arrives. */
 export interface DatagramFate {
   readonly delaysUs: readonly number[];
@@ -41,6 +44,8 @@ export class SimPath {
   faults: PathFaults = {};
   /** How many faults cut this path just now. */
   blockCount = 0;
+  /** How many faults drop one kind of traffic on this path just now. */
+  readonly filterCounts: Record<Traffic, number> = { datagrams: 0, calls: 0 };
   /** When a bandwidth-limited path will have drained its queue. */
   private freeUs = 0;
   private readonly streams = new Map<string, Prng>();

@@ -15,7 +15,7 @@ import { HutchError } from "../base/errors.ts";
 import type { PeerAddress, PeerPorts } from "../ports/transport.ts";
 import { SimDatagrams } from "./network-datagrams.ts";
 import { type Network, type SimMachine, type SimPorts, SimTransport } from "./network-link.ts";
-import { type PathFaults, SimPath } from "./network-path.ts";
+import { type PathFaults, SimPath, type Traffic } from "./network-path.ts";
 import { SimProcess, type SimScheduler } from "./scheduler.ts";
 
 /** How often a killed process leaves no trace: its machine hangs, or a firewall forgets it. */
@@ -32,6 +32,8 @@ export class SimNetwork implements Network {
   private readonly paths = new Map<string, Map<string, SimPath>>();
   /** Machines that do not respond until their next process binds. */
   private readonly silent = new Set<string>();
+  /** What each name resolves to. */
+  private readonly names = new Map<PeerAddress, PeerAddress>();
   private readonly heals = new Set<Heal>();
   private defaults: PathFaults = {};
 
@@ -86,6 +88,19 @@ export class SimNetwork implements Network {
     return this.cut([[from, to]], `block ${from}>${to}`);
   }
 
+  /** Drops the datagrams that `from` sends to `to`, or the links that it opens there. Links of `to` still work. */
+  filter(from: string, to: string, traffic: Traffic): Heal {
+    const { filterCounts } = this.path(from, to);
+    filterCounts[traffic]++;
+    return this.healing(`filter ${traffic} ${from}>${to}`, () => filterCounts[traffic]--);
+  }
+
+  /** From now on, `name` resolves to `address` on all machines. Datagrams carry the address as their source. */
+  point(name: PeerAddress, address: PeerAddress): void {
+    this.note(`point ${name} to ${address}`);
+    this.names.set(name, address);
+  }
+
   /** Machines of different groups cannot reach each other. Those in no group reach all. */
   partition(...groups: readonly (readonly string[])[]): Heal {
     const pairs = groups.flatMap((group) =>
@@ -111,16 +126,22 @@ export class SimNetwork implements Network {
   // For the parts of the network.
 
   machineAt(address: PeerAddress): string | undefined {
-    return this.ports.get(address)?.transport.machine.name;
+    return this.boundAt(address)?.transport.machine.name;
   }
 
   portsAt(address: PeerAddress): SimPorts | undefined {
-    const ports = this.ports.get(address);
+    const ports = this.boundAt(address);
     return ports?.transport.owner.isAlive === true ? ports : undefined;
   }
 
-  isCut(from: string, to: string): boolean {
-    return this.silent.has(to) || this.silent.has(from) || this.path(from, to).isBlocked;
+  private boundAt(address: PeerAddress): SimPorts | undefined {
+    return this.ports.get(this.names.get(address) ?? address);
+  }
+
+  isCut(from: string, to: string, traffic?: Traffic): boolean {
+    if (this.silent.has(to) || this.silent.has(from)) return true;
+    const { isBlocked, filterCounts } = this.path(from, to);
+    return isBlocked || (traffic !== undefined && filterCounts[traffic] > 0);
   }
 
   later(delayUs: number, owner: SimProcess, label: string, run: () => void): void {
@@ -136,13 +157,19 @@ export class SimNetwork implements Network {
   }
 
   private cut(pairs: readonly (readonly [from: string, to: string])[], what: string): Heal {
-    this.note(what);
     const paths = pairs.map(([from, to]) => this.path(from, to));
     for (const path of paths) path.blockCount++;
+    return this.healing(what, () => {
+      for (const path of paths) path.blockCount--;
+    });
+  }
+
+  private healing(what: string, undo: () => void): Heal {
+    this.note(what);
     const heal = (): void => {
       if (!this.heals.delete(heal)) return;
       this.note(`heal: ${what}`);
-      for (const path of paths) path.blockCount--;
+      undo();
     };
     this.heals.add(heal);
     return heal;

@@ -173,7 +173,8 @@ export class SimCluster {
   }
 
   private peersOf(index: number): PeerPorts {
-    return peerPortsOf(this.machines[index]!, this.peerAddress(index), this.options, (...heard) =>
+    const options = { ...this.options, advertise: this.configs[index]!.advertise };
+    return peerPortsOf(this.machines[index]!, this.peerAddress(index), options, (...heard) =>
       this.triggers.tellMessage(index, ...heard),
     );
   }
@@ -454,22 +455,26 @@ async function readAnswer(response: Response): Promise<Answer> {
   return { status, headers, text: await response.text() };
 }
 
+interface PeerOptions extends Pick<SimClusterOptions, "key" | "tap" | "wrapPeers"> {
+  readonly advertise?: string;
+}
+
 /** With a key, traffic is encrypted as on a real node. The tap is on the node's side and sees plaintext. */
 export function peerPortsOf(
   machine: SimNode,
   address: PeerAddress,
-  { key, tap = () => {}, wrapPeers }: Pick<SimClusterOptions, "key" | "tap" | "wrapPeers">,
+  { key, tap = () => {}, wrapPeers, advertise = "" }: PeerOptions,
   onMessage: OnMessage,
 ): PeerPorts {
   const plain = machine.peerPorts(address);
-  const ports = key === undefined ? plain : sealed(plain, machine, address, key);
+  const ports = key === undefined ? plain : sealed(plain, machine, [address, advertise], key);
   return tapped(wrapPeers?.(ports) ?? ports, tap, onMessage);
 }
 
 function sealed(
   plain: PeerPorts,
   { clock, random, logger }: SimNode,
-  address: PeerAddress,
+  addresses: readonly PeerAddress[],
   key: Uint8Array,
 ): PeerPorts {
   return sealPeers(plain, {
@@ -479,6 +484,6 @@ function sealed(
     random,
     logger,
     clusterName: "hutch",
-    addresses: [address],
+    addresses,
   });
 }

@@ -4,7 +4,7 @@
  * also mask one another.
  */
 import type { Prng } from "../base/prng.ts";
-import { FAULT_KINDS, type Fault, type FaultKind, SYNC_KINDS } from "./plan.ts";
+import { FAULT_KINDS, type Fault, type FaultKind, FIREWALL_RULES, SYNC_KINDS } from "./plan.ts";
 import { drawTrigger, TRIGGERS } from "./triggers.ts";
 
 export interface FaultDraws {
@@ -35,6 +35,7 @@ const LASTING_CHANCES: Partial<Record<FaultKind, number>> = {
   stutter: 0.3,
   "cut link": 0.3,
   flood: 0.1,
+  firewall: 0.4,
 };
 /** The duration, in percent of the run. */
 const STUTTER_PERCENT = [40, 80] as const;
@@ -128,6 +129,8 @@ function detailsOf(kind: FaultKind, prng: Prng, draws: FaultDraws): Omit<Fault, 
     case "flap":
     case "cut link":
       return { ...common, nodes: order.slice(0, 2) };
+    case "firewall":
+      return { ...common, ...drawFirewall(prng, order) };
     case "link":
       return { ...common, nodes: [], paths: drawPaths(prng) };
     case "clock step":
@@ -151,6 +154,14 @@ function detailsOf(kind: FaultKind, prng: Prng, draws: FaultDraws): Omit<Fault, 
     default:
       return common;
   }
+}
+
+/** Half of the firewalls stand between their node and all others. */
+function drawFirewall(prng: Prng, order: number[]): Pick<Fault, "nodes" | "drops"> {
+  const ruleBits = prng.between(1, 2 ** FIREWALL_RULES.length - 1);
+  const drops = FIREWALL_RULES.filter((_, at) => (ruleBits >> at) % 2 === 1);
+  const count = prng.chance(0.5) ? order.length : prng.between(2, Math.max(2, order.length));
+  return { nodes: order.slice(0, count), drops };
 }
 
 function drawSync(prng: Prng): Pick<Fault, "sync" | "error"> {

@@ -4,6 +4,7 @@ import { WALL_START_MS } from "../simulated-world/clock.ts";
 import type { Heal } from "../simulated-world/network.ts";
 import type { SimCluster } from "./cluster.ts";
 import { ROOMY_BYTES, SYNC_DELAY_MS } from "./disks.ts";
+import { raiseFirewall } from "./firewall.ts";
 import { flood } from "./flood.ts";
 import type { Fault } from "./plan.ts";
 import type { Troubles } from "./troubles.ts";
@@ -240,7 +241,7 @@ export class FaultActs {
     cluster.after(fault.forMs, this.cut(fault, victims));
   }
 
-  private cut({ kind, paths }: Fault, victims: readonly number[]): Heal {
+  private cut({ kind, paths, drops = ["calls in"] }: Fault, victims: readonly number[]): Heal {
     const { cluster } = this;
     const { network } = cluster.world;
     const names = victims.map((index) => cluster.names[index]!);
@@ -252,6 +253,8 @@ export class FaultActs {
         return network.block(names[0]!, names[1] ?? others[0]!);
       case "cut link":
         return network.partition([names[0]!], [names[1] ?? others[0]!]);
+      case "firewall":
+        return raiseFirewall(network, names[0]!, names.length > 1 ? names.slice(1) : others, drops);
       case "bridge":
         // The middle node is in neither part, and reaches both.
         return network.partition(

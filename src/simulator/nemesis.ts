@@ -27,6 +27,7 @@ const CUTS: ReadonlySet<Fault["kind"]> = new Set([
   "isolate",
   "flap",
   "cut link",
+  "firewall",
 ]);
 const CUTS_AT_ONCE_MAX = 2;
 

@@ -44,6 +44,8 @@ export const FAULT_WORDS = {
   stutter: "a node is paused for a part of each second",
   "cut link": "two nodes do not hear each other, and all others hear both",
   flood: "a node gets three times the writes that it can take",
+  firewall:
+    "a node loses its datagrams or its links, in one direction or both, with some or all nodes",
 } as const;
 export type FaultKind = keyof typeof FAULT_WORDS;
 export const FAULT_KINDS = Object.keys(FAULT_WORDS) as FaultKind[];
@@ -55,6 +57,10 @@ export const GRAY_KINDS: readonly FaultKind[] = [
   "cut link",
   "flood",
 ];
+
+/** What a firewall in front of one node can drop. A call is a link that one side opens. */
+export const FIREWALL_RULES = ["datagrams in", "datagrams out", "calls in", "calls out"] as const;
+export type FirewallRule = (typeof FIREWALL_RULES)[number];
 
 /** The sync of a file from the event loop, of a file from a worker or at start, and of a directory. */
 export const SYNC_KINDS = ["sync", "syncNow", "syncDirectory"] as const;
@@ -171,6 +177,8 @@ const faultSchema = z.strictObject({
       bytesPerSecond: count.optional(),
     })
     .optional(),
+  /** For a firewall: what it drops between the first node and the other ones. The default is `calls in`. */
+  drops: z.array(z.enum(FIREWALL_RULES)).optional(),
   /** For a clock step: how far the clock is from the right time afterwards. */
   offsetMs: z.number().optional(),
   /** For clock drift: parts per million that it runs fast or, negative, slow. */

@@ -72,7 +72,7 @@ function beganMsOf({ when }: Fault): number {
 
 function faultCells(fault: Fault): string[] {
   const { kind, forMs, nodes, offsetMs, driftPpm, isJournaled, calls, delayMs, paths } = fault;
-  const { sync, error } = fault;
+  const { sync, error, drops } = fault;
   const bad = Object.entries(paths ?? {}).filter(([, value]) => value !== 0 && value !== undefined);
   const told = [
     kind,
@@ -85,6 +85,7 @@ function faultCells(fault: Fault): string[] {
     delayMs === undefined ? "" : `${durationText(delayMs)} each`,
     sync === undefined ? "" : `of ${sync}`,
     error === undefined ? "" : `with ${error}`,
+    drops === undefined ? "" : `drops ${drops.join(", ")}`,
     ...bad.map(([name, value]) => `${name} ${value}`),
   ];
   return [whenText(fault), told.filter((part) => part !== "").join(" ")];
