@@ -19,6 +19,7 @@ const KIND_RUNS: readonly OwnRun[] = [
   "kind changes",
   "flood",
   "catch-up",
+  "faulty node",
   "timeouts",
   "first attempts",
   "slow node",

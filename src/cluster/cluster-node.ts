@@ -61,7 +61,7 @@ export class ClusterNode {
     this.links = new Links(node, coordinator, this.tombstones);
     const restorer = new Restorer(node, antiEntropy, layouts, buckets, coordinator);
     this.healer = new Healer(node, restorer);
-    this.others = new OtherNodes(node);
+    this.others = new OtherNodes(node, membership.gossip);
     this.strain = new Strain(node, membership.delay);
     this.cursors = new SharedCursors(node);
     this.scripts = new SharedScripts(node);
@@ -103,6 +103,7 @@ export class ClusterNode {
 
   /** Call this after the last write. All state is durable when it resolves. */
   async close(): Promise<void> {
+    await this.handler.linger();
     await this.mechanisms.close();
     this.peers.close();
   }

@@ -28,6 +28,10 @@ import { answerScan } from "./listing/scan-answer.ts";
 import type { KeyPlace } from "./buckets/bucket-properties.ts";
 
 const MARK_AT = 2;
+/** The other nodes have heard by then that this one is leaving, and their last forwarded writes have arrived. */
+const LINGER_MS = 250;
+/** A node that has got no forwarded write for this long expects none. */
+const FORWARDED_LATELY_MS = 5000;
 
 export class NodePeerHandler {
   private readonly node: LocalNode;
@@ -35,6 +39,7 @@ export class NodePeerHandler {
   private readonly handoff: HintedHandoff;
   private readonly membership: NodeMembership;
   private readonly topics: Topics;
+  private forwardedMs = -Infinity;
 
   constructor(
     node: LocalNode,
@@ -79,6 +84,15 @@ export class NodePeerHandler {
         }));
       }
     }
+  }
+
+  /**
+   * Call this after the node has announced that it leaves, and before its links close. The sender of a forwarded write
+   * that gets no response cannot know its outcome, whereas a refusal sends it to the next replica.
+   */
+  async linger(): Promise<void> {
+    const { clock } = this.node;
+    if (clock.monoMs() - this.forwardedMs < FORWARDED_LATELY_MS) await clock.sleep(LINGER_MS);
   }
 
   private read({ internalKey, knownDigest }: ReadMessage): PeerReply | Promise<PeerReply> {
@@ -130,6 +144,7 @@ export class NodePeerHandler {
 
   private coordinate(message: CoordinateMessage, budgetMs: number): Promise<PeerReply> {
     const { kind, bucket, key, trace } = message;
+    this.forwardedMs = this.node.clock.monoMs();
     const request: WriteDraft = message.request;
     request.isFirstAttempt = kind === "first";
     if (trace !== undefined) request.trace = trace;
@@ -142,7 +157,8 @@ export class NodePeerHandler {
     const { gossip, lives } = this.membership;
     gossip.markAlive(from, message.incarnation);
     if (message.isRepaired) await this.handoff.repaired(from);
-    return this.handoff.answerHeld(from, message.incarnation, lives.beforeLastOf(from));
+    const mayServe = await this.membership.mayServe(from);
+    return this.handoff.answerHeld(from, message.incarnation, lives.beforeLastOf(from), mayServe);
   }
 
   /** Returns the body of a reply of the same kind. */

@@ -56,6 +56,10 @@ export class Effects {
    * Other nodes had declared this node down and hold hints for it, so it must enter `syncing`. It has already refuted.
    */
   wasDeclaredDown = false;
+  /** A single member has declared this node down, and may be the faulty one itself (`accusers.ts`). */
+  accuser: NodeId | undefined = undefined;
+  /** The member that has sent the current datagram, and whether it fails to open links to this node. */
+  sender: { readonly id: NodeId; readonly cannotCall: boolean } | undefined = undefined;
   /** This node's record after a refutation. Handshakes must show it from now on. */
   refutedAs: MemberRecord | undefined = undefined;
 

@@ -7,12 +7,13 @@
  *   timeout                   suspect -> down
  *   incarnation + 1           suspect -> alive; down -> alive after three further heartbeats, so that a flapping node
  *                             stays down
- *   any of it about myself    incarnation + 1, at once
+ *   any of it about myself    incarnation + 1, at once; `accusers.ts` decides whether a "down" is believed
  *
  * An opinion about a different incarnation is either outdated or about a state that is not known here yet, and changes
  * nothing.
  */
 import type { Doubt, Effects } from "./effects.ts";
+import { Accusers } from "./accusers.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 import { LocalHealth } from "./local-health.ts";
 import type { Prng } from "../base/prng.ts";
@@ -103,8 +104,12 @@ export class MemberStates {
   wallMs: number;
   /** The time at which the last pause of this process ended. */
   resumedMs = -1;
-  /** This node knows that others have declared it down up to this incarnation. */
-  #downUpTo: number;
+  readonly #accusers: Accusers;
+  /**
+   * Until this process has served, it has taken no member's place, and tells its verdicts as suspicions. Earlier
+   * releases believe a single verdict, even that of a restarted node that hears no ack.
+   */
+  #hasServed: boolean;
   readonly #doubtsMs = new Map<string, number>();
 
   constructor({ self, prng, intervalMs, left, wallMs }: MembershipOptions) {
@@ -115,7 +120,8 @@ export class MemberStates {
     this.#prng = prng;
     this.intervalMs = intervalMs;
     this.wallMs = wallMs;
-    this.#downUpTo = self.incarnation - 1;
+    this.#accusers = new Accusers(self.id, self.incarnation, this.table, intervalMs);
+    this.#hasServed = self.phase === "serving";
     this.ownUpdate = encodeUpdate({ kind: "record", record: self });
     this.table.noteSelf(undefined, self);
     this.queue.push(self.id, this.ownUpdate);
@@ -150,6 +156,7 @@ export class MemberStates {
     effects.changes.push({ id: record.id, before, after });
     this.table.noteSelf(this.self, record);
     this.self = record;
+    this.#hasServed ||= record.phase === "serving";
     this.ownUpdate = encodeUpdate({ kind: "record", record });
     this.queue.push(record.id, this.ownUpdate);
     effects.hasOwnNews = true;
@@ -218,7 +225,7 @@ export class MemberStates {
     if (entry.liveness === "alive" || entry.incarnation === 0) return undefined;
     const isDown = entry.liveness === "down";
     const incarnation = isDown ? entry.downIncarnation : entry.incarnation;
-    const kind = isDown ? "down" : "suspect";
+    const kind = isDown && this.#hasServed ? "down" : "suspect";
     return encodeUpdate({ kind, id: entry.id, incarnation, by: this.self.id });
   }
 
@@ -303,13 +310,12 @@ export class MemberStates {
     return false;
   }
 
-  #hearAccusation({ kind, incarnation }: Opinion, effects: Effects): void {
+  #hearAccusation({ kind, incarnation, by }: Opinion, effects: Effects): void {
     const { self } = this;
     if (generationOf(incarnation) !== generationOf(self.incarnation)) return;
-    if (kind === "down" && incarnation > this.#downUpTo) {
-      this.#downUpTo = incarnation;
-      effects.wasDeclaredDown = true;
-    }
+    const verdict = kind === "down" && this.#accusers.hear(by, incarnation, effects.nowMs);
+    if (verdict === "confirmed") effects.wasDeclaredDown = true;
+    else if (verdict === "alleged") effects.accuser = by;
     effects.owesRecord = true;
     if (incarnation >= self.incarnation) this.#refute(incarnation, effects);
   }
@@ -348,6 +354,8 @@ export class MemberStates {
 
   #restart(entry: Entry): void {
     entry.heartbeat = -1;
+    entry.heardFrom = undefined;
+    entry.isUncallable = false;
     entry.returnedMs = -Infinity;
     entry.flapCount = 0;
     entry.phi.reset(this.heartbeatMs);
@@ -360,7 +368,8 @@ export class MemberStates {
     const isFlap = effects.nowMs - entry.returnedMs < FLAP_INTERVALS * this.intervalMs;
     entry.flapCount = isFlap ? Math.min(FLAPS_MAX, entry.flapCount + 1) : 0;
     this.#setLiveness(entry, "down", effects);
-    this.#spread({ kind: "down", id: entry.id, incarnation: entry.incarnation, by: this.self.id });
+    const kind = this.#hasServed ? "down" : "suspect";
+    this.#spread({ kind, id: entry.id, incarnation: entry.incarnation, by: this.self.id });
   }
 
   #setLiveness(entry: Entry, liveness: Liveness, effects: Effects): void {

@@ -20,7 +20,7 @@ import { PhiAccrual } from "./phi-accrual.ts";
 import { ProbeSchedule } from "./probe-schedule.ts";
 import type { Suspicion } from "./suspicion.ts";
 
-/** One other node. Written by `member-states.ts` only. */
+/** One other node. Its `member` is written by `member-states.ts` only. */
 export class Entry {
   readonly id: NodeId;
   /**
@@ -44,6 +44,10 @@ export class Entry {
   confirmedGeneration = 0;
   /** Its datagrams mention a later record than the one in this table. */
   isBehind = false;
+  /** The source address of its latest datagram. */
+  heardFrom: string | undefined = undefined;
+  /** When its latest datagram arrived, this node's attempts to open a link to it were failing. */
+  isUncallable = false;
   /** A probe is in flight. */
   isProbed = false;
   probedMs = -Infinity;

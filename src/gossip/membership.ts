@@ -179,6 +179,20 @@ export class Membership {
     return this.#finish(effects);
   }
 
+  /** Records whether this node's attempts to open a link to the member fail. The datagrams to it then say so. */
+  setUncallable(id: NodeId, isUncallable: boolean): void {
+    const entry = this.#table.get(id);
+    if (entry !== undefined) entry.isUncallable = isUncallable;
+  }
+
+  /** The members that are up and send datagrams, but to which no link can be opened. */
+  uncallable(): readonly MemberRecord[] {
+    const entries = [...this.#table.entries()];
+    return entries.flatMap((each) =>
+      each.isUncallable && each.liveness !== "down" ? [each.record] : [],
+    );
+  }
+
   /** Sends this node's record to a member that may now be at `address`. The response shows whether it is there. */
   greet(id: NodeId, address: string, nowMs: number): Effects {
     const effects = new Effects(nowMs);
@@ -354,6 +368,8 @@ export class Membership {
         this.#states.hearHeartbeat(subject, generation, heartbeat, effects);
     }
     this.#hearHead(message, entry, effects);
+    entry.heardFrom = from;
+    effects.sender = { id: entry.id, cannotCall: message.cannotCall === true };
     if (message.wantsRecord) effects.owesRecord = true;
     this.#reply(message, entry, from, effects);
   }
@@ -376,10 +392,12 @@ export class Membership {
     this.#compareTopics(entry, layoutHash, effects);
   }
 
-  #reply(message: Message, entry: Entry, from: string, effects: Effects): void {
+  /**
+   * Replies go to the source of the datagram, because the member's advertised name may resolve to its former address.
+   * In a cluster with a key, only an authenticated datagram that is no replay gets here.
+   */
+  #reply(message: Message, entry: Entry, to: string, effects: Effects): void {
     const { kind, sequence, target } = message;
-    // The update with its new address may have been lost.
-    const to = entry.isBehind ? from : entry.record.peerAddress;
     if (kind === "ping") return this.#builder.sendTo(entry, "ack", effects, sequence, to);
     if (kind === "ping-request") this.#prober.help(entry, target, sequence, effects);
     else if (kind === "ack") this.#prober.hearAck(entry, sequence, effects);

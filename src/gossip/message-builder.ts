@@ -72,7 +72,8 @@ export class MessageBuilder {
     const { self, table } = this.#states;
     const { id: sender, incarnation, version } = self;
     const wantsRecord = receiver?.isBehind ?? false;
-    const head = { kind, wantsRecord, isReached, sender, target, sequence };
+    const cannotCall = receiver?.isUncallable ?? false;
+    const head = { kind, wantsRecord, isReached, cannotCall, sender, target, sequence };
     const { heartbeat } = this;
     this.#writer.begin({ ...head, incarnation, version, heartbeat, digest: table.digest });
   }

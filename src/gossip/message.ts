@@ -43,6 +43,8 @@ const MESSAGE_BYTES_MIN = BODY_OFFSET + CLUSTER_ID_BYTES + 1 + 1 + 8 + 8 + 4 + 3
 const KINDS = ["ping", "ack", "ping-request", "indirect-ack", "news"] as const;
 const FLAG_WANTS_RECORD = 1;
 const FLAG_REACHED = 2;
+/** Earlier releases neither set nor read it. */
+const FLAG_CANNOT_CALL = 4;
 
 export type MessageKind = (typeof KINDS)[number];
 
@@ -60,6 +62,8 @@ export interface MessageHead {
   readonly wantsRecord: boolean;
   /** In an `indirect-ack`: the target has responded to the helper. */
   readonly isReached: boolean;
+  /** The sender's attempts to open a link to the receiver fail. */
+  readonly cannotCall?: boolean;
   readonly sender: NodeId;
   readonly target: NodeId;
   /** u32; acks repeat it. */
@@ -97,7 +101,11 @@ export class MessageWriter {
     writer.u32(0);
     writer.raw(this.#clusterId);
     writer.u8(KINDS.indexOf(head.kind));
-    writer.u8((head.wantsRecord ? FLAG_WANTS_RECORD : 0) | (head.isReached ? FLAG_REACHED : 0));
+    writer.u8(
+      (head.wantsRecord ? FLAG_WANTS_RECORD : 0) |
+        (head.isReached ? FLAG_REACHED : 0) |
+        (head.cannotCall === true ? FLAG_CANNOT_CALL : 0),
+    );
     writeNodeId(writer, head.sender);
     writeNodeId(writer, head.target);
     writer.u32(head.sequence);
@@ -159,6 +167,7 @@ function readBody(reader: ByteReader): Message {
     kind,
     wantsRecord: (flags & FLAG_WANTS_RECORD) !== 0,
     isReached: (flags & FLAG_REACHED) !== 0,
+    ...((flags & FLAG_CANNOT_CALL) !== 0 && { cannotCall: true }),
     sender: readNodeId(reader),
     target: readNodeId(reader),
     sequence: reader.u32(),

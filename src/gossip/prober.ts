@@ -161,6 +161,10 @@ export class Prober {
       this.#builder.send(letter, effects);
     }
     this.#builder.sendTo(entry, "ping", effects, sequence);
+    // A node whose name still resolves to its former address would otherwise have to refute in every interval.
+    const { heardFrom, record } = entry;
+    if (heardFrom !== undefined && heardFrom !== record.peerAddress)
+      this.#builder.sendTo(entry, "ping", effects, sequence, heardFrom);
   }
 
   /** If not even a helper responds, the fault may be local (Lifeguard). */
@@ -187,7 +191,7 @@ export class Prober {
     const receiver = this.#states.table.get(relay.requester);
     if (receiver === undefined) return;
     const { target, requesterSequence: sequence } = relay;
-    const to = receiver.record.peerAddress;
+    const to = receiver.heardFrom ?? receiver.record.peerAddress;
     const kind = "indirect-ack";
     this.#builder.send({ kind, to, target, sequence, receiver, isReached }, effects);
   }

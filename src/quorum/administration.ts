@@ -96,6 +96,8 @@ export interface NodeSummary extends NodeStrain {
   readonly keys: number;
   readonly bytes: number;
   readonly hintsFor: number;
+  /** The node did not respond: its figures are its last known ones, and no `hintsFor` includes the hints it holds. */
+  readonly uncounted?: true;
 }
 
 export interface HeldForNode {

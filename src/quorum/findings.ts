@@ -3,6 +3,7 @@
 /** Scripts match on these codes, so they never change. docs/operations.md describes each. */
 export const FINDING_CODES = [
   "node-down",
+  "node-unreachable",
   "node-not-checked",
   "node-too-old",
   "versions-differ",
@@ -45,6 +46,12 @@ export interface FindingsReport {
 export type SurveyedNode =
   | { readonly name: string; readonly outcome: "responded"; readonly body: Uint8Array }
   | { readonly name: string; readonly outcome: "down" | "silent" | "too-old" };
+
+/** A node that is heard by gossip, while no link can be opened to its advertised address. */
+export interface UncallableNode {
+  readonly name: string;
+  readonly address: string;
+}
 
 /** The facts that a node knows apart from its tokens and links. `http/findings/node-facts.ts` describes them. */
 export interface SelfFacts {

@@ -147,7 +147,7 @@ describe("what is said of this node", () => {
   test("'you are down' is refuted by incarnation + 1 at once, to the liar and to others", () => {
     const membership = subject();
     const effects = hear(membership, 1, [opinion("down", 0, 1)]);
-    expect(effects.wasDeclaredDown).toBeTrue();
+    expect([effects.wasDeclaredDown, effects.accuser]).toEqual([false, idOf(1)]);
     expect(effects.refutedAs!.incarnation).toBe(INCARNATION + 1);
     expect(membership.self.incarnation).toBe(INCARNATION + 1);
     const tellsIt = (message: Message): boolean =>
@@ -171,9 +171,44 @@ describe("what is said of this node", () => {
   test("a verdict that arrives after the refutation of the suspicion still counts, once", () => {
     const membership = subject();
     hear(membership, 1, [opinion("suspect", 0, 1)]);
-    expect(hear(membership, 2, [opinion("down", 0, 2)]).wasDeclaredDown).toBeTrue();
-    expect(hear(membership, 3, [opinion("down", 0, 3)]).wasDeclaredDown).toBeFalse();
+    expect(hear(membership, 2, [opinion("down", 0, 2)]).accuser).toBe(idOf(2));
+    expect(hear(membership, 3, [opinion("down", 0, 3)]).wasDeclaredDown).toBeTrue();
+    expect(hear(membership, 4, [opinion("down", 0, 4)]).wasDeclaredDown).toBeFalse();
     expect(membership.self.incarnation).toBe(INCARNATION + 1);
+  });
+
+  test("one member's verdict is not believed, however often it comes and whoever relays it", () => {
+    const membership = subject(3);
+    const verdict = [opinion("suspect", 2, 1), opinion("down", 0, 1)];
+    for (const from of [1, 1, 2])
+      expect(hear(membership, from, verdict).wasDeclaredDown).toBeFalse();
+  });
+
+  test("one member's verdict is believed if no other member could confirm it", () =>
+    expect(hear(subject(2), 1, [opinion("down", 0, 1)]).wasDeclaredDown).toBeTrue());
+
+  test("an ack goes to the source of the ping, and says whether its sender can be called", () => {
+    const membership = subject();
+    membership.setUncallable(idOf(1), true);
+    const effects = membership.receive(datagram(1, [], { kind: "ping" }), "10.9.9.9:1", 10);
+    expect(effects.datagrams.map(({ to }) => to)).toEqual(["10.9.9.9:1"]);
+    expect(sent(effects)).toMatchObject([{ kind: "ack", cannotCall: true }]);
+  });
+
+  test("a process that has not served tells its verdicts as suspicions", () => {
+    const kindsSentBy = (phase: "syncing" | "serving"): string[] => {
+      const options = { clusterId: CLUSTER_ID, intervalMs: 1000, prng: new Prng(1), left: [] };
+      const self = { ...recordOf(0), phase };
+      const membership = new Membership({ ...options, self, nowMs: 0, wallMs: WALL_MS });
+      membership.setNamed([self, recordOf(1)], 0);
+      hear(membership, 1, [record(1, {})]);
+      sleepUntil(membership, 60_000);
+      expect(livenessOf(membership, 1)).toBe("down");
+      const [ping] = sent(membership.greet(idOf(1), addressOf(1), 60_000));
+      return ping!.updates.map(({ kind }) => kind);
+    };
+    expect(kindsSentBy("syncing")).not.toContain("down");
+    expect(kindsSentBy("serving")).toContain("down");
   });
 
   test("verdicts on an earlier start are history", () => {

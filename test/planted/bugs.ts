@@ -14,6 +14,7 @@ import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
+import { FAULTY_NODES } from "./faulty-node-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
@@ -75,7 +76,8 @@ export type OwnRun =
   | "absent strong"
   | "old values"
   | "ingestion"
-  | "shipping";
+  | "shipping"
+  | "faulty node";
 
 export interface PlantedBug {
   readonly name: string;
@@ -735,4 +737,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...SHIPPING,
   ...ABSENCES,
   ...OLD_VALUES,
+  ...FAULTY_NODES,
 ];

@@ -20,6 +20,7 @@ import { runColdPaths, runColdRaces } from "../support/cold-run.ts";
 import { runCopies } from "../support/copies-run.ts";
 import { crashRun, type CrashRunOptions } from "../support/crash-run.ts";
 import { runDeletions } from "../support/deletion-run.ts";
+import { runFaultyNode } from "../support/faulty-node-run.ts";
 import { runHasty } from "../support/hasty-run.ts";
 import { runHotKey } from "../support/hot-run.ts";
 import { runKindChanges } from "../support/kind-change-run.ts";
@@ -139,6 +140,7 @@ const OWN_RUNS = {
   "old values": runOldValues,
   ingestion: runIngestion,
   shipping: runShipping,
+  "faulty node": runFaultyNode,
 } satisfies Record<OwnRun, (seed: number) => string | Promise<string>>;
 
 async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told" | "story">> {

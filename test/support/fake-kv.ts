@@ -631,6 +631,10 @@ export class FakeAdmin implements AdminApi {
     return this.held;
   }
 
+  async uncounted(): ReturnType<ReportApi["uncounted"]> {
+    return [];
+  }
+
   storage(): ReturnType<AdminApi["storage"]> {
     return { tableBytes: 2, walBytes: 1, freeBytes: 5 };
   }

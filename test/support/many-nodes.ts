@@ -409,6 +409,7 @@ export class ManyNode {
     const membership = {
       gossip: { markAlive: () => undefined },
       lives: { beforeLastOf: () => 0 },
+      mayServe: async () => true,
     };
     const { fence } = this.coordinator.topics;
     const topics = { fence, ...this.extension?.topics, ...this.exchange.topics };

@@ -8,6 +8,7 @@ import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/readings.ts";
 import type { NodeSummary, ClusterSummary, Zone } from "../../quorum/administration.ts";
 import type { FindingsReport } from "../../quorum/findings.ts";
+import { fewNames, uncountedIn } from "../../base/uncounted.ts";
 import { type Answers, ask, type HeldForNodeJson } from "../console/answers.ts";
 import {
   type Cell,
@@ -46,7 +47,13 @@ const COLUMNS: readonly Column<NodeSummary>[] = [
 ];
 
 export function nodesLines({ nodes }: NodesAnswer, width: number): readonly string[] {
-  return tableLines(COLUMNS, nodes, width);
+  return [...tableLines(COLUMNS, nodes, width), ...uncountedLines(uncountedIn(nodes))];
+}
+
+/** A warning that the figures lack these nodes, or no line if there are none. */
+export function uncountedLines(names: readonly string[]): string[] {
+  if (names.length === 0) return [];
+  return [styled("yellow", `incomplete: no figures or hints from ${visible(fewNames(names))}`)];
 }
 
 const STATE_STYLES: Readonly<Record<NodeSummary["state"], Style>> = {
@@ -138,6 +145,7 @@ export function statusLines(answer: StatusAnswer, width: number, isAll = false):
           sizeText,
         )} each`,
     }),
+    ...uncountedLines(uncountedIn(nodes)),
   ];
 }
 
@@ -195,9 +203,11 @@ const HINTS_COLUMNS: readonly Column<HeldForNodeJson>[] = [
 ];
 
 export function hintsLines(
-  { targets }: Answers["/v1/admin/hints"],
+  { targets, uncounted = [] }: Answers["/v1/admin/hints"],
   width: number,
 ): readonly string[] {
-  if (targets.length === 0) return ["no node holds anything for another one"];
-  return tableLines(HINTS_COLUMNS, targets, width);
+  const gap = uncountedLines(uncounted);
+  if (targets.length > 0) return [...tableLines(HINTS_COLUMNS, targets, width), ...gap];
+  if (gap.length > 0) return ["the nodes that responded hold no hints", ...gap];
+  return ["no node holds anything for another one"];
 }

@@ -3,7 +3,8 @@
 import { percentText } from "../../base/percent-text.ts";
 import type { NodeSummary } from "../../quorum/administration.ts";
 import type { HotKey, LiveSample } from "../../http/api/live-api.ts";
-import { hintsCell, stateCell } from "./nodes.ts";
+import { hintsCell, stateCell, uncountedLines } from "./nodes.ts";
+import { uncountedIn } from "../../base/uncounted.ts";
 import { bar, type Cell, type Column, countText, sizeText, tableLines } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";
 
@@ -43,6 +44,7 @@ export function topLines(samples: readonly LiveSample[], width: number): string[
     headLine(newest, samples),
     "",
     ...tableLines(COLUMNS, [...rows, ...all], width),
+    ...uncountedLines(uncountedIn(newest.nodes)),
     ...changeLines(newest),
     ...hotLines(samples, width),
   ];

@@ -1,4 +1,5 @@
 /** A backup reads replicas, so it can lack a write whose quorum included a fallback node. */
+import { fewNames, uncountedIn } from "../../base/uncounted.ts";
 import type { Client } from "../../client/client.ts";
 import type { ClusterSummary } from "../../quorum/administration.ts";
 import { ask } from "../console/answers.ts";
@@ -18,6 +19,12 @@ export async function warnOfHints(
   if (!hasFallbackNodes) return;
   const { nodes } = await ask(client, "/v1/cluster/nodes");
   const count = nodes.reduce((sum, { hintsFor }) => sum + hintsFor, 0);
+  const uncounted = uncountedIn(nodes);
+  if (uncounted.length > 0)
+    note(
+      `hutch: warning: ${fewNames(uncounted)} did not respond and may hold undelivered hints, so the ` +
+        "backup may lack writes that fallback nodes acknowledged",
+    );
   if (count === 0) return;
   note(
     `hutch: warning: the cluster has ${counted(count, "undelivered hint")}, so the backup may lack ` +

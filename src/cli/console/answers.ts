@@ -38,7 +38,10 @@ export interface Answers {
   readonly "/v1/cluster/nodes": { readonly nodes: readonly NodeSummary[] };
   readonly "/v1/cluster/ring": RingSummary;
   readonly "/v1/cluster/scale": ScaleSummary;
-  readonly "/v1/admin/hints": { readonly targets: readonly HeldForNodeJson[] };
+  readonly "/v1/admin/hints": {
+    readonly targets: readonly HeldForNodeJson[];
+    readonly uncounted?: readonly string[];
+  };
   readonly "/v1/admin/repair": RepairSummary;
   readonly "/v1/admin/snapshots": { readonly snapshots: readonly KeptSnapshot[] };
   readonly "/v1/buckets": { readonly buckets: readonly ListedBucket[] };

@@ -4,7 +4,8 @@
  *
  * Replica placement and node states come from the local view and cost nothing. Figures that only each node knows (keys,
  * bytes, hints that it holds) are requested from all nodes. A node that does not respond in time is shown with
- * its last response, or with zeros. In a large cluster these figures are reused for some seconds (`paced-survey.ts`).
+ * its last response, or with zeros, and is marked as `uncounted`, because the sums lack its hints. In a large cluster
+ * these figures are reused for some seconds (`paced-survey.ts`).
  */
 
 import { hex } from "../../base/bytes.ts";
@@ -109,6 +110,7 @@ export class ClusterReport {
         keys: status?.keys ?? 0,
         bytes: status?.bytes ?? 0,
         hintsFor: hintsFor.get(node.id)?.count ?? 0,
+        ...(!replies.has(node.id) && !isGone(node.id, view) && { uncounted: true as const }),
         ...(view.isUp(node.id) && strainOf(node.id)),
       };
     });
@@ -167,6 +169,13 @@ export class ClusterReport {
     return sums
       .map(({ target, ...sum }) => ({ node: view.nameOf(target), ...sum }))
       .sort((a, b) => byName(a.node, b.node));
+  }
+
+  /** The nodes that have not left and do not respond, whether they are up or down. */
+  async uncounted(): Promise<readonly string[]> {
+    const replies = await this.#ask();
+    const others = otherNodesOf(this.#node.view);
+    return others.filter(({ id }) => !replies.has(id)).map(({ name }) => name);
   }
 
   /** The responses of all nodes that respond, including this one. */

@@ -12,7 +12,8 @@ import { TEXT_BYTES_MAX } from "../../base/message-fields.ts";
 import { between, bytes, list, message, struct, text, u16 } from "../../base/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { PassedAnswer, PassedHeader, PassedRequest } from "../../quorum/administration.ts";
-import type { SurveyedNode } from "../../quorum/findings.ts";
+import type { SurveyedNode, UncallableNode } from "../../quorum/findings.ts";
+import type { GossipService } from "../membership/gossip-service.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { PeerError } from "../peers/peer-messages.ts";
 import { type Topics, ask } from "../peers/topics.ts";
@@ -43,6 +44,7 @@ export class OtherNodes {
     pass: async (body) => PASSED_ANSWER.encode(await this.#answer(PASSED_REQUEST.decode(body))),
   };
   readonly #node: LocalNode;
+  readonly #gossip: GossipService;
   /** The running surveys by target, which concurrent callers share. */
   readonly #surveys = new Map<string, Promise<readonly SurveyedNode[]>>();
   /** By target. The targets are constants of the program. */
@@ -51,8 +53,15 @@ export class OtherNodes {
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   };
 
-  constructor(node: LocalNode) {
+  constructor(node: LocalNode, gossip: GossipService) {
     this.#node = node;
+    this.#gossip = gossip;
+  }
+
+  /** The nodes that this one hears by gossip, and cannot call. */
+  uncallable(): UncallableNode[] {
+    const records = this.#gossip.membership.uncallable();
+    return records.map(({ name, peerAddress }) => ({ name, address: peerAddress }));
   }
 
   /** Sets the handler for requests that other nodes forward here. */

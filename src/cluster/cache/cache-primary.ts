@@ -42,6 +42,8 @@ export class CachePrimary {
     this.lastBreak = this.newest = node.tick();
     node.events.viewChanged.on((changes) => this.follow(changes));
     node.events.declaredDown.on(() => this.begin());
+    // Even a faulty accuser may have acted as the primary.
+    node.events.accused.on(() => this.begin());
   }
 
   /** The primary of the partition; `undefined` while no node is serving. */

@@ -52,6 +52,8 @@ export class HintedHandoff implements Mechanism {
   private readonly alive = new Map<NodeId, number>();
   /** The losses of each target when it last asked. A repair that it reports began after these. */
   private readonly lossesTold = new Map<NodeId, number>();
+  /** Targets that were told not to serve. They were up without getting writes, so they wait for those keys too. */
+  private readonly heldBack = new Set<NodeId>();
   /** Targets with a sweep, a conversion or the repair of a backlog in progress. */
   private readonly housekeeping = new Set<NodeId>();
   private readonly looks: Routine;
@@ -85,17 +87,29 @@ export class HintedHandoff implements Mechanism {
     for (const target of [...this.appearances.keys()]) this.disappear(target);
   }
 
-  /** Responds to `from`, which is alive in this incarnation and asks whether hints are held for it. */
-  answerHeld(from: NodeId, incarnation: number, lastGeneration = 0): HintsHeldReply {
+  /**
+   * Responds to `from`, which is alive in this incarnation and asks whether hints are held for it.
+   *
+   * @param mayServe if false, the count is at least 1, which keeps a node of any release syncing
+   */
+  answerHeld(
+    from: NodeId,
+    incarnation: number,
+    lastGeneration = 0,
+    mayServe = true,
+  ): HintsHeldReply {
     if (incarnation > (this.alive.get(from) ?? -1)) this.alive.set(from, incarnation);
     const { needsRepair } = this.hints;
     this.lossesTold.set(from, needsRepair.lossesOf(from));
     const { count } = this.hints.heldFor(from);
-    if (count + this.unacknowledged.countOf(from) > 0) this.hurry(from);
+    const unacknowledged = this.unacknowledged.countOf(from);
+    if (count + unacknowledged > 0) this.hurry(from);
+    if (!mayServe) this.heldBack.add(from);
+    else if (unacknowledged === 0) this.heldBack.delete(from);
     if (!this.looks.isStopped && this.isUp(from)) this.appear(from);
     return {
       kind: "hints-held",
-      count,
+      count: this.heldBack.has(from) ? Math.max(1, count + unacknowledged) : count,
       isIncomplete: needsRepair.has(from),
       lastGeneration,
     };

@@ -27,6 +27,7 @@ import type { PeerClient } from "../peers/peer-client.ts";
 import { VERSIONS } from "../peers/peer-protocol.ts";
 import { ask, isExpected } from "../peers/topics.ts";
 import { ClusterView } from "../view/cluster-view.ts";
+import { BrokenLinks } from "./broken-links.ts";
 import type { PauseGuard } from "./pause-guard.ts";
 import { SeedSearch } from "./seed-search.ts";
 
@@ -46,6 +47,7 @@ export class GossipService {
   readonly membership: Membership;
   readonly #pulls = new Set<NodeId>();
   readonly #search: SeedSearch;
+  readonly #links: BrokenLinks;
   /** The active layouts when the listeners were last notified. */
   #layouts: readonly Layout[];
   #timer: Timer | undefined = undefined;
@@ -69,6 +71,7 @@ export class GossipService {
     this.#datagrams = datagrams;
     this.#guard = guard;
     this.#layouts = state.layouts;
+    this.#links = new BrokenLinks(intervalMs);
     const left = [...state.removed.keys()];
     this.membership = new Membership({ self, clusterId, intervalMs, prng, left, ...times });
     this.membership.setNamed(this.#namedIn(state), times.nowMs);
@@ -170,7 +173,17 @@ export class GossipService {
   #receive(bytes: Uint8Array, from: PeerAddress): void {
     if (this.#life !== "running") return;
     this.#guard.check();
-    this.#carryOut(this.membership.receive(bytes, from, this.#nowMs()));
+    const effects = this.membership.receive(bytes, from, this.#nowMs());
+    this.#carryOut(effects);
+    if (effects.sender !== undefined) this.#checkLinks(effects.sender);
+  }
+
+  #checkLinks({ id, cannotCall }: NonNullable<Effects["sender"]>): void {
+    const isUncallable = this.#peers.cannotCall(id);
+    this.membership.setUncallable(id, isUncallable);
+    const isBroken = cannotCall || isUncallable;
+    const heard = { isBroken, isServing: this.view.isServing(id), atMs: this.#nowMs() };
+    if (this.#links.heard(id, heard)) this.#node.events.linksBroken.tell();
   }
 
   #tick(): void {
@@ -178,7 +191,10 @@ export class GossipService {
     this.#armedMs = Infinity;
     this.#carryOut(this.membership.tick(clock.monoMs(), clock.wallMs()));
     this.#warnOfFlood();
-    if (this.#needsSeeds()) this.#search.look(this.#nowMs());
+    const { down, planned } = this.view;
+    if (down.length > 0 && down.length * 2 >= planned.size) this.#search.lookNow(this.#nowMs());
+    else if (this.#needsSeeds()) this.#search.look(this.#nowMs());
+    else this.#search.rest();
   }
 
   #needsSeeds(): boolean {
@@ -188,10 +204,13 @@ export class GossipService {
     return isFork && view.others.some((id) => view.addressOf(id) === undefined);
   }
 
-  /** Also pulls the member's table, the only way for a node that is in no layout yet to learn the other addresses. */
+  /**
+   * Also pulls the table of a member that was never heard, the only way for a node that is in no layout yet to learn
+   * the other addresses. A pull at each search would revive a node that can only use links, and not datagrams.
+   */
   #greet(node: NodeId, address: PeerAddress): void {
     this.#carryOut(this.membership.greet(node, address, this.#nowMs()));
-    void this.pull(node);
+    if (this.view.incarnationOf(node) === 0) void this.pull(node);
   }
 
   /** Any call may have moved the next tick forward. */
@@ -217,6 +236,9 @@ export class GossipService {
       const { incarnation } = this.membership.self;
       this.#node.logger.warn("gossip_was_declared_down", { incarnation });
       this.#node.events.declaredDown.tell();
+    } else if (effects.accuser !== undefined) {
+      this.#node.logger.info("gossip_was_accused", { by: this.view.nameOf(effects.accuser) });
+      this.#node.events.accused.tell(effects.accuser);
     }
     for (const { node: holder, topic } of effects.stale)
       if (topic === "members") void this.pull(holder);

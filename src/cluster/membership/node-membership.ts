@@ -15,7 +15,8 @@ import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
 import type { BucketExchange } from "../node/bucket-exchange.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import type { PeerClient } from "../peers/peer-client.ts";
+import { LINKS_KEPT, type PeerClient } from "../peers/peer-client.ts";
+import { ABSENCE_VERSION } from "../peers/peer-protocol.ts";
 import { DuplicateNodeGuard } from "./duplicate-node-guard.ts";
 import { GossipService } from "./gossip-service.ts";
 import { MemberLives } from "./member-lives.ts";
@@ -26,6 +27,8 @@ import { SlowNodes } from "./slow-nodes.ts";
 
 /** The cap on the reported phi. Above it a node is certainly silent, and infinity cannot be plotted. */
 const PHI_SHOWN_MAX = 1000;
+/** Half of the time for which a syncing node waits for the response. */
+const CALL_BACK_MS = 500;
 const LIVENESSES = ["alive", "suspect", "down"] as const;
 
 export class NodeMembership implements Mechanism {
@@ -67,7 +70,7 @@ export class NodeMembership implements Mechanism {
     this.slowNodes = new SlowNodes(node, this.delay);
     peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.gossip = new GossipService(node, peers, datagrams, this.guard);
-    this.syncing = new Syncing(node, antiEntropy, this.gossip);
+    this.syncing = new Syncing(node, peers, antiEntropy, this.gossip);
     this.duplicates = new DuplicateNodeGuard(node, peers, this.gossip);
     this.lives = new MemberLives(node);
     events.staleState.on(({ holder, topic }) =>
@@ -104,6 +107,21 @@ export class NodeMembership implements Mechanism {
       () => Number(syncing.isSyncing),
     );
     defineMemberMetrics(metrics, this.node, gossip);
+  }
+
+  /**
+   * False for a syncing member that this node cannot call, because it would miss all further writes. In a large cluster
+   * only a link that has failed is tried, so that a start does not open a link from every node. Also false for a member
+   * that was passed over and runs a release that cannot learn of that, and so stays fenced.
+   */
+  async mayServe(member: NodeId): Promise<boolean> {
+    const { node, peers } = this;
+    const { planned, state } = node.view;
+    if (!planned.has(member)) return true;
+    const isFenced = state.isStale(member);
+    if (planned.size > LINKS_KEPT && !isFenced && !peers.cannotCall(member)) return true;
+    if (!(await peers.callBack(member, CALL_BACK_MS))) return false;
+    return !isFenced || (peers.versionsOf(member)?.max ?? 0) >= ABSENCE_VERSION;
   }
 
   /** Tells the other nodes to send no more requests to this one. */

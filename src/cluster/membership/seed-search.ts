@@ -2,12 +2,12 @@
  * Finds the cluster through the seeds when no member is at its address in the layouts, because the members have
  * restarted at other addresses.
  *
- *   no member heard for a while after start  --> knock at every seed
+ *   no member heard for a while after start, or half of the members down  --> knock at every seed
  *   --> the hello names a member --> greeting to it at that address
  *
- * The hello only prompts a greeting, and gossip does the rest. The search ends for good at the first message from any
- * member, so it costs nothing if one is heard in time. It has no timer: gossip's ticks drive it. A fork has no other
- * way to find its members, so it searches at once and until it has found all of them.
+ * The hello only prompts a greeting, and gossip does the rest. A node that sees a majority does not search, so
+ * a healthy cluster pays nothing. The search has no timer: gossip's ticks drive it. A fork has no other way to find its
+ * members, so it searches at once and until it has found all of them.
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -32,7 +32,9 @@ export class SeedSearch {
   readonly #peers: PeerClient;
   readonly #greet: (node: NodeId, address: PeerAddress) => void;
   readonly #seeds: readonly PeerAddress[];
-  #nextMs: number;
+  /** The end of the silence after the start. */
+  readonly #firstMs: number;
+  #nextMs = -Infinity;
   #pauseMs = PAUSE_MS_MIN;
   #isAsking = false;
 
@@ -51,11 +53,21 @@ export class SeedSearch {
     // If a layout includes this node, the other members look for it too.
     const isExpected = node.view.state.members.has(node.id);
     const waitMs = isExpected ? silenceMs : NEWCOMER_SILENCE_MS;
-    this.#nextMs = node.clock.monoMs() + (node.identity.fork === undefined ? waitMs : 0);
+    this.#firstMs = node.clock.monoMs() + (node.identity.fork === undefined ? waitMs : 0);
   }
 
   /** Call this while no member has been heard. Starts a round if one is due. */
   look(nowMs: number): void {
+    if (nowMs >= this.#firstMs) this.lookNow(nowMs);
+  }
+
+  /** Call this while nothing is searched for. The next search begins with short pauses again. */
+  rest(): void {
+    this.#pauseMs = PAUSE_MS_MIN;
+  }
+
+  /** As `look`, without the silence after the start. */
+  lookNow(nowMs: number): void {
     if (nowMs < this.#nextMs || this.#isAsking || this.#seeds.length === 0) return;
     this.#nextMs = nowMs + this.#pauseMs;
     this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);

@@ -8,7 +8,14 @@
  *     some                       they are being delivered; ask again
  *     some were dropped          fetch the local partitions from the other replicas (`anti-entropy.ts`), then done
  *     no response                the node is down, so do not wait; it delivers its hints when it returns
+ *     no progress                the node is up, but cannot be called or cannot deliver; once a majority is done,
+ *                                fetch the local partitions from the other replicas instead (healthy majority)
  *   all done                     `serving`
+ *
+ * A node that cannot call this one reports a hint, so a node that cannot be called stays syncing.
+ *
+ * After the verdict of a single member, the node asks in the same way, but keeps serving. It stops serving if any other
+ * node holds hints for it, because that confirms the verdict.
  *
  * A node that a layout change has passed over always fetches its partitions, because it got no handover.
  *
@@ -18,9 +25,11 @@
 import { messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
+import { MinuteLog } from "../../ports/minute-log.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
+import type { PeerClient } from "../peers/peer-client.ts";
 import type { HintsHeldMessage, HintsHeldReply } from "../peers/peer-messages.ts";
 import type { GossipService } from "./gossip-service.ts";
 
@@ -35,6 +44,10 @@ const FIRST_PAUSE_MS = 25;
 const LONGEST_PAUSE_MS = 500;
 /** The longest pause while hints are arriving: the node serves this soon after the last one. */
 const ARRIVING_PAUSE_MS = 50;
+/** The wait without progress for a node that cannot be called, or does not serve itself. */
+const FAULTY_PATIENCE_MS = 3000;
+/** The wait for any other node. Its DNS cache may hold this node's former address for 30 s. */
+const PATIENCE_MS = 40_000;
 
 /** One attempt to catch up. */
 class SyncSession {
@@ -42,6 +55,10 @@ class SyncSession {
   readonly done = new Set<NodeId>();
   /** The number of hints that each node reported last. */
   readonly held = new Map<NodeId, number>();
+  /** For each node that is waited for, the time of the first question or of the last decrease of its hints. */
+  readonly progressMs = new Map<NodeId, number>();
+  /** The only member that has declared this node down. The node serves during such a session. */
+  readonly accuser: NodeId | undefined;
   /** The latest generation of this node that other nodes have reported. */
   lastGeneration = 0;
   /** A node had to drop hints for this one. */
@@ -49,6 +66,10 @@ class SyncSession {
   pauseMs = FIRST_PAUSE_MS;
   timer: Timer | undefined = undefined;
   isOver = false;
+
+  constructor(accuser?: NodeId) {
+    this.accuser = accuser;
+  }
 
   end(): void {
     this.isOver = true;
@@ -63,21 +84,28 @@ export class Syncing {
    */
   private knownGeneration: number;
   private readonly node: LocalNode;
+  private readonly peers: PeerClient;
   private readonly antiEntropy: AntiEntropy;
   private readonly gossip: GossipService;
-  /** `undefined` while serving. */
   private session: SyncSession | undefined;
   private wasAlone = false;
   /** The newest layout version that is known to have passed over this node. */
   private passedOverIn: number;
   private isStopped = false;
 
-  constructor(node: LocalNode, antiEntropy: AntiEntropy, gossip: GossipService) {
+  constructor(node: LocalNode, peers: PeerClient, antiEntropy: AntiEntropy, gossip: GossipService) {
     this.node = node;
+    this.peers = peers;
     this.antiEntropy = antiEntropy;
     this.gossip = gossip;
     this.knownGeneration = node.directory.previousGeneration;
     node.events.declaredDown.on(() => this.enter("declared_down"));
+    node.events.accused.on((accuser) => this.accused(accuser));
+    const brokenLinks = new MinuteLog(node.logger, "links_broken");
+    node.events.linksBroken.on(() => {
+      brokenLinks.note(node.clock.monoMs(), { advertised: node.config.self.peerAddress });
+      if (!this.isSyncing) this.enter("links_broken");
+    });
     node.events.viewChanged.on(() => this.viewChanged());
     this.passedOverIn = this.absentIn;
     node.events.layoutsLearned.on(() => {
@@ -94,7 +122,16 @@ export class Syncing {
   }
 
   get isSyncing(): boolean {
-    return this.session !== undefined;
+    return this.session !== undefined && this.session.accuser === undefined;
+  }
+
+  private accused(accuser: NodeId): void {
+    const { session } = this;
+    if (this.isStopped) return;
+    if (session !== undefined && this.isSyncing) return void session.done.delete(accuser);
+    session?.end();
+    this.session = new SyncSession(accuser);
+    this.askAfter(0, this.session);
   }
 
   /**
@@ -166,19 +203,46 @@ export class Syncing {
 
   private async round(session: SyncSession): Promise<void> {
     const open = this.node.view.others.filter((id) => !session.done.has(id));
-    let areAllDone = true;
+    const awaited: NodeId[] = [];
     await forEachConcurrently(ASKED_AT_ONCE_MAX, open, async (id) => {
-      if (!session.isOver && !(await this.ask(id, session))) areAllDone = false;
+      if (!session.isOver && !(await this.ask(id, session))) awaited.push(id);
     });
     if (session.isOver) return;
-    const isThrough = areAllDone && (await this.pullIfNeeded(session));
-    if (!isThrough) this.askAgain(session);
-    else if (!session.isOver) this.leave(session.lastGeneration);
+    if (this.isConfirmed(session)) return this.enter("declared_down");
+    const isAsked = awaited.length === 0 || this.givesUpOn(awaited, session);
+    const isThrough = isAsked && (await this.pullIfNeeded(session));
+    if (!isThrough) return this.askAgain(session);
+    if (session.isOver) return;
+    if (session.accuser === undefined) this.leave(session.lastGeneration);
+    else this.session = undefined;
+  }
+
+  /** True if the responses confirm the verdict of a single member. */
+  private isConfirmed({ accuser, held }: SyncSession): boolean {
+    if (accuser === undefined) return false;
+    const isHeldByOthers = [...held].some(([node, count]) => node !== accuser && count > 0);
+    return isHeldByOthers || this.node.amnesia.isRebuilding;
+  }
+
+  /** Without a majority that is done, this node may be the faulty one, and keeps waiting. */
+  private givesUpOn(awaited: readonly NodeId[], session: SyncSession): boolean {
+    const { view, clock, logger } = this.node;
+    const isStuck = (node: NodeId): boolean => {
+      const isFaulty = !view.isServing(node) || this.peers.cannotCall(node);
+      const waitedMs = clock.monoMs() - session.progressMs.get(node)!; // `ask` has set it
+      return waitedMs >= (isFaulty ? FAULTY_PATIENCE_MS : PATIENCE_MS);
+    };
+    if ((session.done.size + 1) * 2 <= view.planned.size || !awaited.every(isStuck)) return false;
+    const nodes = awaited.map((node) => view.nameOf(node)).join();
+    if (!session.wereHintsLost) logger.warn("hints_not_awaited", { nodes });
+    session.wereHintsLost ||= session.accuser === undefined;
+    return true;
   }
 
   /** Returns true if there is nothing to wait for from this node. */
   private async ask(node: NodeId, session: SyncSession): Promise<boolean> {
-    const { peers } = this.node;
+    const { peers, clock } = this.node;
+    session.progressMs.getOrInsert(node, clock.monoMs());
     try {
       const reply = await peers.call(node, this.question(false), ASK_TIMEOUT_MS, "replica");
       return reply.kind === "hints-held" && this.heard(node, reply, session);
@@ -203,8 +267,10 @@ export class Syncing {
       this.rolledBack(node, lastGeneration);
     if (isIncomplete) session.wereHintsLost = true;
     if (count === 0) session.done.add(node);
-    else if (count < (session.held.get(node) ?? Infinity))
+    else if (count < (session.held.get(node) ?? Infinity)) {
       session.pauseMs = Math.min(session.pauseMs, ARRIVING_PAUSE_MS);
+      session.progressMs.set(node, this.node.clock.monoMs());
+    }
     session.held.set(node, count);
     return count === 0;
   }

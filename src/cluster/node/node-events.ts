@@ -31,6 +31,10 @@ export class NodeEvents {
   }>();
   /** Other nodes had declared this node down, and may hold hints for it. The view already shows the refutation. */
   readonly declaredDown = new Signal();
+  /** A single member has declared this node down, and no other one has confirmed that. */
+  readonly accused = new Signal<NodeId>();
+  /** This node hears the other members, but most links with them cannot be opened. */
+  readonly linksBroken = new Signal();
   /** A replica did not acknowledge a write of this key. It is sent the state of the key later. */
   readonly unacknowledged = new Signal<{
     readonly owner: NodeId;

@@ -161,6 +161,29 @@ export class PeerClient implements Peers {
     return link.isReachable(this.options.clock.monoMs());
   }
 
+  /** True if the last attempt to open a link has failed. Calling it keeps the attempts going. */
+  cannotCall(node: NodeId): boolean {
+    const connection = this.links.get(node)?.connection;
+    if (connection?.hasFailed !== true || this.isClosed) return false;
+    connection.poke(this.options.clock.monoMs());
+    return true;
+  }
+
+  /** Tries to open a link now. Returns true if the node's current process has accepted this node's latest one. */
+  async callBack(node: NodeId, timeoutMs: number): Promise<boolean> {
+    const { clock } = this.options;
+    const link = this.isClosed ? undefined : (this.links.get(node) ?? this.addLink(node));
+    if (link === undefined) return false;
+    const { connection } = link;
+    const hasOpened = (): boolean => connection.peerVersions !== undefined && !connection.hasFailed;
+    if (hasOpened()) return true;
+    if (this.links.size > LINKS_KEPT) this.watchIdle();
+    const endMs = clock.monoMs() + timeoutMs;
+    connection.hurry(clock.monoMs());
+    while (connection.isConnecting && clock.monoMs() < endMs) await clock.sleep(EXPIRE_EVERY_MS);
+    return hasOpened();
+  }
+
   isConnectionRefused(node: NodeId): boolean {
     const connection = this.links.get(node)?.connection;
     if (connection?.isRefused !== true) return false;

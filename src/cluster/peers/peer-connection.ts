@@ -101,6 +101,10 @@ export class PeerConnection {
     return this.link !== undefined;
   }
 
+  get isConnecting(): boolean {
+    return this.attempt !== undefined && this.link === undefined;
+  }
+
   get bufferedBytes(): number {
     return this.link?.bufferedBytes ?? 0;
   }
@@ -110,6 +114,12 @@ export class PeerConnection {
     if (this.attempt !== undefined) return true;
     if (nowMs < this.retryAtMs) return false;
     return this.connect();
+  }
+
+  /** Starts to connect even during a backoff. The last failure counts until the attempt has succeeded. */
+  hurry(nowMs: number): void {
+    this.retryAtMs = -1;
+    this.poke(nowMs);
   }
 
   /** Clears the failures because the peer is reported up, and closes a link to its former address. */

@@ -48,9 +48,11 @@ const READY_QUERY = z.object({
 
 const OF_A_NODE: readonly Route[] = [
   adminView("/v1/admin/hints", "List the hints that wait for other nodes", async ({ services }) => {
-    const held = await services.admin.report.hints();
+    const { report } = services.admin;
+    const [held, uncounted] = await Promise.all([report.hints(), report.uncounted()]);
     return {
       targets: held.map(({ oldestMs, ...sums }) => ({ ...sums, oldest: rfc3339(oldestMs) })),
+      ...(uncounted.length > 0 && { uncounted }),
     };
   }),
   adminView(

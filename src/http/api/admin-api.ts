@@ -24,7 +24,7 @@ import type {
   SnapshotSummary,
   UpkeepKind,
 } from "../../quorum/administration.ts";
-import type { SelfFacts, SurveyedNode } from "../../quorum/findings.ts";
+import type { SelfFacts, SurveyedNode, UncallableNode } from "../../quorum/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../quorum/scaling.ts";
 
 export interface AdminApi {
@@ -69,6 +69,8 @@ export interface OtherNodesApi {
   pass(name: string, request: PassedRequest): Promise<PassedAnswer | undefined>;
   /** Sends `GET target` to all other nodes, within a bounded time. Every node has an entry in the result. */
   survey(target: string): Promise<readonly SurveyedNode[]>;
+  /** The nodes that this one hears by gossip, and cannot call. */
+  uncallable(): UncallableNode[];
   /** Registers the handler for requests that other nodes forward to this one. */
   onPassed(answer: (request: PassedRequest) => Promise<PassedAnswer>): void;
 }
@@ -86,6 +88,8 @@ export interface ReportApi {
   route(bucket: string, key: Uint8Array): KeyRoute;
   /** The hints held by all responding nodes. */
   hints(): Promise<readonly HeldForNode[]>;
+  /** The names of the nodes that do not respond. A report that is requested at the same time omits the same nodes. */
+  uncounted(): Promise<readonly string[]>;
 }
 
 /** Snapshots of all of this node's data, in its data directory. */

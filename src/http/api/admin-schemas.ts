@@ -81,6 +81,9 @@ export const ADMIN_SCHEMAS = {
     keys: about("The number of live keys; an estimate for a large store.", NUMBER),
     bytes: NUMBER,
     hintsFor: INTEGER,
+    uncounted: optional(
+      about("The node did not respond. Its figures are old, and the sums lack its hints.", TRUE),
+    ),
     slow: optional(TRUE),
     delayMs: optional(NUMBER),
     refusedLastMinute: optional(NUMBER),
@@ -188,6 +191,7 @@ export const ADMIN_SCHEMAS = {
   LinkList: object({ links: list(named("Link")) }),
   HintList: object({
     targets: list(object({ node: TEXT, count: INTEGER, bytes: INTEGER, oldest: TIME })),
+    uncounted: optional(about("The nodes that did not respond, and may hold more hints.", TEXTS)),
   }),
   Job: objectOf<Job>({
     id: TEXT,

@@ -35,6 +35,7 @@ export function findingsOf(
 ): FindingsReport {
   const findings = [
     ...uncheckedFindings(unchecked),
+    ...unreachableFindings(checked),
     ...differenceFindings(checked),
     ...certificateFindings(checked, nowMs),
     ...linkFindings(checked),
@@ -100,6 +101,25 @@ function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
         `${names} could not be checked: an earlier release without this report runs there.`,
     ),
   ];
+}
+
+function unreachableFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const all = nodes.flatMap(({ name: caller, uncallable = [] }) =>
+    uncallable.map((target) => ({ ...target, caller })),
+  );
+  const callers = listed(all.map(({ caller }) => caller));
+  const targets = listed(all.map(({ name, address }) => `${name} at ${address}`));
+  return about(
+    all,
+    {
+      code: "node-unreachable",
+      severity: "problem",
+      remedy:
+        "Check that `advertise` of each such node resolves to its current address on the other nodes, " +
+        "and that firewalls let TCP and UDP through on the peer port, in both directions.",
+    },
+    () => `Gossip arrives, but ${callers} cannot connect to the advertised address of ${targets}.`,
+  );
 }
 
 function differenceFindings(nodes: readonly CheckedNode[]): Finding[] {

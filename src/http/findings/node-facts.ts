@@ -12,6 +12,8 @@ import type { HttpServices } from "../exchange/services.ts";
 
 /** A node reports this many of its failing links. The others show once these are fixed. */
 export const FAILING_LINKS_MAX = 256;
+/** A node reports this many of the nodes that it cannot call. */
+const UNCALLABLE_MAX = 16;
 const WORKING_LINK_STATES: readonly string[] = ["up", "copying"];
 /** No bucket has this name, so no logged hash of a key equals a fingerprint. */
 const TOKENS_DOMAIN = "#tokens";
@@ -30,6 +32,10 @@ export const NODE_FACTS = z.object({
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),
+  uncallable: z
+    .array(z.object({ name: z.string(), address: z.string() }))
+    .optional()
+    .describe("nodes that are heard by gossip, but cannot be called at their advertised address"),
 });
 
 export type NodeFacts = z.output<typeof NODE_FACTS>;
@@ -44,8 +50,10 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const failing = (links?.summaries() ?? []).filter(
     ({ state }) => !WORKING_LINK_STATES.includes(state),
   );
+  const uncallable = services.others?.uncallable().slice(0, UNCALLABLE_MAX) ?? [];
   return {
     ...selfOf(services).facts(),
+    ...(uncallable.length > 0 && { uncallable }),
     tokens: access === undefined ? null : keyHash(TOKENS_DOMAIN, access.tableDigest),
     failingLinks: failing.slice(0, FAILING_LINKS_MAX).map(({ bucket, cluster, state, why }) => ({
       bucket,

@@ -1,10 +1,12 @@
 /** The hints that nodes hold for replicas that could not take a write (hinted handoff). */
+import { uncountedIn } from "../../base/uncounted.ts";
 import type { HeldForNode } from "../../quorum/administration.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
 import { formatAge, formatBytes, formatCount } from "../parts/format.ts";
 import { NodeState } from "../parts/node-state.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
+import { Uncounted } from "../parts/uncounted.tsx";
 
 export function HintsView() {
   const { sample } = useLive();
@@ -29,10 +31,15 @@ export function HintsView() {
       </div>
       <section class="card">
         {hints.length === 0 ? (
-          <p class="empty">There are no pending hints.</p>
+          <p class="empty">
+            {uncountedIn(nodes).length === 0
+              ? "There are no pending hints."
+              : "The nodes that responded hold no hints."}
+          </p>
         ) : (
           <Table label="Hints" columns={columns} rows={hints} keyOf={({ node }) => node} hasCards />
         )}
+        <Uncounted nodes={nodes} />
       </section>
     </>
   );

@@ -7,6 +7,7 @@ import { Meter } from "../parts/meter.tsx";
 import { troubleOf, usePages } from "../parts/node-pages.tsx";
 import { NodeState, zoneText } from "../parts/node-state.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
+import { Uncounted } from "../parts/uncounted.tsx";
 
 const PHI_HINT =
   "How long the node has been silent, relative to its usual interval; a higher value means it is more likely down";
@@ -50,6 +51,7 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
         hasCards
       />
       {pages}
+      <Uncounted nodes={nodes} />
     </>
   );
 }

@@ -106,6 +106,7 @@ class Room {
       views: new ViewHolder(new ClusterView(state, self.id, first)),
     });
     const peers = {
+      cannotCall: () => false,
       call: (to, request) => this.call(station, to, request),
       knock: () => Promise.reject(new Error("no seeds, no knocks")),
     };

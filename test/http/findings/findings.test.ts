@@ -78,7 +78,12 @@ describe("rules", () => {
 
   test("1,000 nodes with every fault give one short finding for each code", () => {
     const checked = Array.from({ length: 700 }, (_, at) =>
-      node(`n${at}`, { ...FAULTS[at % FAULTS.length]![1], tokens: `t${at}`, lastBackupMs: 0 }),
+      node(`n${at}`, {
+        ...FAULTS[at % FAULTS.length]![1],
+        tokens: `t${at}`,
+        lastBackupMs: 0,
+        uncallable: [{ name: `u${at}`, address: `10.0.0.1:${at}` }],
+      }),
     );
     const outcomes = ["down", "silent", "too-old"] as const;
     const unchecked = Array.from({ length: 300 }, (_, at) => ({

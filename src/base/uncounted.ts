@@ -1,0 +1,15 @@
+/** Names the nodes that a report about all nodes lacks, for the commands and the dashboard. */
+
+const NAMES_SHOWN = 5;
+
+export function uncountedIn(
+  nodes: readonly { readonly id: string; readonly uncounted?: true }[],
+): string[] {
+  return nodes.filter(({ uncounted }) => uncounted).map(({ id }) => id);
+}
+
+/** `a, b`, or `a, b, c, d, e and 995 more`. */
+export function fewNames(names: readonly string[]): string {
+  const rest = names.length - NAMES_SHOWN;
+  return names.slice(0, NAMES_SHOWN).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
+}

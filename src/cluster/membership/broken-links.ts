@@ -1,0 +1,51 @@
+/**
+ * Detects that gossip works and links do not: this node has a wrong `advertise`, a name that still resolves to its
+ * former address, or a firewall. The other nodes would keep it as a coordinator, a leader and a cache primary.
+ *
+ * Each datagram says whether its sender can call this node, and this node knows whether it can call the sender. A
+ * healthy node has broken links only with the faulty one, and the faulty one has them with most nodes that it hears.
+ */
+import type { NodeId } from "../../gossip/member.ts";
+
+/** The number of senders that are remembered, the latest ones. */
+const SENDERS_MAX = 5;
+/** A link that works again has been reopened by then: the longest backoff, and one attempt to connect. */
+const LASTING_MS = 3000;
+/** A member of a small cluster is heard several times in this many gossip intervals. */
+const HEARD_INTERVALS = 5;
+
+export interface HeardSender {
+  readonly isBroken: boolean;
+  readonly isServing: boolean;
+  readonly atMs: number;
+}
+
+export class BrokenLinks {
+  /** In the order of their latest datagrams. */
+  readonly #senders = new Map<NodeId, HeardSender>();
+  readonly #heardMs: number;
+  /** The time since which most links are broken; `Infinity` if they are not. */
+  #sinceMs = Infinity;
+
+  constructor(gossipIntervalMs: number) {
+    this.#heardMs = HEARD_INTERVALS * gossipIntervalMs;
+  }
+
+  /** Records a datagram. Returns true, at most once in `LASTING_MS`, if this node is the faulty one. */
+  heard(sender: NodeId, heard: HeardSender): boolean {
+    const nowMs = heard.atMs;
+    const senders = this.#senders;
+    senders.delete(sender);
+    senders.set(sender, heard);
+    for (const [id, each] of senders)
+      if (senders.size > SENDERS_MAX || nowMs - each.atMs > this.#heardMs) senders.delete(id);
+    const broken = [...senders.values()].filter(({ isBroken }) => isBroken);
+    const areMost = broken.length >= 2 && broken.length * 2 > senders.size;
+    // If all links of a cluster are broken, the last node that serves keeps serving.
+    const isFaulty = areMost && broken.some(({ isServing }) => isServing);
+    this.#sinceMs = isFaulty ? Math.min(this.#sinceMs, nowMs) : Infinity;
+    if (nowMs - this.#sinceMs < LASTING_MS) return false;
+    this.#sinceMs = nowMs;
+    return true;
+  }
+}

@@ -1,0 +1,57 @@
+/** Mistakes by which one faulty node takes the healthy ones out of service. */
+import type { PlantedBug } from "./bugs.ts";
+
+const SYNCING = "cluster/membership/syncing.ts";
+
+export const FAULTY_NODES: readonly PlantedBug[] = [
+  {
+    name: "one-accuser-believed",
+    what: "A node stops serving when a single member has declared it down.",
+    foundBy: "faulty node",
+    edits: [
+      {
+        file: "gossip/accusers.ts",
+        find: "isSecond || !this.#hasWitnessBeside(by)",
+        replace: "true",
+      },
+    ],
+  },
+  {
+    name: "waits-for-faulty-holder",
+    what: "A syncing node waits for ever for a node that is up and cannot be called.",
+    foundBy: "faulty node",
+    edits: [{ file: SYNCING, find: " || this.givesUpOn(awaited, session)", replace: "" }],
+  },
+  {
+    name: "gives-up-without-repair",
+    what: "A syncing node gives up on the holder of its hints, and does not fetch those writes elsewhere.",
+    foundBy: "faulty node",
+    edits: [
+      {
+        file: SYNCING,
+        find: "session.wereHintsLost ||= session.accuser === undefined;",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "ready-before-callable",
+    what: "A restarted node reports ready although no other node can call it.",
+    foundBy: "faulty node",
+    edits: [
+      {
+        file: "cluster/membership/node-membership.ts",
+        find: "if (!(await peers.callBack(member, CALL_BACK_MS))) return false;",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "serves-without-links",
+    what: "A node whose links are broken stays a coordinator and a leader, because its gossip works.",
+    foundBy: "faulty node",
+    edits: [
+      { file: SYNCING, find: 'if (!this.isSyncing) this.enter("links_broken");', replace: "" },
+    ],
+  },
+];
