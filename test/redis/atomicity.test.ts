@@ -14,7 +14,7 @@ for (const [kind, properties] of Object.entries(KINDS))
   describe(kind, () => {
     const cluster = new SimCluster(`atomicity ${kind}`, {
       nodes: 3,
-      flags: { redisBuckets: "app,other" },
+      flags: { redisBuckets: "app,other", redisWorkMax: "2500000" },
     }).form();
     const { world } = cluster;
     cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });

@@ -11,7 +11,10 @@ const messageOf = (reply: Parsed | undefined) => (reply as Error).message;
 const times = (count: number) => Array.from({ length: count }, (_, at) => at);
 
 function started(kind: keyof typeof KINDS): SimRedis {
-  const cluster = new SimCluster(`scripts ${kind}`, { nodes: 3, flags: { redisBuckets: "app" } });
+  const cluster = new SimCluster(`scripts ${kind}`, {
+    nodes: 3,
+    flags: { redisBuckets: "app", redisWorkMax: "2500000" },
+  });
   cluster
     .form()
     .request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(KINDS[kind]) });
