@@ -13,6 +13,7 @@ export const WAITING_FILES: readonly string[] = [
   "test/e2e/nemesis.test.ts",
   "test/http/raw-sockets.test.ts",
   "test/http/slow-transfers.test.ts",
+  "test/ops/kubernetes-pods.test.ts",
   "test/ports/transport-real.test.ts",
   "test/released/faces.test.ts",
 ];

@@ -75,8 +75,8 @@ const STOP_GRACE_MS = 10_000;
 export const OLD_LISTENERS_MAX = 8;
 /**
  * A listener that stops closes its idle connections, which loses a request that is on its way.
- * Responses are therefore held back this long before a renewal, so that no busy client's connection
- * is idle at that moment.
+ * Responses are therefore held back this long before a renewal, so that busy clients are waiting
+ * at that moment, and this long after it, so that they have seen their other connections close.
  */
 const RENEWAL_HOLD_MS = 100;
 
@@ -147,7 +147,8 @@ class Listener {
   constructor(options: HttpServerOptions) {
     const { app, hostname, port, certificate, logger } = options;
     const idleSeconds = allowedSilence(options.idleTimeout ?? IDLE_SECONDS);
-    const deliver = (response: Response): Response | Promise<Response> => this.#deliver(response);
+    const deliver = (response: Response): Response | Promise<Response> =>
+      this.replaced === undefined ? response : this.#deliverLast(response);
     try {
       this.server = Bun.serve({
         hostname,
@@ -171,11 +172,12 @@ class Listener {
   }
 
   /** Once it has stopped, Bun closes each connection after its response without saying so. */
-  #deliver(response: Response): Response | Promise<Response> {
-    if (this.replaced === undefined) return response;
+  async #deliverLast(response: Response): Promise<Response> {
     response.headers.set("Connection", "close");
     // The caller of `useCertificate` gets the error of a renewal.
-    return Promise.allSettled([this.replaced]).then(() => response);
+    await Promise.allSettled([this.replaced]);
+    await Bun.sleep(RENEWAL_HOLD_MS);
+    return response;
   }
 }
 
