@@ -5,6 +5,7 @@
  */
 import { networkInterfaces } from "node:os";
 import { assert } from "../base/assert.ts";
+import { messageOf } from "../base/errors.ts";
 import { isEverywhere, numericHost } from "../base/this-machine.ts";
 import type { Metrics } from "../base/metrics.ts";
 import type { Logger } from "../ports/logger.ts";
@@ -63,7 +64,9 @@ async function bindOnce(options: PeerPortsOptions): Promise<BoundPeerPorts> {
   try {
     const datagrams = await BunDatagrams.bind({ ...options, hostname, port });
     const defineMetrics = (metrics: Metrics): void => transport.defineMetrics(metrics);
-    const addresses = hostsOf(hostname).map((host) => formatPeerAddress(host, port));
+    const addresses = hostsOf(hostname, options.logger).map((host) =>
+      formatPeerAddress(host, port),
+    );
     const address = formatPeerAddress(hostname, port);
     return { transport, datagrams, address, addresses, defineMetrics };
   } catch (thrown) {
@@ -74,12 +77,19 @@ async function bindOnce(options: PeerPortsOptions): Promise<BoundPeerPorts> {
 
 /**
  * For a wildcard bind, returns the addresses of all interfaces, and the one that Debian gives to a
- * machine's own name.
+ * machine's own name. A sandbox without `AF_NETLINK` hides the interfaces, and the node is then known
+ * by its advertised address and by those of loopback.
  */
-function hostsOf(hostname: string): readonly string[] {
+function hostsOf(hostname: string, logger: Logger): readonly string[] {
   if (!isEverywhere(hostname)) return [hostname];
-  const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
-  return [...interfaces.map(({ address }) => address), "127.0.1.1"];
+  try {
+    const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+    return [...interfaces.map(({ address }) => address), "127.0.1.1"];
+  } catch (thrown) {
+    const remedy = "give this node's advertised address in seeds, or allow AF_NETLINK in its unit";
+    logger.warn("interfaces_unknown", { reason: messageOf(thrown), remedy });
+    return ["127.0.0.1", "::1", "127.0.1.1"];
+  }
 }
 
 export class BunTransport implements Transport {
