@@ -118,7 +118,7 @@ export class ClusterBootstrap implements PeerHandler {
   /** Finds or founds the cluster of a fresh node. Returns `undefined` for a node that already has one. */
   async findCluster(): Promise<FormedCluster | undefined> {
     if (this.#directory.identity.isFormed) return undefined;
-    const formed = await this.#formation.find();
+    const formed = await this.#formation.find(this.#ports.onSeedsMissing);
     this.#directory.form({ ...formed, q: formed.layouts.newest.q });
     return formed;
   }

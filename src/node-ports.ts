@@ -33,6 +33,8 @@ export interface NodePorts extends StorePorts {
   readonly access?: Access;
   /** When the current certificate of the client port expires, in Unix ms. */
   readonly certificateExpiresAtMs?: () => number | undefined;
+  /** Called while a node that has no cluster yet cannot reach some of its seeds. */
+  readonly onSeedsMissing?: () => void;
   /** Records administrative actions and refused requests, in addition to the log. */
   readonly auditSink?: AuditSink;
   /** Defines the metrics that are measured outside the node. */

@@ -7,9 +7,15 @@ import type { Node } from "../../node.ts";
 export class Door {
   #node: Node | undefined;
   readonly #nodeId: string;
+  #state = "is starting";
 
   constructor(nodeId: string) {
     this.#nodeId = nodeId;
+  }
+
+  /** `install.sh` looks for these words, to tell a node that waits for other machines from one that is stuck. */
+  noteMissingSeeds(): void {
+    this.#state = "is starting, and waits for its seeds";
   }
 
   open(node: Node): void {
@@ -18,19 +24,19 @@ export class Door {
 
   fetch(request: Request, server: RequestTimeouts): Response | Promise<Response> {
     return this.#node === undefined
-      ? notYet(request, this.#nodeId)
+      ? notYet(request, this.#nodeId, this.#state)
       : this.#node.app.fetch(request, server);
   }
 }
 
 /** Responds while the process is up but the node is not yet open. */
-function notYet(request: Request, nodeId: string): Response {
+function notYet(request: Request, nodeId: string, state: string): Response {
   const id = crypto.randomUUID();
   const base = { "Cache-Control": "no-store", "X-Request-Id": id, "X-Node": nodeId };
   // A request without a usable Host has no URL, and is no reason for a line in the log.
   const path = URL.parse(request.url)?.pathname ?? "";
   if (path === "/healthz") return new Response("starting\n", { headers: base });
-  const thrown = new HutchError("unavailable", "Cannot respond yet: the node is starting");
+  const thrown = new HutchError("unavailable", `Cannot respond yet: the node ${state}`);
   const problem = problemDocument(thrown, { path, id, bucket: "", key: undefined });
   const { status } = problem;
   const headers = { ...base, ...problemHeaders(thrown, status) };

@@ -49,6 +49,14 @@ export async function requireHealth(options: Options, path: "/healthz" | "/ready
       cause,
     });
   }
-  if (!response.ok)
-    throw new HutchError("unavailable", `${url} responds to ${path} with ${response.status}`);
+  if (response.ok) return;
+  const refusal = `${url} responds to ${path} with ${response.status}`;
+  throw new HutchError("unavailable", refusal + (await reasonIn(response)));
+}
+
+/** The detail of a problem document, after a colon. The response of a proxy has none. */
+async function reasonIn(response: Response): Promise<string> {
+  const body: unknown = await response.json().catch(() => undefined);
+  const detail = body instanceof Object && "detail" in body ? body.detail : undefined;
+  return typeof detail === "string" ? `: ${detail.replace(/^Cannot \w+ yet: /, "")}` : "";
 }

@@ -66,7 +66,7 @@ export async function serve(options: Options): Promise<void> {
     redis.take();
     const peers = await bindPeers(config, logger);
     const world = { dataDir, logger, peers, server, tracer, sharesAddress: shared !== undefined };
-    const opening = openNode(config, world, security);
+    const opening = openNode(config, world, security, door);
     node = await orEnd(opening, ending);
   } catch (error) {
     // The node may still be opening, and its ports and timers would keep the process alive. An exit is as safe as a
@@ -113,6 +113,7 @@ async function openNode(
   config: Config,
   world: BunPortsOptions & { readonly peers: PeerPorts; readonly sharesAddress: boolean },
   security: ClientSecurity,
+  door: Door,
 ): Promise<Node> {
   const { memoryLimitBytes } = config;
   const { peers } = world;
@@ -122,6 +123,7 @@ async function openNode(
       ...createBunPorts({ ...world, memoryLimitBytes }),
       ...security.ports,
       sharesAddress: world.sharesAddress,
+      onSeedsMissing: () => door.noteMissingSeeds(),
     }));
   } catch (error) {
     peers.datagrams.close();

@@ -143,8 +143,11 @@ export class Formation {
     return { kind: "knock", body: JOIN_ANSWER.encode({ life, of }) };
   }
 
-  /** Resolves when this node has discovered or founded a cluster. Rejects with `duplicate-node-id`. */
-  async find(): Promise<FormedCluster> {
+  /**
+   * Resolves when this node has discovered or founded a cluster. Rejects with `duplicate-node-id`.
+   * @param onSeedsMissing called after each round in which a seed did not respond
+   */
+  async find(onSeedsMissing?: () => void): Promise<FormedCluster> {
     const { clock, logger } = this.peers.options;
     const { seeds, self } = this.config;
     let isFirstSeed = seeds[0] === self.peerAddress;
@@ -156,6 +159,7 @@ export class Formation {
       if (formed !== undefined) return formed;
       const fresh = heard.flatMap((answer) => (answer.kind === "fresh" ? [answer.member] : []));
       let reason = answers.find((answer) => typeof answer === "string");
+      if (reason !== undefined) onSeedsMissing?.();
       const [first] = answers;
       if (typeof first === "object")
         isFirstSeed = first.kind === "fresh" && first.member.id === self.id;
