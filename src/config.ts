@@ -83,6 +83,7 @@ const coreCount: Kind<number> = {
   show: (value) => (value === 0 ? "auto" : String(value)),
 };
 const path = (placeholder: string) => text(placeholder, /^[^\0]*$/, "a path");
+export const HOST_NAMES_MAX = 32;
 const hostName = (text: string): string | undefined =>
   /^[A-Za-z0-9._-]{1,253}$/.test(text) ? text.toLowerCase() : undefined;
 const bucketOf = (text: string): string | undefined =>
@@ -225,7 +226,7 @@ export const SETTINGS = {
     "The private key (PEM) of peer-cert. Only its owner may read the file."),
   peerCa: setting("security", path("FILE"), "",
     "The CA certificates (PEM) that sign the certificates of nodes. The system's CAs are not trusted for this."),
-  hostNames: setting("security", list("NAME,...", 32, hostName, "a host name such as kv.example.org"), "",
+  hostNames: setting("security", list("NAME,...", HOST_NAMES_MAX, hostName, "a host name such as kv.example.org"), "",
     "The host names that clients may use besides localhost and the hosts of listen and advertise-client. Other " +
     "names get HTTP 421, which prevents DNS rebinding. Health checks accept any name, and a node that listens on " +
     "0.0.0.0 or [::] accepts any IP address."),

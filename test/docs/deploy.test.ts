@@ -8,15 +8,23 @@ import { whyNoRoutedNamespaces } from "../nemesis/abilities.ts";
 import { attempt, type Ran } from "../nemesis/command.ts";
 import { addressOf, entering, hubOf, makeRoutedNamespaces, nodeOf } from "../nemesis/namespaces.ts";
 import { directoryOf, makeDirectory, removeRun, runNameOf } from "../nemesis/scratch.ts";
+import { deployCommands } from "../support/deploy-page.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
 import { makeMachines } from "../support/stand-in-machines.ts";
 
 setDefaultTimeout(90_000);
 
 const WAIT_MS = 45_000;
-const blocks = blocksOf(pageText("docs/deploy.md")).map(({ lines }) => lines.join("\n"));
-const [install = "", check = "", backup = "", add = "", renew = "", token = ""] = blocks;
+const install = deployCommands("Install");
+const check = deployCommands("Check the cluster");
+const backup = deployCommands("Backups");
+const add = deployCommands("Add a machine");
+const renew = deployCommands("Renew certificates");
+const token = deployCommands("Change tokens or settings");
+/** The drill on real systemd runs these blocks. */
+const DRILLED_ONLY = ["Replace a lost machine", "Remove a machine", "Upgrade"].map(deployCommands);
 const OPERATOR = ". deploy/operator/operator.env";
+const INSTALL_C = "scp -r deploy/c root@10.0.0.3:; ssh root@10.0.0.3 sh c/install.sh";
 const name = runNameOf(process.pid);
 const directory = directoryOf(name);
 let addresses: readonly string[] = [];
@@ -71,8 +79,11 @@ afterAll(async () => {
 });
 
 test("seven commands start three secured nodes, each at its first attempt", async () => {
-  expect([blocks.length, install.split("\n").length]).toEqual([6, 7]);
-  await run(install);
+  expect(blocksOf(pageText("docs/deploy.md"))).toHaveLength(6 + DRILLED_ONLY.length);
+  expect(install.split("\n")).toHaveLength(7);
+  expect(await run(install)).toMatch(
+    /waits for the other machines[^]*waits for the other machines/,
+  );
   for (const index of [0, 1, 2]) await logged(index, " is ready on ");
   const printed = await run(check);
   expect(printed).toEndWith("world");
@@ -110,8 +121,7 @@ test.skipIf(Bun.which("systemd-analyze") === null)(
 );
 
 test("an added machine joins", async () => {
-  await run(add);
-  await logged(3, " is ready on ");
+  expect(await run(add)).toContain("The node is ready.");
   expect(await run(`${OPERATOR}; ./hutch status`)).toContain(`${addresses[3]}:${port}`);
 });
 
@@ -129,9 +139,34 @@ test("a renewed certificate and a new token are loaded without a restart", async
 
 test("a changed setting restarts the node", async () => {
   const edit = `echo 'slow-request = "2s"' >> deploy/c/hutch.toml`;
-  const again = "scp -r deploy/c root@10.0.0.3:; ssh root@10.0.0.3 sh c/install.sh";
-  expect(await run(`${edit}; ${again}`)).toContain("restarted");
+  expect(await run(`${edit}; ${INSTALL_C}`)).toMatch(/restarted.*\nThe node is ready/);
   await logged(2, " is ready on ", 2);
+});
+
+test("new seeds are installed without a restart", async () => {
+  const before = read(2, "pid");
+  const edit = `sed -i 's/^seeds = \\[/&"10.0.0.4:7101",/' deploy/c/hutch.toml`;
+  expect(await run(`${edit}; ${INSTALL_C}`)).toContain("reloaded");
+  expect(read(2, "etc/hutch/hutch.toml")).toContain(`${addresses[3]}:7101`);
+  expect(read(2, "pid")).toBe(before);
+});
+
+test("the install script fails with the log if the node refuses a file, or stops", async () => {
+  const refused = await tryScript(`echo nonsense > deploy/c/tokens.json; ${INSTALL_C}`);
+  expect(refused).toMatchObject({ isOk: false, stdout: "" });
+  expect(refused.stderr).toMatch(/tokens_kept[^]*has refused a file/);
+  const stopped = await tryScript(`echo >> deploy/c/hutch.service; ${INSTALL_C}`);
+  expect(stopped).toMatchObject({ isOk: false, stdout: "" });
+  expect(stopped.stderr).toMatch(/tokens.json[^]*Cannot keep the node running/);
+});
+
+test("the install script fails if a node that is no founder finds no cluster", async () => {
+  process.kill(Number(read(3, "pid")), "SIGKILL");
+  const lonely = `sed -i 's/^seeds = .*/seeds = ["10.0.0.3:7101"]/' deploy/d/hutch.toml
+    scp -r deploy/d root@10.0.0.4:
+    ssh root@10.0.0.4 'rm -r /var/lib/hutch; WAIT_SECONDS=2 sh d/install.sh'`;
+  const { isOk, stderr } = await tryScript(lonely);
+  expect([isOk, stderr]).toEqual([false, expect.stringContaining("is not ready after")]);
 });
 
 test("the install script refuses another node's folder, and keeps an edited file", async () => {

@@ -1,9 +1,10 @@
 /**
  * Machines for docs/deploy.md. Each is a directory that stands for its root, and a network namespace
- * or a loopback address. `scp`, `ssh` and `systemctl` are stand-ins; everything that they run is real.
+ * or a loopback address. `scp`, `ssh`, `systemctl` and `journalctl` are substitutes; everything that they run is real.
  *
- * The stand-in for systemd runs a unit's ExecStart, with its EnvironmentFile and WorkingDirectory moved
+ * The substitute for systemd runs a unit's ExecStart, with its EnvironmentFile and WorkingDirectory moved
  * below the machine's root. It applies neither the unit's user and sandbox nor its ExecStartPre.
+ * `bun run drill:deploy` runs the real programs.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,16 +27,19 @@ const SYSTEMCTL = String.raw`echo "$*" >> "$DESTDIR/calls"
 for unit; do :; done
 file=$DESTDIR/etc/systemd/system/$unit.service
 field() { sed -n "s/^$1=//p" "$file" | ${BELOW_ROOT}; }
+mark() { cat "$DESTDIR/journal" 2>/dev/null | wc -l > "$DESTDIR/mark"; }
 case $1 in
-daemon-reload) ;;
+daemon-reload | reset-failed) ;;
+show) cat "$DESTDIR/pid" ;;
 enable) [ -e "$file" ] || [ -e "$DESTDIR/etc/systemd/system/$unit" ] ;;
-is-active) [ -e "$DESTDIR/pid" ] && kill -0 "$(cat "$DESTDIR/pid")" ;;
-reload) MAINPID=$(cat "$DESTDIR/pid"); eval "$(field ExecReload | sed 's#^/bin/##')" ;;
+is-active) [ -e "$DESTDIR/pid" ] && grep -qs '^State:.[^Z]' "/proc/$(cat "$DESTDIR/pid")/status" ;;
+reload) mark; MAINPID=$(cat "$DESTDIR/pid"); eval "$(field ExecReload | sed 's#^/bin/##')" ;;
 restart)
   kill "$(cat "$DESTDIR/pid")"
   while grep -qs '^State:.[^Z]' "/proc/$(cat "$DESTDIR/pid")/status"; do sleep 0.05; done
   systemctl start "$unit" ;;
 start)
+  mark
   if [ "$(field Type)" = oneshot ]; then
     export $(grep -v '^#' "$(field EnvironmentFile)" | ${BELOW_ROOT})
     eval "$(field ExecStart)"
@@ -45,8 +49,11 @@ start)
     $(field ExecStart) >> "$DESTDIR/journal" 2>&1 < /dev/null &
     echo $! > "$DESTDIR/pid"
   fi ;;
-*) echo "systemctl $1 has no stand-in" >&2; exit 1 ;;
+*) echo "systemctl $1 has no substitute" >&2; exit 1 ;;
 esac`;
+
+/** Prints the node's output since it was last started or reloaded. */
+const JOURNALCTL = String.raw`tail -n "+$(($(cat "$DESTDIR/mark") + 1))" "$DESTDIR/journal"`;
 
 export interface StandInMachine {
   readonly address: string;
@@ -65,6 +72,7 @@ export function makeMachines(
   script("tools/scp", SCP);
   script("tools/ssh", SSH);
   script("tools/systemctl", SYSTEMCTL);
+  script("tools/journalctl", JOURNALCTL);
   // A service outlives the command that starts it.
   script("work/hutch", `exec ${hutchInShell().replace(/"--no-orphans"|BUN_OPTIONS=\S+/, "")} "$@"`);
   for (const { address, enter } of machines) {

@@ -23,7 +23,7 @@ import { isIPv4, isIPv6 } from "node:net";
 import { assert } from "../../base/assert.ts";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
 
-const DAY_MS = 24 * 60 * 60 * 1000;
+export const DAY_MS = 24 * 60 * 60 * 1000;
 /** Clocks of other machines may be behind. */
 const BACKDATED_MS = 60 * 60 * 1000;
 /** The longest validity that many clients accept. */
@@ -72,6 +72,18 @@ export interface Certified {
 export function makeAuthority(name: string, nowMs: number): Authority & Certified {
   const { privateKey: key, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const authority = { name, key, publicKey };
+  return {
+    ...authority,
+    certificatePem: certifyAuthority(authority, nowMs),
+    keyPem: pemOfKey(key),
+  };
+}
+
+/**
+ * Returns a self-signed certificate (PEM). Certificates of one name and key are interchangeable, so a
+ * renewed one verifies all that the authority has issued before.
+ */
+export function certifyAuthority(authority: Authority, nowMs: number): string {
   const extensions = [
     extension(
       OID.basicConstraints,
@@ -80,9 +92,9 @@ export function makeAuthority(name: string, nowMs: number): Authority & Certifie
     ),
     extension(OID.keyUsage, der(TAG.bits, KEY_SIGNS_CERTIFICATES), true),
   ];
-  const days = AUTHORITY_DAYS;
-  const wanted = { subject: name, publicKey, extensions, nowMs, days };
-  return { ...authority, certificatePem: certificate(authority, wanted), keyPem: pemOfKey(key) };
+  const { name: subject, publicKey } = authority;
+  const untilMs = nowMs + AUTHORITY_DAYS * DAY_MS;
+  return certificate(authority, { subject, publicKey, extensions, nowMs, untilMs });
 }
 
 /** @param names host names and IP addresses of the subject; the first is its common name */
@@ -99,14 +111,19 @@ export function makeKeyPem(): string {
   return pemOfKey(generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey);
 }
 
-/** Returns a certificate (PEM) for an existing key. @param names as for `makeCertificate` */
+/**
+ * Returns a certificate (PEM) for an existing key.
+ * @param names as for `makeCertificate`
+ * @param latestMs the certificate ends then if that is sooner than after `NODE_DAYS`
+ */
 export function certifyKey(
   authority: Authority,
   names: readonly string[],
   publicKey: KeyObject,
   nowMs: number,
+  latestMs = Infinity,
 ): string {
-  assert(names.length > 0, "a certificate names somebody");
+  assert(names.length > 0, "a certificate has a name");
   const uses = sequence(oid(OID.serverAuth), oid(OID.clientAuth));
   const extensions = [
     extension(OID.basicConstraints, sequence(), true),
@@ -114,8 +131,8 @@ export function certifyKey(
     extension(OID.extendedKeyUsage, uses),
     extension(OID.alternativeName, sequence(...names.map(generalName))),
   ];
-  const wanted = { subject: names[0]!, publicKey, extensions, nowMs, days: NODE_DAYS };
-  return certificate(authority, wanted);
+  const untilMs = Math.min(nowMs + NODE_DAYS * DAY_MS, latestMs);
+  return certificate(authority, { subject: names[0]!, publicKey, extensions, nowMs, untilMs });
 }
 
 interface Wanted {
@@ -123,11 +140,11 @@ interface Wanted {
   readonly publicKey: KeyObject;
   readonly extensions: readonly Uint8Array[];
   readonly nowMs: number;
-  readonly days: number;
+  readonly untilMs: number;
 }
 
 function certificate(authority: Authority, wanted: Wanted): string {
-  const { subject, publicKey, extensions, nowMs, days } = wanted;
+  const { subject, publicKey, extensions, nowMs, untilMs } = wanted;
   const subjectKey = der(TAG.bytes, keyIdOf(publicKey));
   const authorityKey = sequence(der(0x80, keyIdOf(authority.publicKey)));
   const all = [
@@ -141,7 +158,7 @@ function certificate(authority: Authority, wanted: Wanted): string {
     der(TAG.integer, serialNumber()),
     algorithm,
     nameOf(authority.name),
-    sequence(timeOf(nowMs - BACKDATED_MS), timeOf(nowMs + days * DAY_MS)),
+    sequence(timeOf(nowMs - BACKDATED_MS), timeOf(untilMs)),
     nameOf(subject),
     publicKey.export({ type: "spki", format: "der" }),
     der(0xa3, sequence(...all)),

@@ -15,15 +15,22 @@ import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { showTokenFile, type TokenEntry } from "../../http/tokens/token-file.ts";
-import { type Authority, makeAuthority, makeCertificate } from "./certificates.ts";
+import {
+  type Authority,
+  certifyAuthority,
+  DAY_MS,
+  makeAuthority,
+  makeCertificate,
+  NODE_DAYS,
+} from "./certificates.ts";
 import { readSecretFile, writeKeyFile, writeSecretFile } from "../console/key-file.ts";
 import { newSecret } from "../admin/cluster-keys.ts";
 import { newToken } from "../admin/token.ts";
 
 const DIRECTORY = "security";
-const AUTHORITY_NAME = "hutch cluster authority";
+export const AUTHORITY_NAME = "hutch cluster authority";
 /** A certificate that expires sooner than this is renewed at the next start. */
-const RENEW_BEFORE_MS = 30 * 24 * 60 * 60 * 1000;
+const RENEW_BEFORE_MS = 30 * DAY_MS;
 
 const TOKENS = {
   admin: ["admin"],
@@ -58,6 +65,9 @@ export function secureCluster(dataDir: string, nowMs: number): ClusterSecurity {
   if (!existsSync(at("cluster.keys"))) writeKeyFile(at("cluster.keys"), [newSecret()]);
   if (!existsSync(at("tokens.json"))) makeTokens(at, TOKENS);
   const authority = authorityIn(at, nowMs);
+  // No certificate of a node may outlive the authority's.
+  if (leftMs(at("ca.pem"), nowMs) < NODE_DAYS * DAY_MS)
+    writeFileSync(at("ca.pem"), certifyAuthority(authority, nowMs));
   return {
     argsFor: (id) => {
       certify(at, authority, id, nowMs);

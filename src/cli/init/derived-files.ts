@@ -9,6 +9,7 @@ import { OPERATOR, type Secrets } from "./secrets.ts";
 import { SYSTEMD_FILES } from "./systemd.generated.ts";
 
 export const BACKUP_DIRECTORY = "/var/backups/hutch";
+export const BACKUP_FILE = "backup.env";
 
 /**
  * Returns the texts by their paths in the directory.
@@ -26,7 +27,7 @@ export function derivedFiles(
     for (const [name, text] of Object.entries(own)) files.set(`${machine.name}/${name}`, text);
   }
   const backupUrls = urlsOf(machines.slice(0, founders), port);
-  files.set(`${machines[0]!.name}/backup.env`, backupVariables(backupUrls, tokens.backup));
+  files.set(`${machines[0]!.name}/${BACKUP_FILE}`, backupVariables(backupUrls, tokens.backup));
   for (const user of ["operator", "app", "metrics"] as const) {
     const variables = {
       HUTCH_URL: urlsOf(machines, port),
@@ -47,9 +48,15 @@ function urlsOf(machines: readonly Machine[], port: number): string {
 /**
  * The founders are each other's seeds, and a later machine has all earlier ones as its seeds. Adding
  * a machine therefore changes no existing configuration, and the new one can never found a cluster.
+ * After a removal no machine is its own seed, so none can found a second cluster on an empty disk.
  */
+function seedsOf({ machines, founders, removed }: Deployment, index: number): readonly Machine[] {
+  const seeds = machines.slice(0, Math.max(founders, index));
+  return removed.length === 0 ? seeds : seeds.filter((seed) => seed !== machines[index]);
+}
+
 function configText(deployment: Deployment, index: number): string {
-  const { machines, founders, port, peerPort, partitions } = deployment;
+  const { machines, port, peerPort, redisPort, partitions, hostNames, replaces } = deployment;
   const { name, host } = machines[index]!;
   const peerOf = (peer: string): string => formatAddress({ host: peer, port: peerPort });
   // Behind NAT the address belongs to no interface, so the node listens on all of them.
@@ -60,8 +67,11 @@ function configText(deployment: Deployment, index: number): string {
     listen: formatAddress({ host: bound, port }),
     peer: peerOf(bound),
     advertise: peerOf(host),
-    seeds: machines.slice(0, Math.max(founders, index)).map((seed) => peerOf(seed.host)),
+    seeds: seedsOf(deployment, index).map((seed) => peerOf(seed.host)),
     partitions,
+    ...(Object.hasOwn(replaces, name) && { replace: replaces[name] }),
+    ...(redisPort !== 0 && { "redis-port": redisPort }),
+    ...(hostNames.length > 0 && { "host-names": hostNames.join() }),
     "auth-tokens": "tokens.json",
     "cluster-key-file": "cluster.keys",
     "tls-cert": "cert.pem",

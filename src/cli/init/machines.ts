@@ -47,7 +47,7 @@ function parseMachine(text: string): Machine {
   return { name, host };
 }
 
-function hostOf(address: string): string | undefined {
+export function hostOf(address: string): string | undefined {
   if (isIPv4(address)) return address;
   const bare = address.replace(/^\[(.*)\]$/, "$1");
   if (isIPv6(bare)) return URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1);

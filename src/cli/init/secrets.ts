@@ -1,26 +1,16 @@
 /**
- * The original secrets of a deployment: those of the operator's folder, and the private key of each
- * machine. Each is created once and never replaced. A renewed certificate certifies the same key.
+ * The original secrets in the operator's folder. Each is created once and never replaced. A renewed
+ * certificate of the authority certifies the same key.
  */
-import { createPublicKey, X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { HutchError } from "../../base/errors.ts";
 import { newSecret } from "../admin/cluster-keys.ts";
-import { type Authority, certifyKey, makeKeyPem } from "../cluster/certificates.ts";
 import { authorityIn, makeTokens } from "../cluster/cluster-security.ts";
 import { readTokenEntries } from "../console/client-security.ts";
-import {
-  parseSecretFile,
-  readKeyFile,
-  readSecretFile,
-  readTextFile,
-  writeKeyFile,
-  writeSecretFile,
-} from "../console/key-file.ts";
+import { readKeyFile, readSecretFile, writeKeyFile } from "../console/key-file.ts";
 import { withReason } from "../console/with-reason.ts";
 import { type Deployment, writeDeployment } from "./deployment.ts";
-import type { Machine } from "./machines.ts";
+import { Issuer } from "./issuer.ts";
 
 export const OPERATOR = "operator";
 export const DEPLOYMENT_FILE = "cluster.json";
@@ -38,7 +28,7 @@ const TOKENS = {
 export type TokenName = keyof typeof TOKENS;
 
 export interface Secrets {
-  readonly authority: Authority;
+  readonly issuer: Issuer;
   /** The files that every machine gets, by name. */
   readonly shared: Readonly<Record<string, string>>;
   readonly tokens: Readonly<Record<TokenName, string>>;
@@ -62,24 +52,22 @@ export function createOperatorFolder(directory: string, plan: Deployment, nowMs:
   });
 }
 
-/** Validates the files as a node would. @throws HutchError `bad-config` */
-export function readSecrets(directory: string, nowMs: number): Secrets {
+/**
+ * Validates the files as a node would, and writes nothing.
+ * @param renewsAuthority the result has a new certificate of the authority
+ * @throws HutchError `bad-config`
+ */
+export function readSecrets(directory: string, nowMs: number, renewsAuthority: boolean): Secrets {
   const at = (name: string): string => join(directory, OPERATOR, name);
   readKeyFile(at("cluster.keys"));
   readTokenEntries(at("tokens.json"));
+  const stored = Issuer.read(at, nowMs);
+  const issuer = renewsAuthority ? stored.renewed() : stored;
   const shared = {
-    "ca.pem": readTextFile(at("ca.pem")),
+    "ca.pem": issuer.certificatePem,
     "cluster.keys": readSecretFile(at("cluster.keys")),
     "tokens.json": readSecretFile(at("tokens.json")),
   };
-  // The certificate has just been read, so this creates no authority.
-  const authority = withReason("bad-config", at("ca-key.pem"), () => authorityIn(at, nowMs));
-  const certificate = certificateIn(at("ca.pem"));
-  if (!certificate.checkPrivateKey(authority.key))
-    throw new HutchError(
-      "bad-config",
-      `Cannot use "${at("ca-key.pem")}": it is not the key of ca.pem; take both from one copy of the folder`,
-    );
   const token = (name: TokenName): string => readSecretFile(at(`${name}.token`)).trim();
   const tokens = {
     operator: token("operator"),
@@ -87,31 +75,5 @@ export function readSecrets(directory: string, nowMs: number): Secrets {
     metrics: token("metrics"),
     backup: token("backup"),
   };
-  return { authority, shared, tokens };
-}
-
-/** Gives the machine a key and a certificate if it lacks them. Returns the certificate's expiry. */
-export function certifyMachine(
-  folder: string,
-  { name, host }: Machine,
-  authority: Authority,
-  { isRenewal, nowMs }: { readonly isRenewal: boolean; readonly nowMs: number },
-): Date {
-  const [keyPath, path] = [join(folder, "key.pem"), join(folder, "cert.pem")];
-  if (!existsSync(keyPath)) {
-    // The certificate of a lost key is useless, and must not outlast an interrupted run.
-    rmSync(path, { force: true });
-    writeSecretFile(keyPath, makeKeyPem());
-  }
-  if (isRenewal || !existsSync(path)) {
-    const publicKey = parseSecretFile(keyPath, (pem) => createPublicKey(pem));
-    const names = [...new Set([name, host, "localhost", "127.0.0.1", "::1"])];
-    writeSecretFile(path, certifyKey(authority, names, publicKey, nowMs));
-  }
-  return new Date(certificateIn(path).validTo);
-}
-
-function certificateIn(path: string): X509Certificate {
-  const text = readTextFile(path);
-  return withReason("bad-config", `Cannot use "${path}"`, () => new X509Certificate(text));
+  return { issuer, shared, tokens };
 }

@@ -4,6 +4,13 @@ import { X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import {
+  certifyAuthority,
+  DAY_MS,
+  makeAuthority,
+  makeCertificate,
+} from "../../../src/cli/cluster/certificates.ts";
+import { AUTHORITY_NAME, authorityIn } from "../../../src/cli/cluster/cluster-security.ts";
 import { readConfigFile } from "../../../src/cli/console/config-file.ts";
 import { configFrom } from "../../../src/cli/console/setting-options.ts";
 import type { Options } from "../../../src/cli/console/option-values.ts";
@@ -84,6 +91,11 @@ test.each([
   [{ machines, expectNodes: "2" }, "--expect-nodes"],
   [{ machines, port: "443" }, "from 1024"],
   [{ machines, port: "7101" }, "to differ"],
+  [{ machines, redisPort: "7001" }, "port 7001 twice"],
+  [{ machines, redisPort: "7101" }, "port 7101 twice"],
+  [{ machines, hostNames: "kv.example.org:7001" }, "without a port"],
+  [{ machines, hostNames: "b" }, "for all machines and for one"],
+  [{ machines, remove: "a" }, "Cannot find a cluster"],
 ])("the options %j are refused, and nothing is written", (options, words) => {
   expect(() => run(options)).toThrow(words);
   expect(fs.readdirSync(parent)).toEqual([]);
@@ -177,4 +189,162 @@ test("relative secrets lie beside the configuration, unless the working director
   const { content, warnings } = withSecretPaths(readConfigFile(at("a/hutch.toml")), parent);
   expect(content).toMatchObject({ "auth-tokens": "tokens.json", "tls-key": at("a/key.pem") });
   expect(warnings).toEqual([expect.stringContaining(`using ${join(parent, "tokens.json")} from`)]);
+});
+
+const certificateOf = (path: string) => new X509Certificate(fs.readFileSync(at(path)));
+const seedsOf = (name: string) => configOf(name).seeds.map(({ host }) => host);
+
+function edit(path: string, from: string, to: string): void {
+  const text = fs.readFileSync(at(path), "utf8");
+  expect(text).toContain(from);
+  fs.writeFileSync(at(path), text.replace(from, to));
+}
+
+test("shared names and the Redis port reach every machine, and can be taken back", () => {
+  run({ machines });
+  run({ hostNames: "KV.example.org, hutch", redisPort: "6379" });
+  run({ add: "d=10.0.0.4" });
+  for (const name of ["a", "d"]) {
+    expect(configOf(name)).toMatchObject({ hostNames: "kv.example.org,hutch", redisPort: 6379 });
+    expect(certificateOf(`${name}/cert.pem`).checkHost("kv.example.org")).toBeDefined();
+  }
+  run({ hostNames: "", redisPort: "0" });
+  expect(configOf("a")).toMatchObject({ hostNames: "", redisPort: 0 });
+  expect(certificateOf("a/cert.pem").checkHost("kv.example.org")).toBeUndefined();
+});
+
+test("an edited configuration is told which lines it lacks", () => {
+  run({ machines });
+  fs.appendFileSync(at("a/hutch.toml"), 'slow-request = "2s"\n');
+  expect(run({ redisPort: "6379" })).toContain("lacks a newer change (redis-port = 6379)");
+});
+
+test("an address that is edited in cluster.json gets a new certificate for the same key", () => {
+  run({ machines });
+  edit("operator/cluster.json", "b=10.0.0.2", "b=10.0.0.9");
+  const changed = changedBy({});
+  expect(changed.filter((path) => path.endsWith(".pem"))).toEqual(["b/cert.pem"]);
+  expect(certificateOf("b/cert.pem").checkIP("10.0.0.9")).toBeDefined();
+  expect(certificateOf("b/cert.pem").checkIP("10.0.0.2")).toBeUndefined();
+  expect(seedsOf("a")).toContain("10.0.0.9");
+});
+
+test("a replacement takes the lost machine's place, and the backup moves with its settings", () => {
+  run({ machines });
+  edit("a/backup.env", "BACKUP_PLACE=/var/backups/hutch", "BACKUP_PLACE=s3://mine/hutch");
+  const replace = { replace: "a", add: "e=10.0.0.1" };
+  expect(run(replace)).toMatch(/moved to b[^]*e\/install.sh[^]*b\/install.sh/);
+  expect([configOf("e").replace, configOf("b").replace]).toEqual(["a", ""]);
+  expect(files()["b/backup.env"]).toContain("BACKUP_PLACE=s3://mine/hutch\n");
+  expect(files()["b/backup.env"]).toContain("HUTCH_URL=https://10.0.0.2:7001,");
+  expect([fs.existsSync(at("a")), fs.existsSync(at("operator/removed/a/key.pem"))]).toEqual([
+    false,
+    true,
+  ]);
+  expect(changedBy(replace)).toEqual([]);
+});
+
+test("after a removal no machine is its own seed, so none can found a second cluster", () => {
+  run({ machines });
+  run({ add: "d=10.0.0.4" });
+  expect(run({ remove: "a" })).toMatch(/leave a\n.*disable --now hutch hutch-backup.timer/);
+  expect(["b", "c", "d"].map(seedsOf)).toEqual([
+    ["10.0.0.3", "10.0.0.4"],
+    ["10.0.0.2", "10.0.0.4"],
+    ["10.0.0.2", "10.0.0.3"],
+  ]);
+  expect(files()["operator/app.env"]).not.toContain("10.0.0.1");
+  expect(changedBy({ add: "e=10.0.0.5" }).filter((path) => !path.startsWith("operator/"))).toEqual(
+    [],
+  );
+});
+
+test.each([
+  [{ remove: "x" }, "the name of a machine: b, c"],
+  [{ remove: "" }, "the name of a machine"],
+  [{ remove: "b,c" }, "all machines"],
+  [{ add: "a=10.0.0.7" }, "a removed machine had it"],
+  [{ replace: "b" }, "one lost machine and one with a new name"],
+  [{ replace: "b", add: "b=10.0.0.7" }, "one lost machine and one with a new name"],
+  [{ replace: "b", add: "e=10.0.0.5,f=10.0.0.6" }, "one lost machine and one with a new name"],
+])("after a removal, %j is refused and changes nothing", (options, words) => {
+  run({ machines });
+  run({ remove: "a" });
+  const before = files();
+  expect(() => run(options)).toThrow(words);
+  expect(files()).toEqual(before);
+});
+
+/** Dates the deployment's authority back, so that it ends in `days`. */
+function endAuthorityIn(days: number): void {
+  const authority = authorityIn((name) => at(`operator/${name}`), Date.now());
+  const pem = certifyAuthority(authority, Date.now() + (days - 3650) * DAY_MS);
+  fs.writeFileSync(at("operator/ca.pem"), pem);
+}
+
+function putAuthority(name: string): void {
+  const { certificatePem, keyPem } = makeAuthority(name, Date.now());
+  fs.writeFileSync(at("operator/ca.pem"), certificatePem);
+  fs.writeFileSync(at("operator/ca-key.pem"), keyPem);
+}
+
+test("a certificate ends with its authority, and the run says so", () => {
+  run({ machines });
+  endAuthorityIn(100);
+  expect(run({ renew: true })).toContain("--renew-authority renews it");
+  expect(certificateOf("a/cert.pem").validTo).toBe(certificateOf("operator/ca.pem").validTo);
+});
+
+test("an expired authority issues nothing until it is renewed, and then verifies old and new", () => {
+  run({ machines });
+  const [oldAuthority, oldNode] = [certificateOf("operator/ca.pem"), certificateOf("a/cert.pem")];
+  endAuthorityIn(-1);
+  const before = files();
+  for (const options of [{ renew: true }, { add: "d=10.0.0.4" }])
+    expect(() => run(options)).toThrow("--renew-authority");
+  expect(files()).toEqual(before);
+  expect(run({ renewAuthority: true })).toContain("give every client the new");
+  const [authority, node] = [certificateOf("a/ca.pem"), certificateOf("a/cert.pem")];
+  expect(Date.parse(authority.validTo)).toBeGreaterThan(Date.now() + 3600 * DAY_MS);
+  expect(node.serialNumber).not.toBe(oldNode.serialNumber);
+  expect(files()["operator/ca.pem"]).toBe(files()["a/ca.pem"]!);
+  expect(oldNode.checkIssued(authority) && oldNode.verify(authority.publicKey)).toBe(true);
+  expect(node.checkIssued(oldAuthority) && node.verify(oldAuthority.publicKey)).toBe(true);
+});
+
+test("a foreign authority issues nothing", () => {
+  run({ machines });
+  putAuthority("Example Corporation");
+  const before = files();
+  for (const options of [{}, { renew: true }, { renewAuthority: true }])
+    expect(() => run(options)).toThrow("did not create that authority");
+  expect(files()).toEqual(before);
+});
+
+test("the authority of another deployment certifies all machines again", () => {
+  run({ machines });
+  putAuthority(AUTHORITY_NAME);
+  run({});
+  expect(certificateOf("c/cert.pem").verify(certificateOf("c/ca.pem").publicKey)).toBe(true);
+});
+
+test("certificates that the operator provides are kept, and a missing name is reported", () => {
+  run({ machines: "a=10.0.0.1" });
+  const own = makeAuthority("Example Corporation", Date.now());
+  const { certificatePem, keyPem } = makeCertificate(own, ["a"], Date.now());
+  const provided = {
+    "operator/ca.pem": own.certificatePem,
+    "operator/ca-key.pem": own.keyPem,
+    "a/cert.pem": certificatePem,
+    "a/key.pem": keyPem,
+  };
+  for (const [path, text] of Object.entries(provided)) fs.writeFileSync(at(path), text);
+  expect(run({})).toContain("is kept, but lacks 10.0.0.1");
+  expect(files()).toMatchObject(provided);
+});
+
+test("cluster.json of a later version is refused", () => {
+  run({ machines });
+  edit("operator/cluster.json", '"version": 2', '"version": 3');
+  expect(() => run({})).toThrow("a later version of hutch");
 });

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { SYSTEMD_FILES } from "../../../src/cli/init/systemd.generated.ts";
 import { Door } from "../../../src/cli/serve/door.ts";
 
 const server = { timeout: () => undefined };
@@ -21,4 +22,12 @@ test("while the node starts, a request is refused with the document that any oth
 test("it is alive, and says so", async () => {
   const answer = await new Door("n1").fetch(new Request("http://localhost/healthz"), server);
   expect([answer.status, await answer.text()]).toEqual([200, "starting\n"]);
+});
+
+test("a node that cannot reach its seeds says so, in the words that install.sh looks for", async () => {
+  const door = new Door("n1");
+  door.noteMissingSeeds();
+  const answer = await door.fetch(new Request("http://localhost/readyz"), server);
+  const [, words] = /case \$1 in \*"(.*?)"/.exec(SYSTEMD_FILES["install.sh"]!)!;
+  expect([answer.status, await answer.text()]).toEqual([503, expect.stringContaining(words!)]);
 });

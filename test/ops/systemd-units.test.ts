@@ -1,4 +1,4 @@
-/** The systemd service and timer of the nightly backup. */
+/** The systemd units. `bun run drill:deploy` runs them under a real systemd. */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +8,21 @@ import { ROOT } from "../support/pages.ts";
 const read = (name: string): string => readFileSync(join(ROOT, "ops", "systemd", name), "utf8");
 const UNITS = ["hutch-backup.service", "hutch-backup.timer"];
 
+const values = (unit: string, key: string): string[] =>
+  [...read(unit).matchAll(new RegExp(`^${key}=(.*)$`, "gm"))].flatMap(([, text]) =>
+    text!.split(" "),
+  );
+
+test("the node may list its interfaces, and starts again after an early SIGHUP", () => {
+  expect(values("hutch.service", "RestrictAddressFamilies")).toContain("AF_NETLINK");
+  expect(values("hutch.service", "RestartForceExitStatus")).toContain("SIGHUP");
+});
+
+test("a failed backup is retried a bounded number of times", () => {
+  expect(values("hutch-backup.service", "Restart")).toEqual(["on-failure"]);
+  expect(values("hutch-backup.service", "StartLimitBurst")).toEqual(["12"]);
+});
+
 test("the template sets every variable that the service expands", () => {
   const expanded = [...read("hutch-backup.service").matchAll(/\$\{(\w+)\}/g)];
   const set = [...read("hutch-backup.env").matchAll(/^(\w+)=./gm)].map(([, name]) => name);
@@ -16,7 +31,7 @@ test("the template sets every variable that the service expands", () => {
 });
 
 test.skipIf(Bun.which("systemd-analyze") === null)(
-  "systemd accepts both units and rates the service as little exposed (needs systemd-analyze)",
+  "systemd accepts the units of the backup and rates the service as little exposed (needs systemd-analyze)",
   () =>
     withDirectory(async (directory) => {
       const files = UNITS.map((name) => join(directory, name));

@@ -1,0 +1,126 @@
+/** What `hutch init` prints: the state of the deployment, and the commands to run next. */
+import { isIPv6 } from "node:net";
+import { basename, join } from "node:path";
+import { isExecutable } from "../../bun/own-files.ts";
+import { DAY_MS, NODE_DAYS } from "../cluster/certificates.ts";
+import { shellWord } from "../console/shell-word.ts";
+import { asCalled, note, print } from "../console/terminal.ts";
+import type { Deployment } from "./deployment.ts";
+import { BACKUP_DIRECTORY } from "./derived-files.ts";
+import { PARTITIONS_PER_NODE } from "./init-options.ts";
+import { dayOf, type Issuer } from "./issuer.ts";
+import type { Machine } from "./machines.ts";
+import { OPERATOR } from "./secrets.ts";
+
+const REPLICAS = 3;
+
+export interface InitOutcome {
+  readonly directory: string;
+  /** The deployment that the run has found; `undefined` for a new one. */
+  readonly before: Deployment | undefined;
+  readonly after: Deployment;
+  readonly issuer: Issuer;
+  readonly hasNewAuthority: boolean;
+  /** When the first certificate of a machine ends. */
+  readonly expiresAtMs: number;
+  readonly nowMs: number;
+  /** The folders in which a file has changed. */
+  readonly changed: ReadonlySet<string>;
+}
+
+export function printOutcome(outcome: InitOutcome): void {
+  printSummary(outcome);
+  printWarnings(outcome);
+  print();
+  const due = outcome.after.machines.filter(({ name }) => outcome.changed.has(name));
+  if (due.length === 0) return print("This run has changed no file of a machine.");
+  printInstallation(outcome, due);
+  print("Then check the cluster:");
+  print(`  . ${shellWord(join(outcome.directory, OPERATOR, "operator.env"))}`);
+  print(`  ${program()} status`);
+  printRemovals(outcome);
+}
+
+function printSummary({ directory, before, after, issuer, expiresAtMs }: InitOutcome): void {
+  const { machines, partitions, port, peerPort, redisPort, hostNames } = after;
+  const redis = redisPort === 0 ? "" : `, ${redisPort} (TCP) for Redis clients`;
+  const backupMachine = machines[0]!.name;
+  print(`machines      ${machines.map(({ name }) => name).join(", ")}`);
+  if (hostNames.length > 0) print(`shared names  ${hostNames.join(", ")}`);
+  print(`partitions    ${partitions}, enough for ${nodesMax(after)} nodes`);
+  print(
+    `ports         ${port} (TCP) for clients${redis}, ${peerPort} (TCP and UDP) between the machines`,
+  );
+  print(`certificates  valid until ${dayOf(expiresAtMs)}; --renew renews them`);
+  print(`authority     valid until ${dayOf(issuer.expiresAtMs)}`);
+  if (before === undefined)
+    print(`backups       nightly, to ${BACKUP_DIRECTORY} on ${backupMachine}`);
+  else if (before.machines[0]!.name !== backupMachine)
+    print(`backups       moved to ${backupMachine}, once its folder is installed`);
+  print(`secrets       ${join(directory, OPERATOR)}; keep it private, and keep a copy`);
+}
+
+function printWarnings({ directory, after, issuer, hasNewAuthority, nowMs }: InitOutcome): void {
+  const { machines, partitions } = after;
+  if (machines.length < REPLICAS)
+    note(`hutch: a cluster needs ${REPLICAS} machines to survive the failure of one`);
+  if (machines.length > nodesMax(after))
+    note(`hutch: ${partitions} partitions spread unevenly over more than ${nodesMax(after)} nodes`);
+  if (hasNewAuthority)
+    note(
+      `hutch: give every client the new ${join(directory, OPERATOR, "ca.pem")} before its copy expires`,
+    );
+  else if (issuer.isOwn && issuer.expiresAtMs < nowMs + NODE_DAYS * DAY_MS)
+    note(
+      `hutch: no certificate is valid beyond the authority's end on ${dayOf(issuer.expiresAtMs)}; ` +
+        "--renew-authority renews it",
+    );
+}
+
+/** New machines come first, because a change that restarts another one needs all replicas. */
+function printInstallation({ directory, before }: InitOutcome, due: readonly Machine[]): void {
+  const isNew = ({ name }: Machine): boolean => before?.written[`${name}/hutch.toml`] === undefined;
+  const executable = isExecutable ? ownPath() : "dist/hutch";
+  const copied = shellWord(`./${basename(executable)}`);
+  const build = " (`bun run build:executable` builds dist/hutch)";
+  print(`Install on each machine${!isExecutable && due.some(isNew) ? build : ""}:`);
+  for (const machine of [...due.filter(isNew), ...due.filter((machine) => !isNew(machine))]) {
+    const { name, host } = machine;
+    const [source, argument] = isNew(machine)
+      ? [` ${shellWord(executable)}`, ` ${copied}`]
+      : ["", ""];
+    const target = shellWord(`root@${isIPv6(host) ? `[${host}]` : host}:`);
+    print(`  scp -r ${shellWord(join(directory, name))}${source} ${target}`);
+    print(`  ssh root@${host} sh ${name}/install.sh${argument}`);
+  }
+}
+
+/** `hutch init` contacts no node, so the cluster still has to be told. A replacement tells it by joining. */
+function printRemovals({ before, after }: InitOutcome): void {
+  const replaced = Object.values(after.replaces);
+  for (const { name, host } of before?.machines ?? []) {
+    if (!after.removed.includes(name) || replaced.includes(name)) continue;
+    print(
+      `If ${name} is still a member, take it out (with "remove" instead of "leave" if it is lost):`,
+    );
+    print(`  ${program()} leave ${name}`);
+    const timer = name === before?.machines[0]?.name ? " hutch-backup.timer" : "";
+    print(`  ssh root@${host} systemctl disable --now hutch${timer}`);
+  }
+}
+
+function nodesMax({ partitions }: Deployment): number {
+  return Math.floor(partitions / PARTITIONS_PER_NODE);
+}
+
+function program(): string {
+  return isExecutable ? shellWord(ownPath()) : asCalled("hutch");
+}
+
+/** The path of this executable, which need not be on `PATH` yet. */
+function ownPath(): string {
+  const here = `${process.cwd()}/`;
+  return process.execPath.startsWith(here)
+    ? `./${process.execPath.slice(here.length)}`
+    : process.execPath;
+}
