@@ -2,7 +2,7 @@
  * `bun run drill:deploy [life] [upgrade]`: runs docs/deploy.md on containers with a real systemd and
  * `sshd`, beside an application that writes throughout (`deploy/lives.ts`).
  *
- * It exits with 0 if every step holds, with 1 at the first that does not, and with 77 if this machine
+ * It exits with 0 if every step holds, with 1 at the first that does not, and with 69 if this machine
  * cannot run it. The operator's transcript and the machines' journals are kept in `build/drill-deploy`.
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,14 +11,14 @@ import { join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
 import { EXIT } from "../../src/cli/console/exit-codes.ts";
 import { note } from "../../src/cli/console/terminal.ts";
-import { run } from "../../test/nemesis/command.ts";
-import { ROOT } from "../../test/support/pages.ts";
 import { buildExecutable } from "../build-executable.ts";
-import { debianRoot } from "./deploy/debian-root.ts";
+import { debianRoot } from "./debian-root.ts";
 import { type Executables, type Step, upgrade, wholeLife } from "./deploy/lives.ts";
 import { Site, whyNoSite } from "./deploy/site.ts";
+import { cannotRun, ROOT, run } from "./programs.ts";
 
 const RELEASE = "27fe801";
+const PACKAGES = ["systemd", "systemd-sysv", "dbus", "openssh-server"];
 const LOGS = join(ROOT, "build", "drill-deploy");
 const LIVES = { life: wholeLife, upgrade } as const;
 type LifeName = keyof typeof LIVES;
@@ -45,9 +45,8 @@ async function buildRelease(folder: string, outfile: string): Promise<void> {
 
 async function drill(names: readonly LifeName[], folder: string): Promise<void> {
   const executables: Executables = { current: join(folder, "new"), released: join(folder, "old") };
-  let root = "";
+  const root = await debianRoot("systemd-root", PACKAGES);
   console.log("preparation");
-  await step("build or find the Debian root", async () => (root = await debianRoot()));
   await step("build the executables", async () => {
     await buildExecutable({ outfile: executables.current });
     if (names.includes("upgrade")) await buildRelease(join(folder, RELEASE), executables.released);
@@ -71,10 +70,7 @@ async function main(words: readonly string[]): Promise<number> {
     return EXIT.usage;
   }
   const why = await whyNoSite();
-  if (why !== undefined) {
-    note(`The drill was skipped, and has checked nothing: ${why}`);
-    return EXIT.permission;
-  }
+  if (why !== undefined) cannotRun(why);
   rmSync(LOGS, { recursive: true, force: true });
   const folder = mkdtempSync(join(tmpdir(), "hutch-drill-"));
   try {

@@ -6,12 +6,13 @@
  * which stays in the user's cache; the build stage also gets the Bun that runs this script.
  */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { debianRoot } from "./debian-root.ts";
 import { Container, type ImageConfig } from "./image/container.ts";
 import { DOCKERFILE, instructions } from "./image/dockerfile.ts";
-import { CACHE, cannotRun, condaPrograms, eventually, ROOT, run } from "./programs.ts";
+import { cannotRun, condaPrograms, eventually, ROOT, run } from "./programs.ts";
 
 const missing = ["buildah", "runc", "debootstrap"].filter((name) => Bun.which(name) === null);
 if (missing.length > 0) cannotRun(`it needs \`apt-get install ${missing.join(" ")}\``);
@@ -32,7 +33,7 @@ const buildah = async (...words: readonly string[]): Promise<string> =>
 
 try {
   await checkCompose();
-  await makeBaseImages(await debianRoot());
+  await makeBaseImages(await debianRoot("image-root"));
   await buildImage();
   await runImage();
   console.log("the image drill passed");
@@ -48,18 +49,6 @@ async function checkCompose(): Promise<void> {
   assert.deepEqual(Object.keys(services), ["n1", "n2", "n3"]);
   assert.equal(join(services.n1.build.context, services.n1.build.dockerfile), DOCKERFILE);
   console.log("Docker Compose accepts compose.yaml");
-}
-
-async function debianRoot(): Promise<string> {
-  const root = join(CACHE, "image-root");
-  if (existsSync(root)) return root;
-  console.log(`installing Debian 12 into ${root}`);
-  mkdirSync(CACHE, { recursive: true });
-  const partial = mkdtempSync(`${root}-`);
-  await run(["debootstrap", "--variant=minbase", "bookworm", join(partial, "root")]);
-  renameSync(join(partial, "root"), root);
-  rmSync(partial, { recursive: true });
-  return root;
 }
 
 async function makeBaseImages(root: string): Promise<void> {

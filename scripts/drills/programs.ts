@@ -1,4 +1,4 @@
-/** The programs that the drills of the image and of Kubernetes run. */
+/** Runs and installs the programs of the drills. */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";

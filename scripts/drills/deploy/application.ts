@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from 
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { ROOT } from "../../../test/support/pages.ts";
+import { ROOT } from "../programs.ts";
 import type { Site } from "./site.ts";
 
 type Program = Bun.Subprocess<"pipe", "pipe", "inherit">;

@@ -6,7 +6,7 @@ import { VERSION } from "../../../src/base/version.ts";
 import { deployCommands } from "../../../test/support/deploy-page.ts";
 import { Application, duringUpload } from "./application.ts";
 import type { Site } from "./site.ts";
-import { until } from "./until.ts";
+import { eventually } from "../programs.ts";
 
 const [A, B, C, D, E] = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"] as const;
 const OPERATOR = ". deploy/operator/operator.env";
@@ -105,7 +105,7 @@ function onEachMachine(commands: string): string {
 
 /** Waits until exactly these nodes are members, all are ready, and no layout change is running. */
 async function awaitNodes(site: Site, names: readonly string[]): Promise<void> {
-  await until(`the nodes ${names.join(", ")}`, async () => {
+  await eventually(async () => {
     const ready =
       'for url in $(echo "$HUTCH_URL" | tr , " "); do ./hutch health --ready --url $url; done';
     await site.run(`${OPERATOR}\n${ready}`);
@@ -122,7 +122,7 @@ async function awaitNodes(site: Site, names: readonly string[]): Promise<void> {
 }
 
 async function awaitNoFindings(site: Site): Promise<void> {
-  await until("hutch doctor to find nothing", () => site.run(`${OPERATOR}\n./hutch doctor`));
+  await eventually(() => site.run(`${OPERATOR}\n./hutch doctor`));
 }
 
 async function backUp(site: Site, address: string): Promise<void> {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { attempt, run } from "../../../test/nemesis/command.ts";
 import { hubOf } from "../../../test/nemesis/namespaces.ts";
 import { directoryOf } from "../../../test/nemesis/scratch.ts";
-import { until } from "./until.ts";
+import { eventually } from "../programs.ts";
 
 /** The exit code with which `systemd-nspawn --keep-unit` asks to be started again. */
 const EXIT_REBOOT = 133;
@@ -100,7 +100,7 @@ export class Machine {
     fs.writeFileSync(join(this.#cgroup, "cgroup.kill"), "1");
     await this.#container?.exited;
     const remove = ["find", this.#cgroup, "-depth", "-type", "d", "-delete"];
-    await until(`the end of ${this.#address}`, () => run(remove));
+    await eventually(() => run(remove));
   }
 
   /** The console and the journal. */

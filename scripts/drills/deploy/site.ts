@@ -15,7 +15,7 @@ import { attempt, type Ran, run } from "../../../test/nemesis/command.ts";
 import { entering, hubOf } from "../../../test/nemesis/namespaces.ts";
 import { makeDirectory, removeRun } from "../../../test/nemesis/scratch.ts";
 import { cgroupHierarchy, Machine } from "./machine.ts";
-import { until } from "./until.ts";
+import { eventually } from "../programs.ts";
 
 const PACKAGES_BY_PROGRAM = {
   debootstrap: "debootstrap",
@@ -91,10 +91,7 @@ export class Site implements AsyncDisposable {
 
   async awaitLogin(address: string): Promise<void> {
     const machine = this.machine(address);
-    await until(
-      `a login on ${address}`,
-      () => !machine.isOn || this.run(`ssh root@${address} true`),
-    );
+    await eventually(async () => !machine.isOn || this.run(`ssh root@${address} true`));
     if (!machine.isOn) throw new Error(`${address} did not boot:\n${await machine.logs()}`);
   }
 

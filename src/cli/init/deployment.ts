@@ -4,10 +4,9 @@
  *   version 1   has no field `version`; `machines` is one text, as `--machines` takes it
  *   version 2   `machines` is a list; adds `redisPort`, `hostNames`, `removed` and `replaces`
  */
-import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
 import { parseSecretFile, writeSecretFile } from "../console/key-file.ts";
-import { type Machine, parseMachines, showMachine } from "./machines.ts";
+import { isMachineName, type Machine, parseMachines, showMachine } from "./machines.ts";
 
 const VERSION = 2;
 
@@ -34,34 +33,39 @@ export interface Deployment {
   readonly written: Readonly<Record<string, string>>;
 }
 
-const COUNT = z.int().positive();
-const TEXTS_BY_NAME = z.record(z.string(), z.string());
-const STORED = z.object({
-  machines: z.union([z.string(), z.array(z.string()).transform((machines) => machines.join())]),
-  founders: COUNT,
-  port: COUNT,
-  peerPort: COUNT,
-  redisPort: z.int().nonnegative().default(0),
-  partitions: COUNT,
-  hostNames: z.array(z.string()).default([]),
-  removed: z.array(z.string().regex(/^[a-z0-9-]+$/)).default([]),
-  replaces: TEXTS_BY_NAME.default({}),
-  written: TEXTS_BY_NAME,
-});
+const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) > 0;
+const isText = (value: unknown): boolean => typeof value === "string";
+const isTexts = (value: unknown): boolean => Array.isArray(value) && value.every(isText);
+const isTable = (value: unknown): boolean =>
+  value instanceof Object && isTexts(Object.values(value));
+
+const FIELD_CHECKS: Readonly<Record<keyof Deployment, (value: unknown) => boolean>> = {
+  machines: (value) => isText(value) || isTexts(value),
+  founders: isCount,
+  port: isCount,
+  peerPort: isCount,
+  redisPort: (value) => value === 0 || isCount(value),
+  partitions: isCount,
+  hostNames: isTexts,
+  removed: (value) => Array.isArray(value) && value.every(isMachineName),
+  replaces: isTable,
+  written: isTable,
+};
+const DEFAULTS_OF_VERSION_1 = { redisPort: 0, hostNames: [], removed: [], replaces: {} };
 
 /** @throws HutchError `bad-config` */
 export function readDeployment(path: string): Deployment {
   return parseSecretFile(path, (text) => {
-    const json = JSON.parse(text);
-    if (json?.version > VERSION)
+    const stored = { ...DEFAULTS_OF_VERSION_1, ...JSON.parse(text) };
+    if (stored.version > VERSION)
       throw new HutchError("bad-config", "a later version of hutch wrote it; use that version");
-    const { data, error } = STORED.safeParse(json);
-    if (error === undefined) return { ...data, machines: parseMachines(data.machines) };
-    const field = error.issues[0]?.path[0] ?? "machines";
-    throw new HutchError(
-      "bad-config",
-      `the field "${String(field)}" is missing or invalid; restore the file from a backup`,
-    );
+    for (const [field, isValid] of Object.entries(FIELD_CHECKS))
+      if (!isValid(stored[field]))
+        throw new HutchError(
+          "bad-config",
+          `the field "${field}" is missing or invalid; correct it, or restore the file from a backup`,
+        );
+    return { ...stored, machines: parseMachines([stored.machines].flat().join()) };
   });
 }
 

@@ -22,6 +22,10 @@ const RESERVED: ReadonlyMap<string, string> = new Map([
   ["localhost", "the certificates of all machines have that name"],
 ]);
 
+export function isMachineName(name: string): boolean {
+  return LABEL.test(name) && !RESERVED.has(name);
+}
+
 function refused(machine: string, why: string): HutchError {
   return new HutchError("bad-config", `Cannot use the machine "${machine}": ${why}`);
 }
