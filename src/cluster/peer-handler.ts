@@ -77,6 +77,7 @@ export class NodePeerHandler {
         throw new HutchError("internal", "Cannot handle a join request: `Formation` does that");
       default: {
         const { kind, body } = request;
+        if (kind === "strong") this.forwardedMs = this.node.clock.monoMs();
         const topic = "topic" in request ? request.topic : request.kind;
         return this.answer({ topic, body }, from, budgetMs).then((answer) => ({
           kind,

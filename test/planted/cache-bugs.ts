@@ -10,6 +10,7 @@ export const CACHES: readonly PlantedBug[] = [
     foundBy: "caches",
     edits: [
       { file: LINE, find: "node.events.declaredDown.on(() => this.begin());", replace: "" },
+      { file: LINE, find: "node.events.accused.on(() => this.begin());", replace: "" },
       {
         file: LINE,
         find: "if (id === node.id) this.begin();",

@@ -46,6 +46,18 @@ test.each(sliced<FirewallRule>(["calls in", "calls out", "datagrams out"], ["cal
 test("nodes that move one after the other find each other", () =>
   expect(runMoves(1, 1000)).toBe(""));
 
+test("nodes that have moved in two groups find each other, if one seed leads to the other group", () => {
+  const cluster = new SimCluster("groups", { nodes: 4 }).form();
+  const at = (index: number): string => `127.0.0.1:${7201 + index}`;
+  for (const index of cluster.present) cluster.world.runUntil(cluster.stop(index));
+  for (const [index, seeds] of [[1, 2], [0], [3], [2]].entries()) {
+    cluster.restart(index, { peer: at(index), seeds: seeds.map(at).join() });
+    if (index === 1) cluster.world.run(10_000);
+  }
+  cluster.quiesce(60_000);
+  expect(cluster.isSettled()).toBe(true);
+});
+
 test("a node that cannot be called is not ready, and every node's findings and reports name it", () => {
   const run = new FaultyNodeRun("findings", 3);
   const { cluster } = run;
@@ -90,20 +102,25 @@ test("a member that was passed over and returns as an older release is not ready
   expect(cluster.request(2, "/readyz").status).toBe(503);
 });
 
-test("a write that is forwarded to a node while it shuts down gets its response", () => {
-  const cluster = new SimCluster("shutdown", { nodes: 3, flags: { preset: "lan" } }).form();
-  const { world } = cluster;
-  world.network.disturb({ delayMs: 50 });
-  const sent: Promise<Heard>[] = [];
-  const increment = (at: number): void =>
-    void sent.push(cluster.send(0, "/redis/app", { method: "POST", body: `["INCR","k${at}"]` }));
-  for (let at = 0; at < 300; at++) cluster.after(at * 2, () => increment(at));
-  world.run(300);
-  world.runUntil(cluster.stop(2));
-  // The address of a deleted pod does not refuse connections, which would prove that its process is gone.
-  world.network.isolate("n3", cluster.names);
-  world.run(1000);
-  const answers = world.runUntil(Promise.all(sent));
-  const statuses = answers.map((heard) => (typeof heard === "string" ? 0 : heard.status));
-  expect(statuses.filter((status) => status !== 200)).toEqual([]);
-});
+test.each([{}, { strong: true }, { cache: {} }])(
+  "a write that is forwarded to a node while it shuts down succeeds, in a bucket with %j",
+  (properties) => {
+    const cluster = new SimCluster("shutdown", { nodes: 3, flags: { preset: "lan" } }).form();
+    const { world } = cluster;
+    cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
+    world.run(1000);
+    world.network.disturb({ delayMs: 50 });
+    const sent: Promise<Heard>[] = [];
+    const increment = (at: number): void =>
+      void sent.push(cluster.send(0, "/redis/app", { method: "POST", body: `["INCR","k${at}"]` }));
+    for (let at = 0; at < 200; at++) cluster.after(at * 5, () => increment(at));
+    world.run(600);
+    world.runUntil(cluster.stop(2));
+    // The address of a deleted pod does not refuse connections, which would prove that its process is gone.
+    world.network.isolate("n3", cluster.names);
+    world.run(1000);
+    const answers = world.runUntil(Promise.all(sent));
+    const statuses = answers.map((heard) => (typeof heard === "string" ? 0 : heard.status));
+    expect(statuses.filter((status) => status !== 200)).toEqual([]);
+  },
+);

@@ -172,7 +172,9 @@ export class CacheKeys implements KeyProtocol {
         const isFenced = this.node.fences.has(bucket.name);
         const isOutOfTurn =
           thrown instanceof HutchError && thrown.code === "unavailable" && !isFenced;
-        if (!isSilent && !isOutOfTurn) throw thrown;
+        const isLeaving =
+          thrown instanceof HutchError && thrown.code === "shutting-down" && first !== view.self;
+        if (!isSilent && !isOutOfTurn && !isLeaving) throw thrown;
       }
       if (deadlineMonoMs - clock.monoMs() <= AGAIN_MS) throw noAnswer(asked);
       await clock.sleep(AGAIN_MS);
