@@ -200,10 +200,11 @@ export function runRestartBeside(seed: number | string, drops: readonly Firewall
   cluster.restart(0);
   // An idle node that cannot call does not find that out, and gets the patience of a healthy one.
   run.untilReady(0, drops.join() === "calls out" ? 50_000 : 20_000);
+  // The fault can be noticed only now that a second node tries to call.
+  run.fails(2);
   // A node that is down delivers its hints when it returns.
   const isDown = drops.some((rule) => rule.startsWith("datagrams"));
   const missing = isDown ? [] : run.missingAt(0, missed);
-  run.fails(2);
   run.healthy.add(1);
   cluster.world.run(NOTICE_MS + 3000);
   return missing.length > 0 ? `n1 serves without ${missing.join()}` : run.end();

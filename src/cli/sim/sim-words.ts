@@ -38,6 +38,7 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   L6: "tombstones and expired values are collected",
   L7: "slow nodes, slow disks, a cut link and a flood never stop the cluster",
   L8: "after the faults no node stays slow or overloaded, and each takes writes",
+  "healthy majority": "one faulty node does not take the other nodes out of service",
   rest: "the cluster forms, follows each change, and comes to rest in time",
   healing: "data lost to disk damage is fetched from other replicas",
   "a node ended": "no node ends by itself",
