@@ -245,10 +245,15 @@ export function runMoves(seed: number | string, pauseMs: number): string {
   return "";
 }
 
+const SINGLE_RULES: readonly FirewallRule[] = ["calls in", "datagrams in", "calls out"];
+
 export function runFaultyNode(seed: number): string {
   const prng = new Prng(`faulty/${seed}`);
   const ruleBits = prng.between(1, 2 ** FIREWALL_RULES.length - 1);
-  const drops = FIREWALL_RULES.filter((_, at) => (ruleBits >> at) % 2 === 1);
+  const drawn = FIREWALL_RULES.filter((_, at) => (ruleBits >> at) % 2 === 1);
+  // Every other round of the runs has a single rule, because a node that loses more is simply declared down.
+  const round = Math.floor(seed / 5);
+  const drops = round % 2 === 0 ? [SINGLE_RULES[(round / 2) % SINGLE_RULES.length]!] : drawn;
   const runs = [
     () => runLateDns(seed, prng.chance(0.5)),
     () => runFirewall(seed, 3, drops, prng.chance(0.5)),
