@@ -168,3 +168,9 @@ describe("hutch explain", () => {
     );
   });
 });
+
+test("hints do not claim that none are left while a node has not responded", () => {
+  const text = hintsLines({ targets: [], uncounted: ["n3"] }, 80).join("\n");
+  expect(text).toContain("incomplete: no figures or hints from n3");
+  expect(text).not.toContain("no node holds");
+});
