@@ -21,8 +21,8 @@ const READY_MS_MAX = 120_000;
 /** As `preStop` in the manifest. */
 const PRE_STOP_MS = 5000;
 const FAILURES_SHOWN = 20;
-/** `EX_NOPERM` of sysexits.h. */
-const EXIT_NOT_PERMITTED = 77;
+/** `EX_UNAVAILABLE` of sysexits.h. */
+const EXIT_UNAVAILABLE = 69;
 
 const { values: options } = parseArgs({
   options: {
@@ -172,7 +172,7 @@ async function runOutside(): Promise<number> {
   const trial = await attempt(["unshare", "--net", "--mount", "ip", "link", "set", "lo", "up"]);
   if (!trial.isOk) {
     say(`The drill did not run. It needs root, iproute2 and util-linux: ${trial.stderr}`);
-    return EXIT_NOT_PERMITTED;
+    return EXIT_UNAVAILABLE;
   }
   const prefix = `hutch-dns-${process.pid}`;
   const slots = Array.from({ length: 2 * POD_COUNT }, (_, slot) => nodeOf(prefix, slot));
