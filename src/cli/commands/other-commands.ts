@@ -91,7 +91,7 @@ export const OTHER_COMMANDS: Commands = {
       .action(printVersion),
 };
 
-/** Filled in by the builds (`scripts/licences.ts`); a checkout has each licence beside its library. */
+/** Filled in by the builds (`scripts/builds/licences.ts`); a checkout has each licence beside its library. */
 declare const LICENCE_TEXTS: string;
 
 function printVersion(options: { readonly licenses?: boolean }): void {

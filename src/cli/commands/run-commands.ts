@@ -90,21 +90,19 @@ export const RUN_COMMANDS: Commands = {
           "run updates the folders, and keeps all secrets and edited files.",
       )
       .option("--machines <NAME=ADDRESS,...>", "the machines of a new cluster")
-      .option("--expect-nodes <NUMBER>", "largest expected size, for the partitions (default: 25)")
+      .option("--expect-nodes <NUMBER>", "largest expected cluster size (default: 25)")
       .option("--port <PORT>", "client port of all machines (default: 7001)")
       .option("--peer-port <PORT>", "peer port of all machines (default: 7101)")
-      .option("--redis-port <PORT>", "Redis port of all machines; 0 turns it off (default: 0)")
+      .option("--redis-port <PORT>", "Redis port of all machines (default: 0, none)")
       .option("--host-names <NAME,...>", "DNS names that all machines share, for clients")
       .option("--add <NAME=ADDRESS,...>", "add machines to the cluster in DIR")
       .option("--remove <NAME,...>", "remove machines from the files in DIR")
-      .option("--replace <NAME>", "remove a lost machine; the one of --add takes its place")
+      .option("--replace <NAME>", "a lost machine that the one of --add replaces")
       .option("--renew", "renew the certificates of all machines")
-      .option("--renew-authority", "renew the authority's certificate too; its key stays")
+      .option("--renew-authority", "renew the authority's certificate too")
       .examples(
         "hutch init deploy --machines a=10.0.0.1,b=10.0.0.2,c=10.0.0.3",
-        "hutch init deploy --add d=10.0.0.4",
         "hutch init deploy --replace a --add e=10.0.0.5",
-        "hutch init deploy --renew",
       )
       .does(async () => (await import("../init/init.ts")).init),
 
