@@ -2573,7 +2573,9 @@ function trustingSend(ca) {
     const path = runtime?.env["HUTCH_CA"];
     if (runtime === undefined || !path)
       return;
-    return following(runtime, () => withDefaults(runtime, readAuthorities(runtime, path)));
+    const read = () => withDefaults(runtime, readAuthorities(runtime, path));
+    const trusting = following(runtime, read);
+    return runtime.versions.bun === undefined ? preferringFetch(trusting) : trusting;
   }
   if (runtime === undefined)
     throw badCa("it needs Bun, or Node 20.16 or later");
@@ -2631,6 +2633,27 @@ function following(runtime, read) {
       if (pem !== ca)
         [ca, send] = [pem, sendWith(runtime, pem)];
       throw thrown;
+    }
+  };
+}
+function preferringFetch(trusting) {
+  let state = "untried";
+  return async (url, request) => {
+    const isStream = request.body instanceof ReadableStream;
+    if (state === "fails" || isStream && state === "untried")
+      return trusting(url, request);
+    try {
+      const response = await webPlatform.send(url, request);
+      if (state === "untried")
+        state = "works";
+      return response;
+    } catch (thrown) {
+      if (certificateRemedy(thrown) === "")
+        throw thrown;
+      state = "fails";
+      if (isStream)
+        throw thrown;
+      return trusting(url, request);
     }
   };
 }

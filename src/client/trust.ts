@@ -43,7 +43,9 @@ export function trustingSend(ca: string | Uint8Array | undefined): Send | undefi
   if (ca === undefined) {
     const path = runtime?.env["HUTCH_CA"];
     if (runtime === undefined || !path) return undefined;
-    return following(runtime, () => withDefaults(runtime, readAuthorities(runtime, path)));
+    const read = (): Authorities => withDefaults(runtime, readAuthorities(runtime, path));
+    const trusting = following(runtime, read);
+    return runtime.versions.bun === undefined ? preferringFetch(trusting) : trusting;
   }
   if (runtime === undefined) throw badCa("it needs Bun, or Node 20.16 or later");
   const text = typeof ca === "string" ? ca : new TextDecoder().decode(ca);
@@ -106,6 +108,29 @@ function following(runtime: Runtime, read: () => Authorities): Send {
       }
       if (pem !== ca) [ca, send] = [pem, sendWith(runtime, pem)];
       throw thrown;
+    }
+  };
+}
+
+/**
+ * Keeps Node's global `fetch`, which a program may have given a proxy or a mock, until a verification
+ * fails. Nothing has been sent by then, so the request is repeated. A stream cannot be, and takes that
+ * `fetch` only once it has worked.
+ */
+function preferringFetch(trusting: Send): Send {
+  let state: "untried" | "works" | "fails" = "untried";
+  return async (url, request) => {
+    const isStream = request.body instanceof ReadableStream;
+    if (state === "fails" || (isStream && state === "untried")) return trusting(url, request);
+    try {
+      const response = await webPlatform.send(url, request);
+      if (state === "untried") state = "works";
+      return response;
+    } catch (thrown) {
+      if (certificateRemedy(thrown) === "") throw thrown;
+      state = "fails";
+      if (isStream) throw thrown;
+      return trusting(url, request);
     }
   };
 }

@@ -70,6 +70,10 @@ describe.each(["node", "bun"])("an application on %s", (name) => {
     },
   );
 
+  onRuntime("keeps a replaced global fetch where the runtime's authorities suffice", async () => {
+    expect(await run(["ownFetch"], { NODE_EXTRA_CA_CERTS: RIGHT_CA })).toBe("done\nexit 0");
+  });
+
   onRuntime("reaches it with Redis and Upstash clients in the two ways of the page", async () => {
     expect(await run(["redisWithCa"])).toBe("done\nexit 0");
     expect(await run(["redis", "upstash"], { NODE_EXTRA_CA_CERTS: RIGHT_CA })).toBe("done\nexit 0");
