@@ -18,7 +18,7 @@ import { eachKeyOnce } from "../src/load/workload.ts";
 import { silentLogger as logger } from "../src/ports/logger.ts";
 import type { Link } from "../src/ports/transport.ts";
 import { hutch, NodeProcess, withCluster, withDirectory } from "../test/e2e/node-process.ts";
-import { PeerRelay } from "../test/support/peer-relay.ts";
+import { PeerRelay } from "../test/support/drills/peer-relay.ts";
 import { inMs, median, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { runLoad, runThrough } from "./support/run-load.ts";
 

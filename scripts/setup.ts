@@ -11,8 +11,8 @@ import "./right-bun.ts";
 import { createHash } from "node:crypto";
 import { readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isUiCurrent } from "./build-ui.ts";
-import { isWasmCurrent } from "./build-wasm.ts";
+import { isUiCurrent } from "./builds/build-ui.ts";
+import { isWasmCurrent } from "./builds/build-wasm.ts";
 
 const began = new Date();
 const root = join(import.meta.dir, "..");
@@ -67,10 +67,10 @@ if (!isInstalled(hash)) {
 }
 if (!isWasmCurrent()) {
   process.stderr.write("setup: building the wasm kernels\n");
-  runBun("scripts/build-wasm.ts");
+  runBun("scripts/builds/build-wasm.ts");
 }
 if (!isUiCurrent()) {
   process.stderr.write("setup: building the dashboard\n");
-  runBun("scripts/build-ui.ts");
+  runBun("scripts/builds/build-ui.ts");
 }
 stamp(hash, began);

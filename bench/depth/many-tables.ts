@@ -24,7 +24,7 @@ import {
   openStore,
   type World,
 } from "../../test/support/open-store.ts";
-import { StillClock } from "../../test/support/still-clock.ts";
+import { StillClock } from "../../test/support/fakes/still-clock.ts";
 
 /** Medians. */
 export interface EditCost {

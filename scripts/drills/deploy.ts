@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
 import { EXIT } from "../../src/cli/console/exit-codes.ts";
 import { note } from "../../src/cli/console/terminal.ts";
-import { buildExecutable } from "../build-executable.ts";
+import { buildExecutable } from "../builds/build-executable.ts";
 import { debianRoot } from "./debian-root.ts";
 import { type Executables, type Step, upgrade, wholeLife } from "./deploy/lives.ts";
 import { Site, whyNoSite } from "./deploy/site.ts";
@@ -39,7 +39,7 @@ const step: Step = async (name, action) => {
 /** Builds the release with its own build script and its own locked dependencies. */
 async function buildRelease(folder: string, outfile: string): Promise<void> {
   const script = `mkdir "$1"; git -C "$2" archive ${RELEASE} | tar -x -C "$1"; cd "$1"
-    "$3" scripts/setup.ts; "$3" scripts/build-executable.ts --outfile "$4"`;
+    "$3" scripts/setup.ts; "$3" run build:executable --outfile "$4"`;
   await run(["sh", "-e", "-c", script, "sh", folder, ROOT, process.execPath, outfile]);
 }
 

@@ -14,6 +14,7 @@ import { parseArgs } from "node:util";
 import { attempt } from "../../test/nemesis/command.ts";
 import { entering, hubOf, makeRoutedNamespaces, nodeOf } from "../../test/nemesis/namespaces.ts";
 import { POD_COUNT, Pods, ROOT } from "./late-dns-pods.ts";
+import { cannotRun } from "./programs.ts";
 
 const REQUEST_EVERY_MS = 100;
 const REQUEST_MS_MAX = 10_000;
@@ -21,8 +22,6 @@ const READY_MS_MAX = 120_000;
 /** As `preStop` in the manifest. */
 const PRE_STOP_MS = 5000;
 const FAILURES_SHOWN = 20;
-/** `EX_UNAVAILABLE` of sysexits.h. */
-const EXIT_UNAVAILABLE = 69;
 
 const { values: options } = parseArgs({
   options: {
@@ -170,10 +169,7 @@ async function runInside(prefix: string): Promise<number> {
 async function runOutside(): Promise<number> {
   if (!(lateMs >= 0)) throw new Error(`--late wants seconds, not "${options.late}"`);
   const trial = await attempt(["unshare", "--net", "--mount", "ip", "link", "set", "lo", "up"]);
-  if (!trial.isOk) {
-    say(`The drill did not run. It needs root, iproute2 and util-linux: ${trial.stderr}`);
-    return EXIT_UNAVAILABLE;
-  }
+  if (!trial.isOk) cannotRun(`it needs root, iproute2 and util-linux: ${trial.stderr}`);
   const prefix = `hutch-dns-${process.pid}`;
   const slots = Array.from({ length: 2 * POD_COUNT }, (_, slot) => nodeOf(prefix, slot));
   try {

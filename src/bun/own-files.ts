@@ -1,7 +1,7 @@
 /**
  * Where the program's own files are: in a checkout, bundled in a package
- * (scripts/build-package.ts), or inside an executable that `bun build --compile` has made
- * (scripts/build-executable.ts).
+ * (scripts/builds/build-package.ts), or inside an executable that `bun build --compile` has made
+ * (scripts/builds/build-executable.ts).
  *
  * A bundle says nothing of the files it was made of. Each file that is loaded by its own address
  * (workers, their imports, and the program itself as a child process) is an entry point of its own

@@ -6,7 +6,7 @@ import { LISTENERS_MAX } from "../../src/http/observe/live-feed.ts";
 import { STREAMS_MAX, STREAMS_OF_TOKEN_MAX } from "../../src/http/request/answer-places.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import { fixture, problemOf } from "../http/fixture.ts";
-import { ManualClock } from "../support/fake-kv.ts";
+import { ManualClock } from "../support/fakes/fake-kv.ts";
 import { bearer, entry } from "./closed-node.ts";
 
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();

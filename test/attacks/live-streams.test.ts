@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { Access } from "../../src/http/gate/access.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import { fixture } from "../http/fixture.ts";
-import { ManualClock } from "../support/fake-kv.ts";
+import { ManualClock } from "../support/fakes/fake-kv.ts";
 import { bearer, entry } from "./closed-node.ts";
 
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();

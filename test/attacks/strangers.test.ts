@@ -5,7 +5,7 @@ import { Access } from "../../src/http/gate/access.ts";
 import { parseTokenFile, type TokenEntry } from "../../src/http/tokens/token-file.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
 import { fixture, problemOf } from "../http/fixture.ts";
-import { ManualClock } from "../support/fake-kv.ts";
+import { ManualClock } from "../support/fakes/fake-kv.ts";
 import { bearer, entry } from "./closed-node.ts";
 
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { OtlpTracer } from "../../src/bun/otlp-tracer.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { ManualClock } from "../support/manual-clock.ts";
+import { ManualClock } from "../support/fakes/manual-clock.ts";
 
 const MINUTE_MS = 60_000;
 

@@ -18,7 +18,7 @@ import {
   NO_OPERATIONS,
   type Twin,
   writeTwin,
-} from "../support/merging-twin.ts";
+} from "../support/models/merging-twin.ts";
 
 const NODES = ["a1", "b2", "c3"].map((end) => end.padStart(16, "0"));
 const [A, B] = NODES.map((node) => joinActor(node, 1)) as [Actor, Actor];

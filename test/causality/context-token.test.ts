@@ -6,7 +6,7 @@ import { type Actor, joinActor } from "../../src/causality/actor.ts";
 import { CONTEXT_TOKEN_CHARACTERS_MAX, ContextTokens } from "../../src/causality/context-token.ts";
 import { RECORD_ENTRIES_MAX, boundEntries } from "../../src/causality/bound-entries.ts";
 import { contextOf } from "../../src/causality/siblings.ts";
-import { arbitraryActor, arbitraryRecord } from "../support/arbitrary-record.ts";
+import { arbitraryActor, arbitraryRecord } from "../support/models/arbitrary-record.ts";
 
 const CLUSTER = new Uint8Array(16).fill(7);
 const SECRET = new Uint8Array(16).fill(9);

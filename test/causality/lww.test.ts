@@ -5,7 +5,7 @@ import { collapse, compareLww, maxHlc, newestFirst } from "../../src/causality/l
 import { tombstone } from "../../src/causality/payload.ts";
 import type { Dotted, Record } from "../../src/causality/record.ts";
 import { append, contextOf, discard, merge, valueCount } from "../../src/causality/siblings.ts";
-import { arbitraryRecord, show } from "../support/arbitrary-record.ts";
+import { arbitraryRecord, show } from "../support/models/arbitrary-record.ts";
 
 test("the LWW order is hlc, then actor bytes, then counter", () => {
   const at = (hlc: number, actor: string, counter: number): Dotted => ({

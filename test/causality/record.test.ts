@@ -14,7 +14,7 @@ import {
 import { recordFromJson, recordToJson } from "../../src/causality/record-json.ts";
 import { merge } from "../../src/causality/siblings.ts";
 import { etagOf, etagOfSingle } from "../../src/causality/state-hash.ts";
-import { arbitraryRecord } from "../support/arbitrary-record.ts";
+import { arbitraryRecord } from "../support/models/arbitrary-record.ts";
 
 const ME = joinActor("0102030405060708", 3);
 

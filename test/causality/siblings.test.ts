@@ -13,7 +13,7 @@ import {
   valueCount,
 } from "../../src/causality/siblings.ts";
 import type { Siblings } from "../../src/causality/siblings.ts";
-import { show } from "../support/arbitrary-record.ts";
+import { show } from "../support/models/arbitrary-record.ts";
 
 const ACTORS = [1, 2, 3].map((incarnation) => joinActor("00000000000000a1", incarnation));
 

@@ -4,7 +4,12 @@ import { Prng } from "../../src/base/prng.ts";
 import { checkLinearizable, checkRegister, linearize } from "../../src/checkers/linearizable.ts";
 import type { Outcome } from "../../src/checkers/history.ts";
 import type { RegisterCall, RegisterValue } from "../../src/checkers/register.ts";
-import { hasOrder, isLegal, randomChain, randomRegister } from "../support/random-registers.ts";
+import {
+  hasOrder,
+  isLegal,
+  randomChain,
+  randomRegister,
+} from "../support/models/random-registers.ts";
 import { A, B, Story, seen, version } from "../support/story.ts";
 
 /** `HUTCH_SEEDS=500` tries 10,000. */

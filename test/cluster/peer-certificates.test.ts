@@ -16,9 +16,9 @@ import { encodeHello, type Hello, VERSIONS } from "../../src/cluster/peers/peer-
 import { PeerServer } from "../../src/cluster/peers/peer-server.ts";
 import type { Link, Transport } from "../../src/ports/transport.ts";
 import { bunPeers, quietLogger } from "../ports/bun-peers.ts";
-import { ManualClock } from "../support/manual-clock.ts";
+import { ManualClock } from "../support/fakes/manual-clock.ts";
 import { A, answer, B } from "../support/peer-pair.ts";
-import { CountingRandom } from "../support/fake-kv.ts";
+import { CountingRandom } from "../support/fakes/fake-kv.ts";
 import { testTls } from "../support/test-certificates.ts";
 
 /** On a machine that may be busy. */

@@ -8,7 +8,7 @@ import { openApiDocument } from "../../src/http/openapi.ts";
 import { ROUTES } from "../../src/http/routes.ts";
 import { ClusterProcess } from "../e2e/node-process.ts";
 import { fixture } from "../http/fixture.ts";
-import { OpenApiChecker } from "../support/openapi-checker.ts";
+import { OpenApiChecker } from "../support/models/openapi-checker.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
 
 setDefaultTimeout(90_000);

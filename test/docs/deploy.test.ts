@@ -10,7 +10,7 @@ import { addressOf, entering, hubOf, makeRoutedNamespaces, nodeOf } from "../nem
 import { directoryOf, makeDirectory, removeRun, runNameOf } from "../nemesis/scratch.ts";
 import { deployCommands } from "../support/deploy-page.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
-import { makeMachines } from "../support/stand-in-machines.ts";
+import { makeMachines } from "../support/fakes/stand-in-machines.ts";
 
 setDefaultTimeout(90_000);
 

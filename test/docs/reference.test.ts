@@ -1,7 +1,7 @@
 /** The reference pages are what `bun run docs` writes, and they cover what the code has. */
 import { expect, test } from "bun:test";
-import { GENERATED_PAGES } from "../../scripts/docs.ts";
-import { PROPERTIES } from "../../scripts/reference/bucket-properties.ts";
+import { GENERATED_PAGES } from "../../scripts/manual/docs.ts";
+import { PROPERTIES } from "../../scripts/manual/reference/bucket-properties.ts";
 import { buildProgram } from "../../src/cli/program.ts";
 import { BUCKET_BODY, N_MAX } from "../../src/http/admin/bucket-routes.ts";
 import { LIST_LIMIT_MAX, LIST_QUERY } from "../../src/http/keys/list-routes.ts";

@@ -1,7 +1,7 @@
 /** docs/rest.md is made from the routes, and its examples answer as it says. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { EXAMPLES } from "../../scripts/rest-examples.ts";
-import { restPage } from "../../scripts/rest-doc.ts";
+import { EXAMPLES } from "../../scripts/manual/rest-examples.ts";
+import { restPage } from "../../scripts/manual/rest-doc.ts";
 import { withDirectory } from "../e2e/node-process.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
 import { CAN_WALK, Walk } from "../support/walk.ts";

@@ -13,7 +13,7 @@ import {
   untilNoHints,
   untilSeen,
 } from "../support/cluster-eyes.ts";
-import { PeerRelay } from "../support/peer-relay.ts";
+import { PeerRelay } from "../support/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Prng } from "../../src/base/prng.ts";
-import { drill, mintersByLoad, unequalKeys } from "../support/cluster-drill.ts";
+import { drill, mintersByLoad, unequalKeys } from "../support/drills/cluster-drill.ts";
 import {
   indexOf,
   nameOf,
@@ -14,10 +14,10 @@ import {
   untilNoHints,
   untilSeen,
 } from "../support/cluster-eyes.ts";
-import { ClusterLoad, type Unusual } from "../support/cluster-load.ts";
+import { ClusterLoad, type Unusual } from "../support/drills/cluster-load.ts";
 import { sliced } from "../support/long-run.ts";
-import { networkFault } from "../support/network-faults.ts";
-import { PeerRelay } from "../support/peer-relay.ts";
+import { networkFault } from "../support/drills/network-faults.ts";
+import { PeerRelay } from "../support/drills/peer-relay.ts";
 import { ClusterProcess, withCluster } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */

@@ -17,7 +17,7 @@ import {
   untilNoHints,
   untilSeen,
 } from "../support/cluster-eyes.ts";
-import { ClusterLoad } from "../support/cluster-load.ts";
+import { ClusterLoad } from "../support/drills/cluster-load.ts";
 import { ClusterProcess, freePort, hutch, startCommand } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */

@@ -6,12 +6,12 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ElasticDrill } from "../support/elastic-drill.ts";
-import { verdict } from "../support/elastic-verdict.ts";
+import { ElasticDrill } from "../support/drills/elastic-drill.ts";
+import { verdict } from "../support/drills/elastic-verdict.ts";
 import { GrowingCluster } from "../support/growing-cluster.ts";
-import { deleteRecords, writeRecords } from "../support/ledger-batches.ts";
-import { LedgerLoad } from "../support/ledger-load.ts";
-import { RecordLedger } from "../support/record-ledger.ts";
+import { deleteRecords, writeRecords } from "../support/drills/ledger-batches.ts";
+import { LedgerLoad } from "../support/drills/ledger-load.ts";
+import { RecordLedger } from "../support/drills/record-ledger.ts";
 import { hutch } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */

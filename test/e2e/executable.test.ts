@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { buildExecutable } from "../../scripts/build-executable.ts";
-import { licenceTexts } from "../../scripts/licences.ts";
+import { buildExecutable } from "../../scripts/builds/build-executable.ts";
+import { licenceTexts } from "../../scripts/builds/licences.ts";
 import { type NodeLine } from "../support/cluster-eyes.ts";
 import { freePort } from "./node-process.ts";
 

@@ -1,6 +1,6 @@
-/** From a fresh clone to the first value, on a machine that has Node and nothing else. Downloads of earlier runs are used; `scripts/first-value.ts --cold` is without. */
+/** From a fresh clone to the first value, on a machine that has Node and nothing else. Downloads of earlier runs are used; `scripts/drills/first-value.ts --cold` is without. */
 import { expect, test } from "bun:test";
-import { linesOf, measureFirstValue } from "../../scripts/first-value.ts";
+import { linesOf, measureFirstValue } from "../../scripts/drills/first-value.ts";
 
 const SECONDS_MAX = 60;
 

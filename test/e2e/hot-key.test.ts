@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { RealWorld } from "../nemesis/real-world.ts";
 import { nameOf, untilAllUp } from "../support/cluster-eyes.ts";
-import { PeerRelay } from "../support/peer-relay.ts";
+import { PeerRelay } from "../support/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */

@@ -4,7 +4,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { RealWorld } from "../nemesis/real-world.ts";
 import { nameOf, untilAllUp, untilNoHints } from "../support/cluster-eyes.ts";
 import { MergingClients } from "../support/merging-clients.ts";
-import { PeerRelay } from "../support/peer-relay.ts";
+import { PeerRelay } from "../support/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */

@@ -5,11 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { abilitiesOfThisMachine } from "../nemesis/abilities.ts";
 import { leftoversOf, runNameOf } from "../nemesis/scratch.ts";
+import { testUnless } from "../support/skips.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(300_000);
 
-const SCRIPT = join(import.meta.dir, "..", "..", "scripts", "nemesis.ts");
+const SCRIPT = join(import.meta.dir, "..", "..", "scripts", "drills", "nemesis.ts");
 const LEAVE_MS_MAX = 30_000;
 const out = mkdtempSync(join(tmpdir(), "hutch-e2e-nemesis-"));
 afterAll(() => rmSync(out, { recursive: true, force: true }));
@@ -49,13 +50,16 @@ test("kills, stops and partitions on loopback: no violation, and nothing is left
     expect(existsSync(join(out, name))).toBe(true);
 });
 
-test("everything that this machine can do in namespaces: no violation, and nothing is left of the run", async () => {
-  const { namespaces } = await abilitiesOfThisMachine();
-  if (namespaces !== undefined) return console.log(`no namespaces here: ${namespaces}`);
-  const said = await whole("--on", "namespaces", "--minutes", "0.4", "--pace", "0.5");
-  expect(said).toContain("no violations");
-  expect(struck(said, "kill")).toBeGreaterThan(0);
-});
+const { namespaces } = await abilitiesOfThisMachine();
+
+testUnless(namespaces)(
+  "everything that this machine can do in namespaces: no violation, and nothing is left of the run",
+  async () => {
+    const said = await whole("--on", "namespaces", "--minutes", "0.4", "--pace", "0.5");
+    expect(said).toContain("no violations");
+    expect(struck(said, "kill")).toBeGreaterThan(0);
+  },
+);
 
 test("a run that is killed in the middle leaves nothing, whichever process is killed and how", async () => {
   const leave = async (signal: NodeJS.Signals): Promise<void> => {

@@ -25,9 +25,9 @@ const PORT_MAX = 32_000;
 const PORT_ATTEMPTS_MAX = 100;
 /** Who asks for one has those behind it, too: nodes of a cluster stand in a row. */
 const PORTS_IN_A_ROW = 16;
-/** Files of tests run side by side in several processes, each with ports of its own. `scripts/test.ts` sets their number. */
+/** Test files run in several processes at once, each with its own ports (`scripts/test-run/test-run.ts`). */
 const LANES = Number(process.env["TEST_LANES"] ?? 2);
-const LANE = Number(process.env["BUN_TEST_WORKER_ID"] ?? 0) % LANES;
+const LANE = Number(process.env["TEST_LANE"] ?? 0) % LANES;
 const ROWS = Math.floor((PORT_MAX - PORT_MIN) / PORTS_IN_A_ROW / LANES);
 
 /** Nobody gets one twice: a node wants one for clients and another for nodes. */

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startBalancer } from "../support/balancer.ts";
+import { startBalancer } from "../support/drills/balancer.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { ClusterProcess, type Finished, hutch } from "./node-process.ts";

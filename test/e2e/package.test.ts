@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { buildPackage, packPackage } from "../../scripts/build-package.ts";
+import { buildPackage, packPackage } from "../../scripts/builds/build-package.ts";
 import { ROOT } from "../support/pages.ts";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { OtherMachine, useAll } from "./other-machine.ts";

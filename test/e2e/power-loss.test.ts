@@ -4,8 +4,8 @@
  */
 import { afterAll, expect, test } from "bun:test";
 import { PowerLossDisk, sweepPowerLossDisks } from "../nemesis/power-loss-disk.ts";
-import { powerLossClusterRun } from "../support/power-loss-cluster-run.ts";
-import { powerLossRun } from "../support/power-loss-run.ts";
+import { powerLossClusterRun } from "../support/scenarios/power-loss-cluster-run.ts";
+import { powerLossRun } from "../support/scenarios/power-loss-run.ts";
 
 const whyNot = PowerLossDisk.available();
 

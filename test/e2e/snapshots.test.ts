@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodesSeenBy, until, untilAllUp } from "../support/cluster-eyes.ts";
-import { ClusterLoad } from "../support/cluster-load.ts";
+import { ClusterLoad } from "../support/drills/cluster-load.ts";
 import { ClusterProcess, hutch } from "./node-process.ts";
 
 setDefaultTimeout(60_000);

@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { SyncFaults } from "../nemesis/sync-faults.ts";
-import { syncFaultRun } from "../support/sync-fault-run.ts";
+import { syncFaultRun } from "../support/scenarios/sync-fault-run.ts";
 import { NodeProcess, withDirectory } from "./node-process.ts";
 
 const whyNot = SyncFaults.available();

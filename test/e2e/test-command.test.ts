@@ -1,135 +1,126 @@
-/** `bun run test` and `bun run quick`, on small projects that these tests write. */
+/** The test runner, on small projects that these tests write. */
 import { describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { quickFiles, SLOW } from "../../scripts/quick.ts";
-import { laneCount, ROOT } from "../../scripts/test.ts";
-import { WAITING_FILES } from "../../scripts/waiting-files.ts";
+import { ROOT } from "../support/pages.ts";
 import { withDirectory } from "./node-process.ts";
 
 type Files = Readonly<Record<string, string>>;
 
-function writeFiles(directory: string, files: Files): void {
-  for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), text);
-  }
-}
-
 const TESTS = `import { test } from "bun:test";
 test("passes", () => {});
-test.skipIf(true)("is skipped", () => {});
+test.skipIf(true)("is <skipped>", () => {});
 `;
 
-/** Runs this project's checks and one test file in a project with `files`. Returns the last lines and the exit code. */
-async function endOfRun(files: Files, build = "undefined"): Promise<(string | number)[]> {
+/**
+ * Runs a project with `files`, each test file as a batch. A file with "waits" in its name is a waiting one.
+ * Returns the lines after the progress, and the exit code.
+ */
+async function endOfRun(files: Files, options = "{}"): Promise<(string | number)[]> {
   let end: (string | number)[] = [];
   await withDirectory(async (directory) => {
     const { types, format, lint } = manifest.scripts;
-    const empty = "export {};\n";
     const folders = ["src", "wasm", "bench", "scripts", "examples"];
-    writeFiles(directory, {
+    const all = {
       "package.json": JSON.stringify({ scripts: { types, format, lint } }),
       "tsconfig.json": JSON.stringify({ compilerOptions: { types: [] }, include: ["src"] }),
       "scripts/lint.json": '{ "rules": { "no-debugger": "error" } }\n',
       "test/one.test.ts": TESTS,
-      ...Object.fromEntries(folders.map((folder) => [`${folder}/one.ts`, empty])),
+      ...Object.fromEntries(folders.map((folder) => [`${folder}/one.ts`, "export {};\n"])),
       ...files,
-    });
+    };
+    for (const [path, text] of Object.entries(all)) {
+      mkdirSync(dirname(join(directory, path)), { recursive: true });
+      writeFileSync(join(directory, path), text);
+    }
     symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
-    // A test file with "waits" in its name runs in the lane of the waiting files.
-    const waitingFiles = Object.keys(files).filter((path) => path.includes("waits"));
-    const program = `import { checkAndTest } from ${JSON.stringify(join(ROOT, "scripts/test.ts"))};
-      const run = { directory: ".", filters: [], isParallel: true, buildProgram: ${build} };
-      process.exitCode = await checkAndTest({ ...run, waitingFiles: ${JSON.stringify(waitingFiles)} });`;
+    const batches = Object.keys(all)
+      .filter((path) => path.endsWith(".test.ts"))
+      .map((path) => ({ files: [path], seconds: 1, isWaiting: path.includes("waits") }));
+    const program = `import { runTests } from ${JSON.stringify(join(ROOT, "scripts/test-run/test-run.ts"))};
+      const run = { directory: ".", batches: ${JSON.stringify(batches)}, ...${options} };
+      process.exitCode = (await runTests(run)).exitCode;`;
     const { exitCode, stdout } = Bun.spawnSync([process.execPath, "-e", program], {
       cwd: directory,
-      env: { ...process.env, BUN_BE_BUN: "1", BUN_TEST_WORKER_ID: undefined },
+      env: { ...process.env, BUN_BE_BUN: "1" },
     });
     const lines = stdout.toString().trim().split("\n");
-    end = [...lines.filter((line) => line.startsWith("The check")), ...lines.slice(-2), exitCode];
+    const closing = lines.slice(lines.findLastIndex((line) => /^ ?\d+:\d\d +\d+ %/.test(line)) + 1);
+    end = [...closing.filter((line) => !/^$|^The run took/.test(line)), exitCode];
   });
   return end;
 }
 
+const SKIPPED = ["Skipped:", "  test/one.test.ts: is <skipped>"];
+const failing = (failure: string) => [
+  ...SKIPPED,
+  "Failed:",
+  `  ${failure}`,
+  "1 skipped",
+  "1 passed, 1 failed",
+  1,
+];
+
 describe("the test command", () => {
-  test("ends with the number of skipped tests and the closing line", async () => {
-    expect(await endOfRun({})).toEqual(["1 skipped", "1 passed, 0 failed", 0]);
+  test("ends with the skipped tests and the closing line", async () => {
+    const end = await endOfRun({}, "{ hasChecks: true }");
+    expect(end).toEqual([...SKIPPED, "1 skipped", "1 passed, 0 failed", 0]);
   });
 
   test.each([
     ["types", 'export const count: number = "one";\n'],
-    ["format", "export const count   = 1;\n"],
+    ["format --check", "export const count   = 1;\n"],
     ["lint", "debugger;\n"],
   ])("fails, and still runs the tests, when the check %s fails", async (check, source) => {
-    expect(await endOfRun({ "src/one.ts": source })).toEqual([
-      expect.stringContaining(`"${check}" failed`),
-      "1 skipped",
-      "1 passed, 1 failed",
+    const end = await endOfRun({ "src/one.ts": source }, "{ hasChecks: true }");
+    expect(end).toEqual(failing(`bun run ${check}`));
+  });
+
+  test.each([
+    ["the build fails", '{ prepare: () => Promise.reject(new Error("no")) }', "the build of"],
+    ["no file is selected", "{ batches: [] }", "no test file"],
+  ])("fails when %s", async (_, options, words) => {
+    const end = await endOfRun({}, options);
+    expect(end).toEqual([
+      "Failed:",
+      expect.stringContaining(words),
+      "0 skipped",
+      "0 passed, 1 failed",
       1,
     ]);
   });
 
-  test("counts a failed build as a failure", async () => {
-    const build = '() => Promise.reject(new Error("no executable"))';
-    expect(await endOfRun({}, build)).toEqual(["0 skipped", "0 passed, 1 failed", 1]);
-  });
-
-  test("runs each waiting file once, beside the other files and with ports of its own", async () => {
-    // Each of the two files ends only after the other one has started.
-    const meeting = (own: string, other: string, isLaneZero: boolean): string =>
-      `import { expect, test } from "bun:test";
-test("meets the other file", async () => {
-  await Bun.write("${own}", "");
-  while (!(await Bun.file("${other}").exists())) await Bun.sleep(10);
-  const { BUN_TEST_WORKER_ID = 0, TEST_LANES } = process.env;
-  expect(BUN_TEST_WORKER_ID % TEST_LANES === 0).toBe(${isLaneZero});
-});
-`;
-    const files = {
-      "test/two.test.ts": meeting("two", "waits", false),
-      "test/waits.test.ts": meeting("waits", "two", true),
-      "test/waits-too.test.ts": TESTS,
-    };
-    expect(await endOfRun(files)).toEqual(["2 skipped", "4 passed, 0 failed", 0]);
+  test("fails when every test is skipped", async () => {
+    const end = await endOfRun({ "test/one.test.ts": TESTS.replace(/^test\(.*\n/m, "") });
+    expect(end.slice(-4)).toEqual([
+      "  every test was skipped",
+      "1 skipped",
+      "0 passed, 1 failed",
+      1,
+    ]);
   });
 
   test.each([
-    ["fails", 'throw new Error("broken");\n'],
-    ["ends the process without a summary", "process.exit(0);\n"],
-  ])("fails when a waiting file %s", async (_, source) => {
+    ["has a failing test", 'test("is wrong", () => expect(1).toBe(2));', "is wrong"],
+    ["throws while it is loaded", 'throw new Error("broken");', "(unhandled error)"],
+    ["has no test", "", "the file ran no test"],
+    ["ends its process", "process.exit(0);", "the process ended with 0 before its report"],
+  ])("names a file that %s", async (_, source, failure) => {
     const end = await endOfRun({ "test/waits.test.ts": source });
-    expect(end).toEqual(["1 skipped", "1 passed, 1 failed", 1]);
+    expect(end).toEqual(failing(`test/waits.test.ts: ${failure}`));
   });
 
-  test("lists only files that exist as waiting", () => {
-    expect(WAITING_FILES.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
-  });
-
-  test("uses half of the cores, at least two and at most eight", () => {
-    expect([1, 2, 5, 6, 16, 64].map(laneCount)).toEqual([2, 2, 2, 3, 8, 8]);
-  });
+  test("runs a waiting batch beside the others, each with ports of its own", async () => {
+    // Each of the three files ends only after all have started, and names its lane.
+    const meeting = `import { readdirSync } from "node:fs";
+test("meets the other files", async () => {
+  await Bun.write(\`lanes/\${process.env.TEST_LANE}\`, "");
+  while (readdirSync("lanes").length < 3) await Bun.sleep(10);
 });
-
-describe("the quick command", () => {
-  test("takes new files of mirrored folders unless they are slow or start a process", async () => {
-    await withDirectory(async (directory) => {
-      writeFiles(directory, {
-        "src/ring/ring.ts": "",
-        "src/simulator/run.ts": "",
-        "test/ring/deep/new.test.ts": "",
-        "test/ring/helper.ts": "",
-        "test/ring/spawns.test.ts": 'Bun.spawnSync(["true"]);',
-        "test/ring/commands.test.ts": 'await hutch(["status"]);',
-        "test/simulator/listed.test.ts": "",
-        "test/backup/no-twin.test.ts": "",
-      });
-      expect(quickFiles(directory)).toEqual(["test/tidy.test.ts", "test/ring/deep/new.test.ts"]);
-    });
-  });
-
-  test("lists only paths that exist as slow", () => {
-    expect(SLOW.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+`;
+    const names = ["one", "two", "waits"];
+    const files = Object.fromEntries(names.map((name) => [`test/${name}.test.ts`, meeting]));
+    expect(await endOfRun(files)).toEqual(["0 skipped", "3 passed, 0 failed", 0]);
   });
 });

@@ -33,7 +33,7 @@ import {
   arbitraryPart,
   arbitraryPayload,
   arbitraryRecord,
-} from "../support/arbitrary-record.ts";
+} from "../support/models/arbitrary-record.ts";
 import { PUT } from "../support/one-node.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 

@@ -7,7 +7,7 @@ import type { LocalNode } from "../../src/cluster/node/local-node.ts";
 import { SuspectStore } from "../../src/cluster/tombstones/suspect-store.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import type { WriteBatch, Store } from "../../src/storage/store.ts";
-import { arbitraryRecord } from "../support/arbitrary-record.ts";
+import { arbitraryRecord } from "../support/models/arbitrary-record.ts";
 import { nodeId, whole } from "./arbitrary-cluster.ts";
 import { bytesOf } from "./causality-decoders.ts";
 import { type Decoder, decoder } from "./decoder.ts";

@@ -26,7 +26,7 @@ import {
   arbitraryFramedRequest,
   arbitraryReply,
   arbitraryRequest,
-} from "../support/arbitrary-peer-message.ts";
+} from "../support/models/arbitrary-peer-message.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, encoded, readAll, REFUSED } from "./decoder.ts";
 

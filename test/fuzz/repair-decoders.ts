@@ -5,7 +5,7 @@ import * as collect from "../../src/cluster/tombstones/collect-messages.ts";
 import * as exchange from "../../src/cluster/anti-entropy/exchange-codec.ts";
 import * as held from "../../src/cluster/tombstones/held-messages.ts";
 import * as ship from "../../src/cluster/layout/ship-messages.ts";
-import { arbitraryActor } from "../support/arbitrary-record.ts";
+import { arbitraryActor } from "../support/models/arbitrary-record.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 

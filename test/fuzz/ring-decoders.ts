@@ -44,7 +44,7 @@ import { decodeLayout, encodeLayout } from "../../src/ring/layout.ts";
 import { differenceOf } from "../../src/ring/layout-difference.ts";
 import { LayoutState } from "../../src/ring/layout-state.ts";
 import { CHANGE, type LayoutChange } from "../../src/ring/staged-changes.ts";
-import { arbitraryRecord } from "../support/arbitrary-record.ts";
+import { arbitraryRecord } from "../support/models/arbitrary-record.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { bytesOf } from "./causality-decoders.ts";
 import { type Decoder, decoder, encoded, readAll, REFUSED } from "./decoder.ts";

@@ -8,7 +8,7 @@ import { type Payload, tombstone } from "../../src/causality/payload.ts";
 import { type Mark, marked, markOf } from "../../src/causality/timeline.ts";
 import { Terms } from "../../src/cluster/replica/terms.ts";
 import * as message from "../../src/cluster/strong/strong-messages.ts";
-import { arbitraryReply, arbitraryRequest } from "../support/arbitrary-peer-message.ts";
+import { arbitraryReply, arbitraryRequest } from "../support/models/arbitrary-peer-message.ts";
 import { bytes, nodeId, u32, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, encoded } from "./decoder.ts";
 import { storeOf } from "./own-entries-decoders.ts";

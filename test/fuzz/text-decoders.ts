@@ -19,7 +19,7 @@ import { byteTextOf } from "../../src/redis/byte-text.ts";
 import { parseJsonText, textOfJson } from "../../src/http/text/json-text.ts";
 import { checkBucket } from "../../src/http/exchange/key-path.ts";
 import { percentDecode } from "../../src/http/text/percent.ts";
-import { percentEncode } from "../support/percent-encode.ts";
+import { percentEncode } from "../support/models/percent-encode.ts";
 import { Query } from "../../src/http/text/query.ts";
 import { entryTexts } from "../../src/records/member-texts.ts";
 import { readMembers } from "../../src/records/members.ts";

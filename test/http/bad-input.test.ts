@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { base64url } from "../../src/base/bytes.ts";
 import { consistencyFor } from "../../src/quorum/parse-consistency.ts";
-import { percentEncode } from "../support/percent-encode.ts";
+import { percentEncode } from "../support/models/percent-encode.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const JSON_TYPE = { "Content-Type": "application/json" };

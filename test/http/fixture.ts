@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { type App, createApp } from "../../src/http/app.ts";
 import type { AppOptions } from "../../src/http/exchange/services.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../support/fake-kv.ts";
+import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../support/fakes/fake-kv.ts";
 
 export interface Fixture {
   readonly app: App;

@@ -1,7 +1,7 @@
 /** `/v1/cluster/layout`, the changes of nodes, and what the administration shows of upkeep. */
 import { describe, expect, test } from "bun:test";
 import { HutchError } from "../../src/base/errors.ts";
-import { layoutSummary } from "../support/fake-layout.ts";
+import { layoutSummary } from "../support/fakes/fake-layout.ts";
 import { fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const JSON_TYPE = { "Content-Type": "application/json" };

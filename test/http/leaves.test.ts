@@ -6,7 +6,7 @@ import { httpDate, parseInstant, rfc3339 } from "../../src/base/dates.ts";
 import { KeyLanes } from "../../src/http/keys/key-lanes.ts";
 import { JSON_DEPTH_MAX, parseJsonText } from "../../src/http/text/json-text.ts";
 import { percentDecode } from "../../src/http/text/percent.ts";
-import { percentEncode } from "../support/percent-encode.ts";
+import { percentEncode } from "../support/models/percent-encode.ts";
 
 const instants = fc.date({
   min: new Date("1970-01-01T00:00:00Z"),

@@ -1,7 +1,7 @@
 /** Bodies as large as their routes allow, of shapes that take long: others are answered meanwhile, and what nobody needs is refused before it is read. */
 import { describe, expect, test } from "bun:test";
 import { ROUTES } from "../../src/http/routes.ts";
-import { ManualClock } from "../support/fake-kv.ts";
+import { ManualClock } from "../support/fakes/fake-kv.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const JSON_TYPE = { "Content-Type": "application/json" };

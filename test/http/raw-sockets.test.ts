@@ -10,7 +10,7 @@ import { type HttpServer, startHttpServer } from "../../src/bun/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { FakeAdmin, FakeKv } from "../support/fake-kv.ts";
+import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
 import { metricsText } from "../../src/base/exposition.ts";
 
 const clock = new BunClock();

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { gunzipSync, brotliDecompressSync } from "node:zlib";
 import { uiAssets } from "../../src/http/admin/ui-routes.ts";
-import { buildUi, isUiCurrent } from "../../scripts/build-ui.ts";
+import { buildUi, isUiCurrent } from "../../scripts/builds/build-ui.ts";
 import { fixture, problemOf } from "./fixture.ts";
 
 const COMPRESSED_BYTES_MAX = 150 * 1024;

@@ -4,7 +4,7 @@ import { hex, utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { crc32Js, hashKeyJs } from "../../src/kernels/kernels-js.ts";
 import { crc32, hashKey, sipHash24, stateDigest } from "../../src/kernels/kernels.ts";
-import { sipHash24InBigInt } from "../support/sip-hash.ts";
+import { sipHash24InBigInt } from "../support/models/sip-hash.ts";
 
 type HashKey = typeof hashKey;
 type SipHash = typeof sipHash24;

@@ -12,7 +12,7 @@ import {
   missedTicket,
   onlyCopyOfKeys,
   readRequest,
-} from "../support/large-run.ts";
+} from "../support/scenarios/large-run.ts";
 
 const MIB = 1024 * 1024;
 /** No part of it looks like another one. */

@@ -14,7 +14,7 @@
  * A router and not a bridge, because routing rules can single out one direction of one link while packets flow.
  */
 import { assert } from "../../src/base/assert.ts";
-import type { LinkShape } from "../support/link-shape.ts";
+import type { LinkShape } from "../support/drills/link-shape.ts";
 import { attempt, run } from "./command.ts";
 import type { CutMode, Network } from "./network.ts";
 import { LOSS_CHANCE } from "./plan.ts";

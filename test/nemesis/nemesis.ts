@@ -5,7 +5,7 @@
  * allowed when its time comes waits for a few seconds, and is then left out and counted as that.
  */
 import { count } from "../../src/simulator/troubles.ts";
-import type { LinkShape } from "../support/link-shape.ts";
+import type { LinkShape } from "../support/drills/link-shape.ts";
 import { flood } from "./flood.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";

@@ -6,9 +6,9 @@
  *
  * Everything is one way, from one node to another: what is both ways is done twice. Clients talk to nodes past all of it.
  */
-import type { LinkShape } from "../support/link-shape.ts";
+import type { LinkShape } from "../support/drills/link-shape.ts";
 import { freePort } from "../e2e/node-process.ts";
-import { PeerRelay } from "../support/peer-relay.ts";
+import { PeerRelay } from "../support/drills/peer-relay.ts";
 
 /** `hold`: what is sent into a cut waits, or is sent again. `reset`: connections break. */
 export type CutMode = "hold" | "reset";

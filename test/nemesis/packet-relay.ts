@@ -7,7 +7,7 @@
 import { dlopen, FFIType, ptr } from "bun:ffi";
 import { closeSync, constants, openSync, readSync, writeSync } from "node:fs";
 import { Prng } from "../../src/base/prng.ts";
-import { type LinkShape, ShapedLink } from "../support/link-shape.ts";
+import { type LinkShape, ShapedLink } from "../support/drills/link-shape.ts";
 
 export const RELAY_DEVICE = "relay0";
 

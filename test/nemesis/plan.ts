@@ -12,7 +12,7 @@
  * The real world does not repeat itself: a plan tells what was done and when, not what came of it.
  */
 import { Prng } from "../../src/base/prng.ts";
-import type { LinkShape } from "../support/link-shape.ts";
+import type { LinkShape } from "../support/drills/link-shape.ts";
 import type { CutMode } from "./network.ts";
 
 export const FAULT_KINDS = [

@@ -2,7 +2,7 @@
 import type { Explanation, HeldHints } from "../../src/checkers/calm.ts";
 import type { History, Operation } from "../../src/checkers/history.ts";
 import { finalRead, propertiesOf } from "../../src/simulator/clients.ts";
-import { eachOf } from "../support/cluster-load.ts";
+import { eachOf } from "../support/drills/cluster-load.ts";
 import { until } from "../support/cluster-eyes.ts";
 import { BUCKETS } from "./load.ts";
 import type { Machine } from "./machine.ts";

@@ -2,7 +2,10 @@
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { attempt, run } from "./command.ts";
+import { testUnless } from "../support/skips.ts";
+import { whyNoRoutedNamespaces } from "./abilities.ts";
+import { run } from "./command.ts";
+import { PowerLossDisk } from "./power-loss-disk.ts";
 import { directoryOf, leftoversOf, makeDirectory, removeRun, runNameOf, sweep } from "./scratch.ts";
 
 setDefaultTimeout(60_000);
@@ -10,7 +13,7 @@ setDefaultTimeout(60_000);
 /** Above every number that Linux gives to a process. */
 const DEAD_PID = 4_194_305;
 const dead = runNameOf(DEAD_PID);
-const canMount = process.platform === "linux" && process.getuid?.() === 0;
+const whyNotMounts = (await whyNoRoutedNamespaces()) ?? PowerLossDisk.available();
 
 afterEach(() => removeRun(dead));
 
@@ -55,29 +58,30 @@ test("sweep: what a run that lives has is left alone", async () => {
   }
 });
 
-test("sweep: mounts, loop devices and namespaces of a dead run go, too, on top of each other and in use", async () => {
-  if (!canMount) return console.log("not root: nothing can be mounted here");
-  const directory = makeDirectory(dead);
-  await run(["mount", "-t", "tmpfs", "-o", "size=16m", "hutch-nemesis", directory]);
-  const image = join(directory, "image");
-  const inner = join(directory, "inner");
-  mkdirSync(inner);
-  await run(["truncate", "-s", "8M", image]);
-  await run(["mkfs.ext4", "-q", "-F", image]);
-  await run(["mount", "-o", "loop", image, inner]);
-  const user = await stay(join(inner, "log"));
-  const hasNamespaces = (await attempt(["ip", "netns", "add", `${dead}-hub`])).isOk;
-  if (!hasNamespaces) console.log("there are no network namespaces here");
-  const kinds = leftoversOf(dead).map((line) => line.split(" ")[0]);
-  expect(kinds).toContain("mount");
-  expect(kinds).toContain("loop");
-  expect(kinds.includes("namespace")).toBe(hasNamespaces);
-  await sweep();
-  await user.exited;
-  // A device goes when the last file on it is closed.
-  for (let i = 0; i < 50 && leftoversOf(dead).length > 0; i++) await Bun.sleep(100);
-  expect([leftoversOf(dead), existsSync(directoryOf(dead))]).toEqual([[], false]);
-});
+testUnless(whyNotMounts)(
+  "sweep: the mounts, loop devices and namespaces of a dead run go, although they are in use",
+  async () => {
+    const directory = makeDirectory(dead);
+    await run(["mount", "-t", "tmpfs", "-o", "size=16m", "hutch-nemesis", directory]);
+    const image = join(directory, "image");
+    const inner = join(directory, "inner");
+    mkdirSync(inner);
+    await run(["truncate", "-s", "8M", image]);
+    await run(["mkfs.ext4", "-q", "-F", image]);
+    await run(["mount", "-o", "loop", image, inner]);
+    const user = await stay(join(inner, "log"));
+    await run(["ip", "netns", "add", `${dead}-hub`]);
+    const kinds = leftoversOf(dead).map((line) => line.split(" ")[0]);
+    expect(kinds).toContain("mount");
+    expect(kinds).toContain("loop");
+    expect(kinds).toContain("namespace");
+    await sweep();
+    await user.exited;
+    // A device goes when the last file on it is closed.
+    for (let i = 0; i < 50 && leftoversOf(dead).length > 0; i++) await Bun.sleep(100);
+    expect([leftoversOf(dead), existsSync(directoryOf(dead))]).toEqual([[], false]);
+  },
+);
 
 test("removing what is not there is no failure", async () => {
   await removeRun(dead);

@@ -32,7 +32,7 @@ describe("the Dockerfile", () => {
     const version = manifest.packageManager.replace("bun@", "");
     expect(all[0]).toEqual(["FROM", `docker.io/oven/bun:${version}-slim AS build`]);
     expect(all.some(([, rest]) => rest === "bun run build:executable")).toBe(true);
-    expect(manifest.scripts["build:executable"]).toBe("bun scripts/build-executable.ts");
+    expect(manifest.scripts["build:executable"]).toBe("bun scripts/builds/build-executable.ts");
     const ignored = read("docker", "Dockerfile.dockerignore").split("\n");
     expect(ignored[0]).toBe("*");
     for (const line of ignored.filter((each) => each.startsWith("!")))

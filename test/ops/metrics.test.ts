@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Metrics } from "../../src/base/metrics.ts";
 import { fixture } from "../http/fixture.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
-import { parseOpenMetrics } from "../support/openmetrics-parser.ts";
+import { parseOpenMetrics } from "../support/models/openmetrics-parser.ts";
 import { metricsText } from "../../src/base/exposition.ts";
 
 const root = join(import.meta.dir, "..", "..");

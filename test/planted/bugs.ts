@@ -1,6 +1,6 @@
 /**
  * Mistakes that somebody could make in hutch, each as the text that it would change. `plant.ts` makes them in the memory of a process that is told to;
- * `bun run planted` shows that the simulator finds each (issue: "to see that it bites"). A simulator that passes one of them proves nothing about what that
+ * `bun run planted` shows that the simulator finds each. A simulator that passes one of them proves nothing about what that
  * one would break.
  *
  * Each is small and looks right at a glance: a line too early, a line forgotten, a wrong word. None is more than one decision; one has two edits, because
@@ -34,50 +34,53 @@ export interface Edit {
   readonly replace: string;
 }
 
-/** Runs besides those of `hutch sim`, in `test/support`: each brings about a moment that those seldom meet. */
-export type OwnRun =
-  | "one store"
-  | "deep store"
-  | "trees"
-  | "moving ring"
-  | "hasty operators"
-  | "uneven copies"
-  | "deletions"
-  | "summaries"
-  | "crash maps"
-  | "damaged index"
-  | "mirrors"
-  | "hot key"
-  | "merging"
-  | "told"
-  | "caches"
-  | "strong"
-  | "strong scenarios"
-  | "strong commands"
-  | "strong retries"
-  | "flood"
-  | "timeouts"
-  | "first attempts"
-  | "catch-up"
-  | "slow node"
-  | "large"
-  | "linked"
-  | "many buckets"
-  | "quotas"
-  | "kind changes"
-  | "large link"
-  | "cold disk"
-  | "copies"
-  | "restores"
-  | "prefix deletions"
-  | "layout spread"
-  | "absent"
-  | "absent scenarios"
-  | "absent strong"
-  | "old values"
-  | "ingestion"
-  | "shipping"
-  | "faulty node";
+/** The names of the simulations in `own-runs.ts`. */
+export const OWN_RUN_NAMES = [
+  "one store",
+  "deep store",
+  "trees",
+  "moving ring",
+  "hasty operators",
+  "uneven copies",
+  "deletions",
+  "summaries",
+  "crash maps",
+  "damaged index",
+  "mirrors",
+  "hot key",
+  "merging",
+  "told",
+  "caches",
+  "strong",
+  "strong scenarios",
+  "strong commands",
+  "strong retries",
+  "flood",
+  "timeouts",
+  "first attempts",
+  "catch-up",
+  "slow node",
+  "large",
+  "linked",
+  "many buckets",
+  "quotas",
+  "kind changes",
+  "large link",
+  "cold disk",
+  "copies",
+  "layout spread",
+  "restores",
+  "prefix deletions",
+  "absent",
+  "absent strong",
+  "absent scenarios",
+  "old values",
+  "ingestion",
+  "shipping",
+  "faulty node",
+] as const;
+
+export type OwnRun = (typeof OWN_RUN_NAMES)[number];
 
 export interface PlantedBug {
   readonly name: string;

@@ -26,6 +26,7 @@ export interface Hunt {
   /** How many at most. */
   readonly seeds: number;
   readonly jobs: number;
+  /** No seed starts after this time. Each process finishes at least one, however slow the machine is. */
   readonly limitMs: number;
   /** Lines of the logs that come with the story of a broken run; 0 for no story. */
   readonly words?: number;
@@ -40,6 +41,8 @@ export interface Catch {
   readonly cpuSeconds: number;
 }
 
+/** A seed that is still running this long after the limit counts as stuck. */
+const SEED_MS_MAX = 15 * 60_000;
 const FOLDER = import.meta.dir;
 /** What a broken child says last. */
 const ERROR_CHARACTERS_MAX = 2000;
@@ -48,7 +51,7 @@ function start(hunted: Hunt, seed: number, step: number, seeds: number) {
   const { bug, words = 0 } = hunted;
   const run = BUGS.find(({ name }) => name === bug)?.foundBy ?? hunted.run ?? "";
   const preload = bug === "" ? [] : ["--preload", `${FOLDER}/plant.ts`];
-  const options = { seed, step, seeds, words, run };
+  const options = { seed, step, seeds, words, run, "for-ms": hunted.limitMs };
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
   return Bun.spawn([process.execPath, ...preload, `${FOLDER}/hunt-child.ts`, ...flags], {
     env: { ...process.env, BUN_BE_BUN: "1", HUTCH_PLANTED_BUG: bug },
@@ -71,10 +74,15 @@ export async function hunt(hunted: Hunt): Promise<Catch> {
     tally.isOver = true;
     for (const child of children) child.kill();
   };
-  const timer = setTimeout(stop, limitMs);
+  let isStuck = false;
+  const timer = setTimeout(() => {
+    isStuck = true;
+    stop();
+  }, limitMs + SEED_MS_MAX);
   try {
     const times = await Promise.all(children.map((child) => follow(child, tally, stop)));
     const { found, runs } = tally;
+    if (isStuck) throw new Error(`a seed from ${firstSeed} on does not end; ${runs} have ended`);
     const cpuSeconds = times.reduce((sum, own) => sum + own, 0);
     return { found, runs, seconds: (performance.now() - startMs) / 1000, cpuSeconds };
   } finally {

@@ -1,7 +1,7 @@
 /**
  * Plants one bug of `bugs.ts` in the process that is started with it, while its source is loaded; no file is changed:
  *
- *   HUTCH_PLANTED_BUG=no-write-back bun --preload ./test/planted/plant.ts scripts/sim-cluster.ts --seed 1
+ *   HUTCH_PLANTED_BUG=no-write-back bun --preload ./test/planted/plant.ts scripts/searches/sim-cluster.ts --seed 1
  *
  * A text that does not occur exactly once ends the process at once, and so does a file that is never loaded: a bug that is not there would be one that
  * "was not found".
@@ -37,7 +37,7 @@ function plant(name: string): void {
 function isOverseer(): boolean {
   const [, main = "", command] = process.argv;
   if (process.argv.includes("--child")) return false;
-  return command === "sim" || main.endsWith("/scripts/sim-cluster.ts");
+  return command === "sim" || main.endsWith("/scripts/searches/sim-cluster.ts");
 }
 
 const read = (path: string): string => readFileSync(path, "utf8");

@@ -1,11 +1,11 @@
 /**
- * Three of the planted bugs are found here, with each commit others; `bun run planted` looks for all of them. That each fits the source
- * is held by `test/tidy.test.ts`, which comes before every change.
+ * One planted bug for each of nine kinds of run is found here, and `bun run planted` searches for all. `test/tidy.test.ts`
+ * checks that each bug still applies to the source.
  */
 import { describe, expect, test } from "bun:test";
-import { BUGS, type Edit } from "./bugs.ts";
-import { freshSeed } from "../support/fresh-seeds.ts";
+import { BUGS, type Edit, OWN_RUN_NAMES } from "./bugs.ts";
 import { hunt } from "./hunt.ts";
+import { OWN_RUNS } from "./own-runs.ts";
 import { bugOf, planted } from "./planted-source.ts";
 
 describe("planted bugs", () => {
@@ -24,23 +24,31 @@ describe("planted bugs", () => {
 });
 
 /** Any change of hutch makes other runs of the seeds; most of these bugs are found by the first or the second. */
-const HUNT = { firstSeed: 1, seeds: 50, jobs: 1, limitMs: 100_000 };
+const HUNT = { firstSeed: 1, seeds: 50, jobs: 1, limitMs: 300_000 };
 
-/** One for each kind of run, in threes that take about as long. */
 const QUICK = [
   ["delete-ignores-context", "ack-before-sync", "stands-in-with-old-cache"],
   ["empty-handover", "no-write-back", "parts-collapsed"],
   ["no-first-phase", "id-before-event", "joins-read-under-way"],
 ] as const;
 
+test("`bun run sim:long` knows every run", () => {
+  expect(OWN_RUN_NAMES.toSorted()).toEqual(Object.keys(OWN_RUNS).toSorted());
+});
+
+test("a search finishes its first seed, however short its time is", async () => {
+  const { found, runs } = await hunt({ ...HUNT, bug: "", run: "quotas", limitMs: 0 });
+  expect([found, runs]).toEqual([undefined, 1]);
+});
+
 describe("the simulator bites", () => {
-  test.each(QUICK[freshSeed() % QUICK.length]!)(
+  test.each(QUICK.flat())(
     "%s is found",
     async (bug) => {
       const { found } = await hunt({ ...HUNT, bug });
       expect(found).toBeDefined();
     },
-    120_000,
+    600_000,
   );
 
   test("a bug that does not fit the source is no bug that was not found", async () => {

@@ -1,8 +1,7 @@
 import { expect, test } from "bun:test";
 import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
-import { runAbsent, runAbsentScenarios } from "../support/absent-run.ts";
-import { sliced } from "../support/long-run.ts";
+import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
 
 test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
   expect(runAbsentScenarios(1)).toBe("");
@@ -33,8 +32,4 @@ const SEEDS: readonly [what: string, seed: number][] = [
   ["a write that only a fallback node has held beyond gc-delay is quarantined", 2640012],
 ];
 
-test.each(sliced(SEEDS, SEEDS.slice(0, 1)))(
-  "%s: seed %d",
-  (_, seed) => expect(runAbsent(seed)).toBe(""),
-  120_000,
-);
+test.each(SEEDS)("%s: seed %d", (_, seed) => expect(runAbsent(seed)).toBe(""), 120_000);

@@ -1,6 +1,6 @@
 /** A node that comes back catches up as fast as it can take hints (docs/decisions/catching-up.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { CatchUpRun, runCatchUp } from "../support/catch-up-run.ts";
+import { CatchUpRun, runCatchUp } from "../support/scenarios/catch-up-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 

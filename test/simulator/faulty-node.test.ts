@@ -4,14 +4,14 @@ import type { FindingsReport } from "../../src/quorum/findings.ts";
 import type { Heard } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { FirewallRule } from "../../src/simulator/plan.ts";
-import { cut, formed, joinWithout } from "../support/absent-run.ts";
+import { cut, formed, joinWithout } from "../support/scenarios/absent-run.ts";
 import {
   FaultyNodeRun,
   runFirewall,
   runLateDns,
   runMoves,
   runRestartBeside,
-} from "../support/faulty-node-run.ts";
+} from "../support/scenarios/faulty-node-run.ts";
 import { sliced } from "../support/long-run.ts";
 
 setDefaultTimeout(120_000);

@@ -1,6 +1,6 @@
 /** `X-Attempt: first` saves a round trip, and applies no write twice (docs/decisions/first-attempts.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { FIRST_ATTEMPT_SCENARIOS } from "../support/first-attempt-run.ts";
+import { FIRST_ATTEMPT_SCENARIOS } from "../support/scenarios/first-attempt-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 
 setDefaultTimeout(60_000);

@@ -8,8 +8,7 @@ import { type Fault, GRAY_KINDS } from "../../src/simulator/plan.ts";
 import { checkRecovered } from "../../src/simulator/recovery.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { sliced } from "../support/long-run.ts";
-import { runStrongBesideSlowLeader } from "../support/strong-run.ts";
+import { runStrongBesideSlowLeader } from "../support/scenarios/strong-run.ts";
 
 setDefaultTimeout(120_000);
 
@@ -40,12 +39,12 @@ test("a flood makes its node refuse requests, and the node recovers", () => {
   expect(checkRecovered(cluster)).toEqual([]);
 });
 
-test.each(sliced([2720006], []))(
+test.each([2720006])(
   "a late response is excused while the work of a flood still stalls its node: seed %d",
   (seed) => expect(runPlan(drawPlan(seed)).story).toBe(""),
 );
 
-test.each(sliced([2770025], []))(
+test.each([2770025])(
   "a write that only a healing replica could coordinate is refused as unavailable: seed %d",
   (seed) => expect(runPlan(drawPlan(seed)).story).toBe(""),
 );

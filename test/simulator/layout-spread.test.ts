@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Traffic } from "../../bench/nodes/traffic.ts";
-import { runSpread, SpreadCluster } from "../support/spread-run.ts";
+import { runSpread, SpreadCluster } from "../support/scenarios/spread-run.ts";
 
 function bytesOfJoinPerNode(nodes: number): number {
   const traffic = new Traffic();

@@ -1,6 +1,6 @@
 /** Values that merge by themselves, under faults; see `merging-run.ts`. The mistakes that it finds are in `test/planted/bugs.ts`. */
 import { expect, test } from "bun:test";
-import { MergingRun } from "../support/merging-run.ts";
+import { MergingRun } from "../support/scenarios/merging-run.ts";
 
 /** With 910002238 a count was to be deleted while no quorum could say what it was. */
 test.each([1, 910002238])(

@@ -1,6 +1,5 @@
 /** Replicas disagree about values that are older than a garbage-collected tombstone. */
 import { expect, test } from "bun:test";
-import { sliced } from "../support/long-run.ts";
 import {
   runDamage,
   runLongOutage,
@@ -8,7 +7,7 @@ import {
   runOldValues,
   runPassedOver,
   runRestore,
-} from "../support/old-values-run.ts";
+} from "../support/scenarios/old-values-run.ts";
 
 const RESTORES = [
   ["one of two replicas", { n: 2, restored: [0], fetching: [1] }],
@@ -46,7 +45,7 @@ test("a majority that returns from a long outage keeps the writes that the third
   expect(runLongOutage(1)).toBe("");
 }, 60_000);
 
-test.each(sliced([30, 56, 2750055, 2750074], []))(
+test.each([30, 56, 2750055, 2750074])(
   "restored replicas give no deleted key to one that is catching up: seed %d",
   (seed) => expect(runOldValues(seed)).toBe(""),
   60_000,

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { DELETIONS_RUNNING_MAX } from "../../src/quorum/prefix-deletion.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
-import { runPrefixDeletions } from "../support/prefix-deletion-run.ts";
+import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 
 const EVEN = 2 * (freshSeed() >>> 2);

@@ -1,12 +1,11 @@
 import { expect, test } from "bun:test";
 import { freshSeed } from "../support/fresh-seeds.ts";
-import { sliced } from "../support/long-run.ts";
-import { runRestores } from "../support/restore-run.ts";
+import { runRestores } from "../support/scenarios/restore-run.ts";
 
 const EVEN = 2 * (freshSeed() >>> 2);
 
 // In seed 2750000, a node whose clock is ahead writes the last tombstone of a backup.
-test.each([EVEN, EVEN + 1, ...sliced([2750000], [])])(
+test.each([EVEN, EVEN + 1, 2750000])(
   "restores: the later backup wins, and deleted keys return only on request (seed %d)",
   (seed) => expect(runRestores(seed)).toBe(""),
   120_000,

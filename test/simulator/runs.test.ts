@@ -12,9 +12,6 @@ import { sliced } from "../support/long-run.ts";
 
 /** `HUTCH_SEEDS` scales all simulations; 10 seeds take about half a minute. */
 const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? sliced(10, 5));
-/** Of those, on a machine that is busy: the rest is left to the next commit. */
-const LIMIT_MS = 20_000;
-const SEEDS_MIN = 5;
 /** Of all runs together. */
 const OK_SHARE_MIN = 0.5;
 /** Of one run; fewer acknowledged operations prove nothing. */
@@ -45,15 +42,7 @@ function check(verdicts: readonly Verdict[]): void {
 
 describe("every invariant holds:", () => {
   test("fresh seeds, of rings that stay and of rings that change", () => {
-    const startMs = performance.now();
-    const limitMs = (LIMIT_MS * SEEDS) / 10;
-    const verdicts: Verdict[] = [];
-    for (const seed of freshSeeds(SEEDS)) {
-      if (verdicts.length >= SEEDS_MIN && performance.now() - startMs > limitMs) break;
-      verdicts.push(held(seed));
-    }
-    console.log(`${verdicts[0]?.plan.title} to ${verdicts.at(-1)?.plan.title}`);
-    check(verdicts);
+    check(freshSeeds(SEEDS).map((seed) => held(seed)));
   }, 600_000);
 
   test("counts: each has what was acknowledged, and nothing that nobody has asked for", () => {

@@ -15,7 +15,7 @@ import {
   faultOf,
   planOf,
   stepOf,
-} from "../support/arbitrary-plan.ts";
+} from "../support/models/arbitrary-plan.ts";
 
 type Oracle = (plan: Plan) => readonly string[];
 

@@ -4,7 +4,7 @@ import type { NodeSummary } from "../../src/quorum/administration.ts";
 import type { Answer } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { TROUBLES, runSlowNode } from "../support/slow-node-run.ts";
+import { TROUBLES, runSlowNode } from "../support/scenarios/slow-node-run.ts";
 
 setDefaultTimeout(120_000);
 

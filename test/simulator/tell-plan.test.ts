@@ -9,7 +9,7 @@ import {
   faultOf,
   planOf,
   stepOf,
-} from "../support/arbitrary-plan.ts";
+} from "../support/models/arbitrary-plan.ts";
 
 const lossy = {
   lossChance: 0.1,

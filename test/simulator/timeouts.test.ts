@@ -1,7 +1,7 @@
 /** A timeout causes no more work and no longer outage (docs/decisions/catching-up.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { TIMEOUT_SCENARIOS } from "../support/timeouts-run.ts";
+import { TIMEOUT_SCENARIOS } from "../support/scenarios/timeouts-run.ts";
 
 setDefaultTimeout(120_000);
 

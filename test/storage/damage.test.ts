@@ -13,7 +13,7 @@ import type { StoreOptions } from "../../src/storage/store.ts";
 import { openStore, repair, SMALL_OPTIONS } from "../support/open-store.ts";
 import type { OpenStore, World } from "../support/open-store.ts";
 import { damageOf } from "../support/disk-damage.ts";
-import { StillClock } from "../support/still-clock.ts";
+import { StillClock } from "../support/fakes/still-clock.ts";
 
 const BIG_MEMTABLE: StoreOptions = {
   ...SMALL_OPTIONS,

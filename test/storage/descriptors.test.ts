@@ -12,7 +12,7 @@ import { WriteBatch } from "../../src/storage/store.ts";
 import type { StoreOptions } from "../../src/storage/store.ts";
 import { openStore, SMALL_OPTIONS } from "../support/open-store.ts";
 import type { OpenStore, World } from "../support/open-store.ts";
-import { StillClock } from "../support/still-clock.ts";
+import { StillClock } from "../support/fakes/still-clock.ts";
 import { damageOf } from "../support/disk-damage.ts";
 
 /** The calls that take a descriptor on a real system, if only for a moment. */

@@ -11,7 +11,7 @@ import { readSummary, SNAPSHOTS_MAX } from "../../src/storage/snapshot-files.ts"
 import { WriteBatch } from "../../src/storage/store.ts";
 import { type OpenStore, openStore, SMALL_OPTIONS } from "../support/open-store.ts";
 import { copyOfSnapshot } from "../support/snapshot-copy.ts";
-import { StillClock } from "../support/still-clock.ts";
+import { StillClock } from "../support/fakes/still-clock.ts";
 
 /** Of the power-loss runs. */
 const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? 1);

@@ -4,7 +4,7 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { ManualClock } from "../support/manual-clock.ts";
+import { ManualClock } from "../support/fakes/manual-clock.ts";
 import { SMALL_OPTIONS, openStore } from "../support/open-store.ts";
 
 const KIB = 1024;

@@ -10,7 +10,7 @@ import { readWholeFile, scanLog } from "../../src/storage/log/log-scan.ts";
 import { type Damage, WriteBatch, lostRangeOf } from "../../src/storage/store.ts";
 import type { Snapshot, StoreOptions } from "../../src/storage/store.ts";
 import { type OpenStore, SMALL_OPTIONS, type World, openStore } from "../support/open-store.ts";
-import { StillClock } from "../support/still-clock.ts";
+import { StillClock } from "../support/fakes/still-clock.ts";
 import { bloomOffset } from "../../src/storage/table/footer.ts";
 import { TableFile } from "../../src/storage/table/table-file.ts";
 import { damageOf } from "../support/disk-damage.ts";

@@ -6,7 +6,7 @@ import { PENDING_TABLES_MAX } from "../../src/storage/ingest/ingestion.ts";
 import { createStorageJobs, keepEverything } from "../../src/storage/jobs.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
-import { runIngestion } from "../support/ingest-run.ts";
+import { runIngestion } from "../support/scenarios/ingest-run.ts";
 import { openStore } from "../support/open-store.ts";
 
 function emptyStore() {

@@ -17,7 +17,7 @@ import { readWholeFile, scanLog } from "../../src/storage/log/log-scan.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
 import { openStore, repair } from "../support/open-store.ts";
-import { StillClock } from "../support/still-clock.ts";
+import { StillClock } from "../support/fakes/still-clock.ts";
 
 const LATER = 9;
 const VERSION_AT = 8;

@@ -3,9 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
-import { STRONG_SCENARIOS, strongScenario } from "../support/strong-scenarios.ts";
-import { runStrong, runStrongCommands } from "../support/strong-run.ts";
-import { runStrongRetries } from "../support/strong-retries-run.ts";
+import { STRONG_SCENARIOS, strongScenario } from "../support/scenarios/strong-scenarios.ts";
+import { runStrong, runStrongCommands } from "../support/scenarios/strong-run.ts";
+import { runStrongRetries } from "../support/scenarios/strong-retries-run.ts";
 
 interface Sent {
   readonly method?: string;

@@ -11,7 +11,7 @@ import type {
 import { NO_PEERS, viewOfOne } from "../../src/cluster/view/alone.ts";
 import { ViewHolder } from "../../src/cluster/view/view-holder.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { ManualClock } from "./manual-clock.ts";
+import { ManualClock } from "./fakes/manual-clock.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -60,10 +60,10 @@ import {
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import type { Store } from "../../src/storage/store.ts";
 import { TestDirectory, makeLocalNode } from "./local-node.ts";
-import { ManualClock } from "./manual-clock.ts";
+import { ManualClock } from "./fakes/manual-clock.ts";
 import { GET, PUT, valuesOf } from "./one-node.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
-import { StillClock } from "./still-clock.ts";
+import { StillClock } from "./fakes/still-clock.ts";
 
 export const Q = 16;
 export const HOUR_MS = 3_600_000;

@@ -9,9 +9,9 @@ import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { type StoreOptions, WriteBatch, type Store } from "../../src/storage/store.ts";
 import { settled } from "./hint-world.ts";
 import { makeLocalNode } from "./local-node.ts";
-import { ManualClock } from "./manual-clock.ts";
+import { ManualClock } from "./fakes/manual-clock.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
-import { StillClock } from "./still-clock.ts";
+import { StillClock } from "./fakes/still-clock.ts";
 
 export const Q = 16;
 export const ALL = Array.from({ length: Q }, (_, partition) => partition);

@@ -21,9 +21,9 @@ import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { type Retention, keepEverything } from "../../src/storage/jobs.ts";
 import type { Store, StoreOptions } from "../../src/storage/store.ts";
 import { makeLocalNode } from "./local-node.ts";
-import { ManualClock } from "./manual-clock.ts";
+import { ManualClock } from "./fakes/manual-clock.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
-import { StillClock } from "./still-clock.ts";
+import { StillClock } from "./fakes/still-clock.ts";
 
 export const ONE: Consistency = {
   n: 1,

@@ -16,7 +16,7 @@ import type { StoreOptions } from "../../src/storage/store.ts";
 import { Store } from "../../src/storage/store.ts";
 import { repairStore } from "../../src/storage/repair.ts";
 import type { RepairReport } from "../../src/storage/repair.ts";
-import { InlineWorkers } from "./inline-workers.ts";
+import { InlineWorkers } from "./fakes/inline-workers.ts";
 
 export interface World {
   readonly disk: Disk;

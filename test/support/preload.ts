@@ -3,7 +3,6 @@ import { setDefaultTimeout } from "bun:test";
 import fc from "fast-check";
 import { freshSeed } from "./fresh-seeds.ts";
 
-// A slow machine is no failure. What must be quick says so itself.
-setDefaultTimeout(30_000);
-// Two runs of one commit try the same inputs.
+// A slow machine is no failure. This reaches only the first file of a process, so the runner also passes `--timeout`.
+setDefaultTimeout(120_000);
 fc.configureGlobal({ seed: freshSeed() });

@@ -34,10 +34,10 @@ import { addressOf, bucketPrefix, partitionBitsOf } from "../../src/ring/partiti
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { WriteBatch, type Store } from "../../src/storage/store.ts";
 import { makeLocalNode } from "./local-node.ts";
-import { ManualClock } from "./manual-clock.ts";
+import { ManualClock } from "./fakes/manual-clock.ts";
 import { LIST } from "./one-node.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
-import { StillClock } from "./still-clock.ts";
+import { StillClock } from "./fakes/still-clock.ts";
 import { BUCKET_KINDS } from "../../src/quorum/bucket-kind.ts";
 
 export const ZONE = { dc: "d", rack: "r", host: "h" };

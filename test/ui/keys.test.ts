@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
 import { base64KeyOf, bucketOf, textKeyOf } from "../../src/http/exchange/key-path.ts";
-import { percentEncode } from "../support/percent-encode.ts";
+import { percentEncode } from "../support/models/percent-encode.ts";
 import { placeOf } from "../../src/ui/shell/place.ts";
 import { mergedDraft, valueOfDraft } from "../../src/ui/keys/draft.ts";
 import { KeyOfBucket, type Sibling } from "../../src/ui/keys/key-client.ts";

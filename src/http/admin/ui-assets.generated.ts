@@ -1,4 +1,4 @@
-// Made by scripts/build-ui.ts, which settles a conflict of a merge here, too
+// Made by scripts/builds/build-ui.ts, which settles a conflict of a merge here, too
 
 // diff 9.0.0 (BSD-3-Clause)
 //

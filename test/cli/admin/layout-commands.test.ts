@@ -4,7 +4,7 @@ import type { Finished } from "../../e2e/node-process.ts";
 import { hutch, runInTerminal } from "../../e2e/node-process.ts";
 import type { Fixture } from "../../http/fixture.ts";
 import { fixture } from "../../http/fixture.ts";
-import { layoutSummary } from "../../support/fake-layout.ts";
+import { layoutSummary } from "../../support/fakes/fake-layout.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
 setDefaultTimeout(60_000);

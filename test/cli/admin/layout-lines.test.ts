@@ -6,7 +6,7 @@ import { changeFrom } from "../../../src/cli/admin/layout.ts";
 import { layoutLines } from "../../../src/cli/admin/layout-lines.ts";
 import { rateText } from "../../../src/cli/console/progress.ts";
 import type { LayoutSummary, SpreadSummary } from "../../../src/quorum/administration.ts";
-import { layoutSummary } from "../../support/fake-layout.ts";
+import { layoutSummary } from "../../support/fakes/fake-layout.ts";
 
 const WIDE = 200;
 const zoneOf = (name: string) => ({ dc: "dc1", rack: `r${name.slice(1)}`, host: "h1" });

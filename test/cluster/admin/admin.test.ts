@@ -15,7 +15,7 @@ import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { keepEverything } from "../../../src/storage/jobs.ts";
 import { SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
-import { StillClock } from "../../support/still-clock.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 
 const self = {
   id: "0102030405060708",

@@ -11,9 +11,9 @@ import type { Liveness, Member } from "../../../src/gossip/member.ts";
 import { assignLayout } from "../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
 import { planTransfers } from "../../../src/ring/transfer-plan.ts";
-import { FakeLayoutControl } from "../../support/fake-layout-control.ts";
+import { FakeLayoutControl } from "../../support/fakes/fake-layout-control.ts";
 import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/fake-kv.ts";
+import { ManualClock } from "../../support/fakes/fake-kv.ts";
 
 const Q = 16;
 const BYTES = 1000;

@@ -14,7 +14,7 @@ import {
   hasOneTable,
   runManyBuckets,
   setBucket,
-} from "../../support/many-buckets-run.ts";
+} from "../../support/scenarios/many-buckets-run.ts";
 import { codeOf } from "../../support/sim-requests.ts";
 
 setDefaultTimeout(60_000);

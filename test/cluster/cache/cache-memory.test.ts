@@ -3,7 +3,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CacheMemory } from "../../../src/cluster/cache/cache-memory.ts";
 import { CACHE_POLICIES } from "../../../src/quorum/operation.ts";
-import { CacheTwin } from "../../support/cache-twin.ts";
+import { CacheTwin } from "../../support/models/cache-twin.ts";
 
 const START_MS = Date.UTC(2026, 0, 1);
 const hashOf = (key) => Bun.hash.xxHash32(key) | 0;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
-import { anotherRing, givenUp } from "../../support/cache-scenarios.ts";
-import { runCaches } from "../../support/cache-run.ts";
+import { anotherRing, givenUp } from "../../support/scenarios/cache-scenarios.ts";
+import { runCaches } from "../../support/scenarios/cache-run.ts";
 import { sliced } from "../../support/long-run.ts";
 
 describe("a cache shows nothing that an acknowledged write came after", () => {

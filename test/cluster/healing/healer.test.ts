@@ -16,7 +16,7 @@ import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { parseFileName } from "../../../src/storage/file-names.ts";
 import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
 import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
 import { keyIn } from "../../support/merkle-world.ts";
 import { ZONE, nodeId, randomLayout, viewOf } from "../../support/scan-cluster.ts";

@@ -17,7 +17,7 @@ import { retainEntries } from "../../../src/causality/retention.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch, type Store } from "../../../src/storage/store.ts";
-import { arbitraryRecord } from "../../support/arbitrary-record.ts";
+import { arbitraryRecord } from "../../support/models/arbitrary-record.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import {
   B,

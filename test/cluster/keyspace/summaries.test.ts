@@ -9,7 +9,12 @@ import {
 } from "../../support/collecting-cluster.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
 import { HOUR_MS, Q } from "../../support/many-nodes.ts";
-import { linesOf, runSummaries, scanChanges, scanLeaves } from "../../support/summary-run.ts";
+import {
+  linesOf,
+  runSummaries,
+  scanChanges,
+  scanLeaves,
+} from "../../support/scenarios/summary-run.ts";
 
 test.each([1, freshSeed()])(
   "scans by summaries find what whole scans find, seed %d",

@@ -4,7 +4,7 @@ import { ShipReceiver } from "../../../src/cluster/layout/ship-receiver.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { contentsOf, differencesIn } from "../../../src/simulator/contents.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
-import { runShipping } from "../../support/ship-run.ts";
+import { runShipping } from "../../support/scenarios/ship-run.ts";
 
 const KEYS = 96;
 const FLAGS = { repairIntervalMs: "1h" };

@@ -12,7 +12,7 @@ import { type LostRange, WriteBatch, type Store } from "../../../src/storage/sto
 import { CountingCompression, LARGE_BYTES } from "../../storage/table/support.ts";
 import { coldWaitsOf, type OpenStore, SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
 import { makeLocalNode } from "../../support/local-node.ts";
-import { StillClock } from "../../support/still-clock.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 import { ScanCluster, nodeId, randomLayout, stateOf } from "../../support/scan-cluster.ts";
 
 const Q = 16;

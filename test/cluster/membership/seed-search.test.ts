@@ -6,7 +6,7 @@ import { SeedSearch } from "../../../src/cluster/membership/seed-search.ts";
 import { viewOfOne } from "../../../src/cluster/view/alone.ts";
 import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
 import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { ZONE } from "../../support/scan-cluster.ts";
 
 const OURS = new Uint8Array(16).fill(1);

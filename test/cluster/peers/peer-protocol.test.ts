@@ -19,7 +19,10 @@ import {
   writeRequestFrame,
 } from "../../../src/cluster/peers/peer-protocol.ts";
 import { crc32 } from "../../../src/kernels/kernels.ts";
-import { arbitraryReply, arbitraryFramedRequest } from "../../support/arbitrary-peer-message.ts";
+import {
+  arbitraryReply,
+  arbitraryFramedRequest,
+} from "../../support/models/arbitrary-peer-message.ts";
 
 const VERSION = 1;
 

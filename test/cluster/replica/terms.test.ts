@@ -5,7 +5,7 @@ import { Terms } from "../../../src/cluster/replica/terms.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { codeOf } from "../../support/one-node.ts";
 import { openStore } from "../../support/open-store.ts";
-import { StillClock } from "../../support/still-clock.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 
 const GIVEN = [{ group: 3, promised: { term: 7, node: "00000000000000b2" } }];
 

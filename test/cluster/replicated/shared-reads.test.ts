@@ -7,7 +7,7 @@ import {
 } from "../../../src/cluster/replicated/shared-reads.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { bucketPrefix, addressOf } from "../../../src/ring/partition.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { ONE } from "../../support/one-node.ts";
 
 const HOT = addressOf({ prefix: bucketPrefix("demo") }, utf8("hot"), 4);

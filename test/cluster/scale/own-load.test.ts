@@ -4,7 +4,7 @@ import { LOAD_ANSWER, LOAD_QUESTION } from "../../../src/cluster/scale/load-mess
 import { OwnLoad } from "../../../src/cluster/scale/own-load.ts";
 import type { LoadMeter } from "../../../src/ports/load-meter.ts";
 import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 
 const MIB = 2 ** 20;
 const disk = { space: () => ({ freeBytes: 30 * MIB, totalBytes: 1000 * MIB }) };

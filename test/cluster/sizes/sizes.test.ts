@@ -5,7 +5,7 @@ import { SizeSample } from "../../../src/cluster/sizes/size-sample.ts";
 import { addressOf, bucketPrefix, internalKeyOf } from "../../../src/ring/partition.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { expectStatus, freshSize, runQuotas } from "../../support/quota-run.ts";
+import { expectStatus, freshSize, runQuotas } from "../../support/scenarios/quota-run.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
 
 const MIB = 1024 * 1024;

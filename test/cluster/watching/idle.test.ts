@@ -5,7 +5,7 @@ import { EMPTY_BYTES, utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { ChangeFeed } from "../../../src/cluster/watching/change-feed.ts";
 import { Watch } from "../../../src/cluster/watching/watch.ts";
 import { WatchedNodes } from "../../../src/cluster/watching/watched-nodes.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { codeOf, OneNode } from "../../support/one-node.ts";
 
 const FROM_NOW = { prefix: EMPTY_BYTES, since: "", withValues: false };

@@ -13,7 +13,7 @@ import {
 import { httpServices } from "../../../src/http/exchange/services.ts";
 import { READ_HEADERS, WRITE_HEADERS } from "../../../src/http/request/header-schema.ts";
 import { TTL_MS_MAX, TTL_MS_MIN } from "../../../src/http/request/header-values.ts";
-import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fake-kv.ts";
+import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fakes/fake-kv.ts";
 
 const LEVEL = /^\s*(?:ONE|QUORUM|ALL)\s*$/i;
 const MEMBER = String.raw`(?:(?:n|r|w|pr|pw|dw)=[1-9][0-9]{0,3}|sloppy(?:=\?[01])?)`;

@@ -5,7 +5,7 @@ import type { OtherNodesApi } from "../../../src/http/api/admin-api.ts";
 import { Access } from "../../../src/http/gate/access.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
 import type { PassedAnswer, PassedRequest } from "../../../src/quorum/administration.ts";
-import { ManualClock } from "../../support/fake-kv.ts";
+import { ManualClock } from "../../support/fakes/fake-kv.ts";
 import { fixture, jsonOf, problemOf } from "../fixture.ts";
 
 /** A node that passes everything on to another one, whose requests are kept. */

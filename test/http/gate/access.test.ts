@@ -7,7 +7,7 @@ import { ROUTES } from "../../../src/http/routes.ts";
 import { parseTokenFile, type TokenEntry } from "../../../src/http/tokens/token-file.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
 import type { LogFields } from "../../../src/ports/logger.ts";
-import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fake-kv.ts";
+import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fakes/fake-kv.ts";
 import { createApp } from "../../../src/http/app.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { fixture, jsonOf, problemOf } from "../fixture.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { LogFields, Logger } from "../../../src/ports/logger.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
-import { FakeKv } from "../../support/fake-kv.ts";
+import { FakeKv } from "../../support/fakes/fake-kv.ts";
 import { fixture } from "../fixture.ts";
 
 function slowFixture(slowRequestMs = 100) {

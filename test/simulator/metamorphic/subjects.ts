@@ -16,7 +16,7 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import type { SimWorld } from "../../../src/simulated-world/world.ts";
 import type { Compression } from "../../../src/storage/table/compression.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { NodeOnSim } from "../../support/sim-node.ts";
 import type { Answer } from "./client.ts";
 

@@ -19,7 +19,7 @@ import { WriteBatch } from "../../../src/storage/store.ts";
 import { type OpenStore, openStore, repair, SMALL_OPTIONS } from "../../support/open-store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { copyOfSnapshot } from "../../support/snapshot-copy.ts";
-import { StillClock } from "../../support/still-clock.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 
 const OPTIONS = {
   ...SMALL_OPTIONS,

@@ -10,9 +10,9 @@ import { BlobWriter } from "../../../src/storage/blobs/blob.ts";
 import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts";
 import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { InlineWorkers } from "../../support/inline-workers.ts";
+import { InlineWorkers } from "../../support/fakes/inline-workers.ts";
 import { openStore, SMALL_OPTIONS } from "../../support/open-store.ts";
-import { StillClock } from "../../support/still-clock.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 
 const CHUNK = new Uint8Array(1000).fill(7);
 const OPTIONS = {

@@ -10,7 +10,7 @@ import {
 } from "../../../src/storage/cold/cold-reads.ts";
 import { HIDDEN_ENTRIES_MAX } from "../../../src/storage/iterators/scan-iterator.ts";
 import { type EntryIterator, type Store, WriteBatch } from "../../../src/storage/store.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
 
 const OPTIONS = {

@@ -10,7 +10,7 @@ import { pickTidying } from "../../../src/storage/compaction/pick-idle.ts";
 import { newHurry, RateLimiter, setHurry } from "../../../src/storage/compaction/rate-limiter.ts";
 import { levelBytes } from "../../../src/storage/levels/levels.ts";
 import { DEFAULT_STORE_OPTIONS as OPTIONS } from "../../support/open-store.ts";
-import { StillClock } from "../../support/still-clock.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 
 const MIB = 2 ** 20;
 

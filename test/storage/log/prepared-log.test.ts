@@ -13,9 +13,9 @@ import {
   SegmentTail,
 } from "../../../src/storage/log/segment-tail.ts";
 import { type Store, type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
-import { InlineWorkers } from "../../support/inline-workers.ts";
+import { InlineWorkers } from "../../support/fakes/inline-workers.ts";
 import { openStore, repair, SMALL_OPTIONS, type World } from "../../support/open-store.ts";
-import { StillClock } from "../../support/still-clock.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 
 const ROOMY: StoreOptions = { ...SMALL_OPTIONS, memtableBytes: 2 << 20, walSegmentBytes: 2 << 20 };
 const COUNT = 20;

@@ -7,8 +7,8 @@ import { SealedTransport } from "../../../../src/cluster/peers/sealed/sealed-tra
 import type { Link, LinkEvents, RefusedLink, Transport } from "../../../../src/ports/transport.ts";
 import { quietLogger } from "../../../ports/bun-peers.ts";
 import { answer, helloOf, read } from "../../../support/peer-pair.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemoryNetwork } from "../../../support/memory-transport.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { MemoryNetwork } from "../../../support/fakes/memory-transport.ts";
 import { keyOf, sealParts } from "../../../support/sealed-pair.ts";
 
 const A = "127.0.0.1:1";

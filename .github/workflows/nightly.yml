@@ -1,0 +1,32 @@
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+      # The drills need root for their namespaces, mounts and containers.
+      - run: sudo env "PATH=$PATH" CI=true .ci/nightly
+      - if: failure()
+        run: sudo chown -R "$USER" .
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: nightly-logs
+          include-hidden-files: true
+          path: |
+            build/nightly
+            build/drill-deploy
+            .hutch/sim

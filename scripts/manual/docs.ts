@@ -1,0 +1,28 @@
+/** `bun run docs` writes these pages from the code, and `test/docs/reference.test.ts` keeps them current. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { bucketPropertiesPage } from "./reference/bucket-properties.ts";
+import { commandsPage } from "./reference/commands.ts";
+import { consistencyLevelsPage } from "./reference/consistency-levels.ts";
+import { exitCodesPage } from "./reference/exit-codes.ts";
+import { headersPage } from "./reference/headers.ts";
+import { limitsPage } from "./reference/limits.ts";
+import { settingsPage } from "./reference/settings.ts";
+import { restPage } from "./rest-doc.ts";
+import { systemdModule } from "./systemd-files.ts";
+
+export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
+  "docs/bucket-properties.md": bucketPropertiesPage,
+  "docs/commands.md": commandsPage,
+  "docs/consistency-levels.md": consistencyLevelsPage,
+  "docs/exit-codes.md": exitCodesPage,
+  "docs/headers.md": headersPage,
+  "docs/limits.md": limitsPage,
+  "docs/rest.md": restPage,
+  "docs/settings.md": settingsPage,
+  "src/cli/init/systemd.generated.ts": systemdModule,
+};
+
+if (import.meta.main)
+  for (const [path, generate] of Object.entries(GENERATED_PAGES))
+    writeFileSync(join(import.meta.dir, "..", "..", path), generate());

@@ -1,0 +1,132 @@
+/** docs/bucket-properties.md. The type checker demands a row for each member of `BucketProperties`. */
+import {
+  CACHE_BYTES_MAX,
+  CACHE_BYTES_MIN,
+  LINKS_MAX,
+  SIBLINGS_MAX_MAX,
+  VALUE_BYTES_MAX_MAX,
+} from "../../../src/cluster/buckets/property-rules.ts";
+import { CACHE_BYTES, N_MAX } from "../../../src/http/admin/bucket-routes.ts";
+import { TTL_MS_MAX } from "../../../src/http/request/header-values.ts";
+import {
+  type BucketProperties,
+  type CachePolicy,
+  DEFAULT_BUCKET_PROPERTIES,
+} from "../../../src/quorum/operation.ts";
+import { WHOLE_VALUE_BYTES_MAX } from "../../../src/quorum/whole-value.ts";
+import { code, count, duration, page, problem, size, table } from "./markdown.ts";
+
+type Property = readonly [command: string, values: string, meaning: string];
+
+const SWITCH = "`true`, `false`";
+
+export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
+  n: [
+    "--n",
+    `1 to ${N_MAX}`,
+    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does. In a strong bucket it can change only while the bucket is empty. It is 1 in a cache.",
+  ],
+  conflicts: [
+    "--conflicts",
+    "`siblings`, `lww`",
+    "`siblings` keeps all concurrent values until a client resolves them. `lww` (last write wins) keeps the value with the latest timestamp and drops the others, even acknowledged ones.",
+  ],
+  blindPut: [
+    "--blind-put",
+    "`supersede`, `sibling`",
+    "The effect of a PUT without a causal context. `supersede` replaces the values that its coordinator holds. `sibling` adds the new value beside them.",
+  ],
+  consistency: [
+    "--consistency",
+    "a [level](consistency-levels.md) other than `STRONG`",
+    "The consistency level of requests that name none. Strong buckets and caches ignore it.",
+  ],
+  strict: [
+    "--strict",
+    SWITCH,
+    "Turns the sloppy quorum off: fallback nodes do not count. In a network partition, the side without a quorum of replicas refuses requests at `QUORUM`.",
+  ],
+  strong: [
+    "--strong",
+    SWITCH,
+    "Makes each key [linearizable](strong.md), for compare-and-swap and locks. It can change only while the bucket is empty, even of tombstones, and every node is up.",
+  ],
+  cache: [
+    "--cache, --cache-policy",
+    '`null`, or `{"bytesMax": …, "policy": …}`',
+    `Makes the bucket a [cache](caches.md): in memory, without replicas, with [eviction](#eviction-policies). \`bytesMax\` is its memory on each node, ${size(CACHE_BYTES_MIN)} to ${size(CACHE_BYTES_MAX)} (default ${size(CACHE_BYTES)}). Only an empty bucket can become a cache, and every node must be up.`,
+  ],
+  ttl: [
+    "--ttl",
+    `seconds, up to ${duration(TTL_MS_MAX)}`,
+    "The time to live of writes that name none. A `PATCH` applies it only to a new key. 0 means no expiry.",
+  ],
+  siblingsMax: [
+    "--siblings-max",
+    `1 to ${count(SIBLINGS_MAX_MAX)}`,
+    `The most concurrent values of one key. A write that would add another is ${problem("too-many-siblings")}.`,
+  ],
+  valueBytesMax: [
+    "--value-bytes-max",
+    `1 byte to ${size(VALUE_BYTES_MAX_MAX)}`,
+    `The largest value. Above ${size(WHOLE_VALUE_BYTES_MAX)} the bucket stores [large values](large-values.md) in chunks. The node setting \`value-bytes-max\` caps it.`,
+  ],
+  links: [
+    "hutch link",
+    `up to ${LINKS_MAX} clusters`,
+    "The clusters that [replicate this bucket](two-data-centres.md). Each is a string of one or more URLs with commas.",
+  ],
+  quotaBytes: [
+    "--quota-bytes",
+    "a size, or 0 for none",
+    `A [soft quota](bucket-sizes.md). While the estimated size is above it, a write is ${problem("quota-exceeded")}, unless it only deletes or comes from a linked cluster. Responses leave the property out until it is set.`,
+  ],
+  readOnly: [
+    "--read-only",
+    SWITCH,
+    `Only linked clusters write to the bucket. A client's write is ${problem("read-only")}.`,
+  ],
+};
+
+const POLICIES: Readonly<Record<CachePolicy, string>> = {
+  lru: "the least recently used key; this is the default",
+  lfu: "the least frequently used key, by approximate counts that decay",
+  fifo: "the oldest key",
+  "volatile-ttl": "the key that expires soonest; keys without a TTL stay",
+  "no-eviction": `no key; the write is ${problem("cache-full")}`,
+};
+
+const INTRO = `A bucket exists as soon as a key is written to it, and has the defaults below. \`hutch buckets set NAME\` and [\`PATCH /v1/buckets/NAME\`](rest.md#buckets) change the named properties for the whole cluster. \`PUT\` also resets the others to their defaults, and is refused if it omits the \`links\` or \`readOnly\` that a bucket has. [Kinds of bucket](kinds-of-bucket.md) helps to choose.`;
+
+const COMBINATIONS = `These combinations are ${problem("bad-property")}:
+
+- \`strong\` with \`cache\`
+- \`strong\` or \`cache\` with \`links\` or \`readOnly\`
+- \`valueBytesMax\` above ${size(WHOLE_VALUE_BYTES_MAX)} with \`cache\`, \`links\` or \`readOnly\`
+- a \`consistency\` that needs more replicas than \`n\`, or has \`sloppy=?1\` with \`strict\`
+- \`cache\` with an \`n\` other than 1, or with more memory than the other caches leave of the setting \`cache-bytes\`
+- \`strong\` on a node with \`fsync=os\`, or with a \`gc-delay\` below 10 s
+
+A request may also carry \`"merge": true\`, which is not stored. It allows a new link although both clusters already hold keys in the bucket.`;
+
+export function bucketPropertiesPage(): string {
+  const rows = Object.entries(PROPERTIES).map(([name, [command, values, meaning]]) => {
+    const value =
+      DEFAULT_BUCKET_PROPERTIES[name as keyof BucketProperties] ??
+      (name === "quotaBytes" ? 0 : null);
+    return [code(name), code(command), code(JSON.stringify(value)), values, meaning];
+  });
+  return page(
+    "scripts/manual/reference/bucket-properties.ts",
+    "# Bucket properties",
+    INTRO,
+    table(["property", "command line", "default", "values", "meaning"], rows),
+    "## Combinations",
+    COMBINATIONS,
+    "## Eviction policies",
+    table(
+      ["policy", "a full cache evicts"],
+      Object.entries(POLICIES).map(([name, victim]) => [code(name), victim]),
+    ),
+  );
+}

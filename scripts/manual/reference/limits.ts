@@ -1,0 +1,224 @@
+/** docs/limits.md. The figures come from the constants that the code enforces; a new limit needs a row here. */
+import * as workers from "../../../src/adapters/workers/kv-namespace.ts";
+import { BUCKET_NAME } from "../../../src/base/bucket-name.ts";
+import { SERIES_MAX } from "../../../src/base/metrics.ts";
+import { OLD_LISTENERS_MAX } from "../../../src/bun/http-server.ts";
+import { CLIENTS_MAX } from "../../../src/bun/redis-listener.ts";
+import { PARTS_MAX } from "../../../src/causality/change-parts.ts";
+import { CHANGES_MAX } from "../../../src/causality/change.ts";
+import { SESSION_KEYS_MAX } from "../../../src/causality/session-token.ts";
+import * as doctor from "../../../src/cli/admin/doctor-report.ts";
+import { LOCAL_NODES_MAX } from "../../../src/cli/cluster/cluster-plan.ts";
+import { MACHINES_MAX } from "../../../src/cli/init/machines.ts";
+import { FILE_BYTES_MAX } from "../../../src/cli/keys/import.ts";
+import { CORES_MAX } from "../../../src/cli/serve/core-folders.ts";
+import { UPDATE_ATTEMPTS_MAX } from "../../../src/client/bucket.ts";
+import { DECODED_BYTES_MAX } from "../../../src/client/content-encoding.ts";
+import { CONTEXTS_MAX } from "../../../src/client/context-memory.ts";
+import * as lease from "../../../src/client/lease.ts";
+import { JOBS_MAX } from "../../../src/cluster/admin/admin-jobs.ts";
+import { SURVEYED_PER_SECOND_MAX } from "../../../src/cluster/admin/paced-survey.ts";
+import { INLINE_DESCRIPTORS_MAX, RECOUNT_MS } from "../../../src/bun/descriptor-counts.ts";
+import { NODE_ROWS_MAX } from "../../../src/cli/admin/node-rows.ts";
+import * as survey from "../../../src/cluster/admin/node-survey.ts";
+import * as buckets from "../../../src/cluster/buckets/bucket-limits.ts";
+import * as properties from "../../../src/cluster/buckets/property-rules.ts";
+import { METERED_BUCKETS_MAX } from "../../../src/cluster/sizes/local-sizes.ts";
+import { CACHES_MAX } from "../../../src/cluster/cache/cache-counts.ts";
+import { QUEUE_BYTES_MAX } from "../../../src/cluster/coordinator/shared-channels.ts";
+import { HINTS_BYTES_MAX } from "../../../src/cluster/hints/hint-store.ts";
+import * as listing from "../../../src/cluster/listing/listing.ts";
+import { LINK_IDLE_MS, LINKS_KEPT } from "../../../src/cluster/peers/peer-client.ts";
+import * as keyRing from "../../../src/cluster/peers/sealed/key-ring.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/replica/idempotency.ts";
+import {
+  SUSPECTS_BYTES_MAX,
+  SUSPECTS_COUNT_MAX,
+  SUSPECTS_KEPT_MS,
+} from "../../../src/cluster/tombstones/suspect-store.ts";
+import { SETTINGS } from "../../../src/config.ts";
+import { N_MAX } from "../../../src/http/admin/bucket-routes.ts";
+import { BODY_BOUNDS } from "../../../src/http/exchange/json-body.ts";
+import { KEY_BYTES_MAX } from "../../../src/http/exchange/key-path.ts";
+import { TRANSFERS_MAX, WATCHERS_MAX } from "../../../src/http/exchange/services.ts";
+import * as deletion from "../../../src/quorum/prefix-deletion.ts";
+import { PLACE_BYTES } from "../../../src/http/exchange/streams.ts";
+import { FAILING_LINKS_MAX } from "../../../src/http/findings/node-facts.ts";
+import * as admission from "../../../src/http/gate/admission.ts";
+import { LIST_LIMIT_MAX } from "../../../src/http/keys/list-routes.ts";
+import * as unstorage from "../../../src/http/keys/unstorage-routes.ts";
+import { LISTENERS_MAX } from "../../../src/http/observe/live-feed.ts";
+import { STREAMS_MAX } from "../../../src/http/request/answer-places.ts";
+import * as headers from "../../../src/http/request/header-values.ts";
+import { DEFAULT_HTTP_LIMITS as http } from "../../../src/http/request/limits.ts";
+import { JSON_DEPTH_MAX } from "../../../src/http/text/json-text.ts";
+import { SCOPES_MAX, TOKENS_MAX } from "../../../src/http/tokens/token-file.ts";
+import { DEFAULT_BUCKET_PROPERTIES as bucket, FIRST_PAGE } from "../../../src/quorum/operation.ts";
+import { WHOLE_VALUE_BYTES_MAX } from "../../../src/quorum/whole-value.ts";
+import { HEADING_LENGTH_MAX } from "../../../src/records/heading.ts";
+import { CARRIED_BYTES_MAX } from "../../../src/redis/bucket-commands.ts";
+import { CHANNEL_BYTES_MAX, MESSAGE_BYTES_MAX } from "../../../src/redis/channel-commands.ts";
+import * as channels from "../../../src/redis/channels.ts";
+import * as lua from "../../../src/redis/lua/operators.ts";
+import { SCRIPT_LENGTH_MAX } from "../../../src/redis/lua/script.ts";
+import * as manyKeys from "../../../src/redis/many-keys.ts";
+import * as gathered from "../../../src/redis/gathered-replies.ts";
+import * as transaction from "../../../src/redis/open-transaction.ts";
+import { REPLY_BYTES_MAX } from "../../../src/redis/reply.ts";
+import { WORDS_MAX } from "../../../src/redis/resp-connection.ts";
+import { CURSORS_MAX } from "../../../src/redis/scan-cursors.ts";
+import { SCRIPTS_MAX } from "../../../src/redis/scripts.ts";
+import * as subscriber from "../../../src/redis/subscriber.ts";
+import { ACTIVE_LAYOUTS_MAX } from "../../../src/ring/layout-history.ts";
+import { LAYOUT_MEMBERS_MAX } from "../../../src/ring/layout.ts";
+import { PARTITION_COUNT_MAX, PARTITION_COUNT_MIN } from "../../../src/ring/partition.ts";
+import * as storage from "../../../src/storage/options.ts";
+import { SNAPSHOTS_MAX } from "../../../src/storage/snapshot-files.ts";
+import { code, count, duration, page, problem, size, table } from "./markdown.ts";
+
+type Limit = readonly [subject: string, limit: string, beyond: string];
+
+const TOO_LARGE = problem("value-too-large");
+const BAD_REQUEST = problem("bad-request");
+const OVERLOADED = problem("overloaded");
+const REDIS_ERROR = "an error reply";
+
+// prettier-ignore
+const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
+  "Keys and values": [
+    ["key", `${size(SETTINGS.keyBytesMax.default)}; up to ${size(KEY_BYTES_MAX)} with the setting \`key-bytes-max\``, `${problem("key-too-long")}, or in a batch ${problem("bad-key")}`],
+    ["value", `${size(bucket.valueBytesMax)}; up to ${size(properties.VALUE_BYTES_MAX_MAX)} with the property \`valueBytesMax\``, TOO_LARGE],
+    ["value in a batch, an import of plain records, a `POST`, a `PATCH` or a Redis command", `the bucket's limit, and at most ${size(WHOLE_VALUE_BYTES_MAX)}`, TOO_LARGE],
+    ["metadata of a value, names included", size(http.metadataBytesMax), problem("metadata-too-large")],
+    ["siblings of a key", `${bucket.siblingsMax}; up to ${count(properties.SIBLINGS_MAX_MAX)} with the property \`siblingsMax\``, problem("too-many-siblings")],
+    ["all siblings of a key together, without large values", size(storage.VALUE_BYTES_MAX), problem("too-many-siblings")],
+    ["TTL", `${duration(headers.TTL_MS_MIN)} to ${duration(headers.TTL_MS_MAX)}`, problem("bad-ttl")],
+    ["changes in one `PATCH`", count(CHANGES_MAX), TOO_LARGE],
+    ["counters, members and fields of one CRDT", count(PARTS_MAX), TOO_LARGE],
+  ],
+  Buckets: [
+    ["bucket name", code(BUCKET_NAME.source), problem("bad-bucket")],
+    ["replication factor", String(N_MAX), problem("bad-property")],
+    ["buckets with properties other than the defaults", count(buckets.CONFIGURED_BUCKETS_MAX), problem("too-many-buckets")],
+    ["buckets in `GET /v1/buckets`", count(buckets.LISTED_BUCKETS_MAX), "a further bucket works, but only `?complete=1` and backups list it"],
+    ["buckets in `hutch_bucket_keys` and `hutch_bucket_bytes`", count(METERED_BUCKETS_MAX), "the smaller buckets are left out"],
+    ["bucket deletions within `gc-delay`", count(buckets.DELETED_BUCKETS_MAX), problem("too-many-buckets")],
+    ["clusters linked to one bucket", String(properties.LINKS_MAX), problem("bad-property")],
+    ["memory of one cache on a node", `${size(properties.CACHE_BYTES_MIN)} to ${size(properties.CACHE_BYTES_MAX)}`, problem("bad-property")],
+    ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(SETTINGS.cacheBytes.default)} (\`cache-bytes\`)`, `a cache that does not fit is ${problem("bad-property")}; a node without memory for one more cache refuses its writes with ${problem("cache-full")}`],
+  ],
+  "HTTP requests": [
+    ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
+    ["query parameters", String(http.queryParametersMax), BAD_REQUEST],
+    ["`X-Causal-Context`", size(http.contextBytesMax), problem("bad-context")],
+    ["`Content-Type`", size(headers.CONTENT_TYPE_LENGTH_MAX), BAD_REQUEST],
+    ["`Content-Encoding`", size(headers.CONTENT_ENCODING_LENGTH_MAX), BAD_REQUEST],
+    ["`Idempotency-Key`", size(headers.IDEMPOTENCY_KEY_LENGTH_MAX), BAD_REQUEST],
+    ["time in which a retry is recognised by its `Idempotency-Key`", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
+    ["ETags in one condition", String(headers.ETAGS_MAX), BAD_REQUEST],
+    ["keys that a session token tracks one by one", String(SESSION_KEYS_MAX), "one timestamp stands for the older keys"],
+    ["duration of a request without `X-Timeout`", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
+    ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
+    ["JSON body, except that of a batch, an import or a `PATCH` of a key", size(http.jsonBytesMax), TOO_LARGE],
+    ["values in such a body", count(BODY_BOUNDS.valuesMax!), TOO_LARGE],
+    ["nesting of a JSON body", `${JSON_DEPTH_MAX} levels`, problem("bad-json")],
+    ["upload rate", `at least ${size(http.bodyBytesPerSecondMin)} a second on average, after ${duration(http.bodyGraceMs)}`, problem("body-timeout")],
+    ["slow uploads at once", `${count(http.slowBodiesPerAddressMax)} from one address, ${count(http.slowBodiesMax)} in all`, problem("body-timeout")],
+    ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
+  ],
+  "Batches, listings and imports": [
+    ["batch", `${count(http.batchOperationsMax)} operations and ${size(http.batchBytesMax)}`, TOO_LARGE],
+    ["values that one batch reads", size(http.batchAnswerBytesMax), `each further read is ${TOO_LARGE}`],
+    ["`limit` of a listing", `${count(FIRST_PAGE.limit)} by default, at most ${count(LIST_LIMIT_MAX)}`, BAD_REQUEST],
+    ["one page of a listing", `${size(listing.PAGE_VALUE_BYTES_MAX)} of values, or ${count(listing.SCANNED_KEYS_MAX)} scanned keys and tombstones`, "the page ends early, with a cursor"],
+    ["keys in a listing for unstorage", count(unstorage.KEYS_MAX), TOO_LARGE],
+    ["record of an import", size(http.importLineBytesMax), "the record fails; a JSON import continues, and a CSV import reads no further"],
+    ["header row of a CSV import", size(HEADING_LENGTH_MAX), "the import is refused"],
+    ["file in an imported folder", size(FILE_BYTES_MAX), "the file fails; use `hutch put --file`"],
+    ["failed records that an import lists", count(http.importErrorsMax), "further failures are only counted"],
+  ],
+  "Load on one node": [
+    ["requests that wait for [admission](operations.md#overloaded)", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, OVERLOADED],
+    ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
+    ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
+    ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
+    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests of the oldest are cut"],
+    ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
+    ["deletions by prefix at once", String(deletion.DELETIONS_RUNNING_MAX), OVERLOADED],
+    ["deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "The oldest job that has ended is forgotten."],
+    ["keys a second that deletions by prefix visit", String(deletion.DELETED_KEYS_PER_SECOND), "The jobs wait."],
+    ["attempts of a deletion by prefix for a key or a page", String(deletion.DELETION_ATTEMPTS_MAX), "The job ends as `failed`."],
+    ["checks of a deletion by prefix for undelivered hints", String(deletion.DELETION_HINT_CHECKS_MAX), "The job deletes the keys that it can list, and ends as `failed`."],
+    ["failed keys of a deletion by prefix", String(deletion.DELETION_FAILED_KEYS_MAX), "The job gives up after its current page."],
+    ["keys that the dry run of a deletion counts", String(deletion.DELETION_COUNTED_KEYS_MAX), "The count is marked as not exact."],
+    ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `The others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand.`],
+    ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
+    ["nodes asked for their figures or findings", `${SURVEYED_PER_SECOND_MAX} a second on average`, "a larger cluster reuses the last responses, for 16 s at 1,000 nodes"],
+    ["nodes listed by `hutch status`, `ring` and `layout`", String(NODE_ROWS_MAX), "the most affected are listed and the rest summarised; `--all` lists every node"],
+    ["check of all nodes for findings", `${survey.SURVEY_REQUESTS_MAX} nodes at once, ${survey.SURVEY_MS_MAX / 1000} s in all`, "the finding `node-not-checked` names the rest"],
+    ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],
+    ["`hutch doctor --out`", `${doctor.REPORT_NODES_AT_ONCE} nodes at once, ${doctor.REPORT_MS_MAX / 1000} s in all`, "`missing` in the file names the rest"],
+  ],
+  Redis: [
+    ["key", `${size(SETTINGS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],
+    ["string, hash, list, set or sorted set", `the bucket's limit for a value, ${size(bucket.valueBytesMax)} by default`, REDIS_ERROR],
+    ["arguments of a command", count(WORDS_MAX), "a protocol error"],
+    ["reply", size(REPLY_BYTES_MAX), REDIS_ERROR],
+    ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others [wait](decisions/gathered-replies.md)"],
+    ["values of other keys that a writing command reads", size(CARRIED_BYTES_MAX), REDIS_ERROR],
+    ["CPU time of a command or script", `${count(SETTINGS.redisWorkMax.default)} [units of work](decisions/script-limits.md) (\`redis-work-max\`), about 2 s; more if the bucket allows larger values`, `${REDIS_ERROR}, and nothing is stored`],
+    ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
+    ["scripts that a node caches", count(SCRIPTS_MAX), "the oldest is evicted"],
+    ["transaction on the Redis port", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
+    ["pipeline or transaction over HTTP", `${count(http.batchOperationsMax)} commands`, BAD_REQUEST],
+    ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
+    ["keys in the reply to `KEYS`", count(manyKeys.KEYS_MAX), `${REDIS_ERROR}; use \`SCAN\``],
+    ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again"],
+    ["connections to the Redis port of a node", count(CLIENTS_MAX), "a further connection is closed"],
+    ["pub/sub message", size(MESSAGE_BYTES_MAX), REDIS_ERROR],
+    ["channel name", size(CHANNEL_BYTES_MAX), REDIS_ERROR],
+    ["subscriptions on a node", `${count(channels.SUBSCRIPTIONS_MAX)}, with ${size(channels.WILDCARD_BYTES_MAX)} of patterns after their fixed prefixes`, REDIS_ERROR],
+    ["names in the reply to `PUBSUB CHANNELS`", count(channels.NAMES_MAX), REDIS_ERROR],
+    ["unread messages", `${size(subscriber.PENDING_BYTES_MAX)} for one subscriber, ${size(subscriber.NODE_PENDING_BYTES_MAX)} for a node`, "the subscriber is disconnected"],
+    ["messages that wait for another node", size(QUEUE_BYTES_MAX), "further messages to that node are dropped and counted"],
+  ],
+  "Cluster and operations": [
+    ["nodes in a cluster", `${count(LAYOUT_MEMBERS_MAX)} by the format of the layout; far fewer have been run`, "the layout change is refused"],
+    ["machines of `hutch init`", `${MACHINES_MAX}`, "the command is refused"],
+    ["nodes on one machine", `${CORES_MAX} with \`--cores\`, ${LOCAL_NODES_MAX} with \`hutch cluster\``, "the command is refused"],
+    ["partitions", `${count(SETTINGS.partitions.default)} by default; ${PARTITION_COUNT_MIN} to ${count(PARTITION_COUNT_MAX)}, fixed when the cluster is created`, "exit code 78"],
+    ["layout versions in use at once", `${ACTIVE_LAYOUTS_MAX}; more for a change that goes on without a failed node`, problem("layout-conflict")],
+    ["hints on a node", `${size(SETTINGS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
+    ["downtime for which new hints are kept", `${duration(SETTINGS.hintWindowMs.default)} (\`hint-window\`, and at most \`hint-ttl\`)`, "the same"],
+    ["[quarantined values](operations.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
+    ["downtime after which a node rejoins with its data", `${duration(SETTINGS.gcDelayMs.default)} (\`max-absence\`, \`gc-delay\`)`, "the node needs `--rejoin rebuild`"],
+    ["history that a watch can replay", `${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
+    ["clock skew between nodes", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a replica refuses versions from further ahead with ${code("clock-skew")}, so a write may miss its quorum`],
+    ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],
+    ["access tokens", `${count(TOKENS_MAX)}, each with ${SCOPES_MAX} scopes`, "the token file is refused"],
+    ["cluster keys", String(keyRing.KEYS_MAX), "`hutch keys install` is refused"],
+    ["series of one metric", String(SERIES_MAX), "further series are counted as `other`, or left out of a gauge; down peers and the largest hint backlogs are kept"],
+    ["open files counted during a scrape", String(INLINE_DESCRIPTORS_MAX), `files and connections are counted in the background, at most every ${RECOUNT_MS / 1000} s, and a scrape shows the previous count`],
+  ],
+  "Client libraries": [
+    ["causal contexts that a bucket handle remembers", count(CONTEXTS_MAX), "a write to the least recently used key has no context"],
+    ["attempts of `update()`", String(UPDATE_ATTEMPTS_MAX), "the last error is thrown"],
+    ["value after decompression", size(DECODED_BYTES_MAX), "`ValueError`"],
+    ["TTL of a lease", `at least ${duration(lease.TTL_MS_MIN)}`, "`RequestError`"],
+    ["key and value in `hutch/workers`", `${size(workers.KEY_BYTES_MAX)} and ${size(workers.VALUE_BYTES_MAX)} as in Workers KV, if the node and the bucket allow as much`, "an error is thrown"],
+  ],
+};
+
+const INTRO = `These are the sizes, counts and times that hutch enforces. A name in parentheses is the [setting](settings.md) that changes the default shown. [Not supported](not-supported.md) lists missing features, and [limitations](limitations.md) the known weaknesses.`;
+
+export function limitsPage(): string {
+  return page(
+    "scripts/manual/reference/limits.ts",
+    "# Limits",
+    INTRO,
+    ...Object.entries(SECTIONS).flatMap(([title, limits]) => [
+      `## ${title}`,
+      table(["subject", "limit", "beyond the limit"], limits),
+    ]),
+  );
+}

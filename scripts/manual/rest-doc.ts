@@ -1,0 +1,291 @@
+/** docs/rest.md, from the OpenAPI document of the routes. `test/docs/rest.test.ts` runs its examples. */
+import { openApiDocument } from "../../src/http/openapi.ts";
+import {
+  PROBLEM_KINDS,
+  REST_CODES,
+  type RestCode,
+  type Retry,
+  retryOf,
+} from "../../src/base/errors.ts";
+import { ROUTES } from "../../src/http/routes.ts";
+import { LEVELS } from "../../src/quorum/parse-consistency.ts";
+import { headerName } from "./reference/headers.ts";
+import { code, codes, page, table } from "./reference/markdown.ts";
+import { EXAMPLES } from "./rest-examples.ts";
+
+interface Parameter {
+  readonly name: string;
+  readonly in: "path" | "query" | "header";
+  readonly description?: string;
+}
+
+interface Content {
+  readonly schema?: { readonly properties?: Readonly<Record<string, unknown>> };
+}
+
+interface Operation {
+  readonly summary: string;
+  readonly "x-role": string;
+  readonly parameters: readonly Parameter[];
+  readonly requestBody?: {
+    readonly description: string;
+    readonly content: Readonly<Record<string, Content>>;
+  };
+  readonly responses: Readonly<Record<string, { readonly description: string }>>;
+}
+
+const HEAD = `# REST API
+
+This page lists every route of a node, except for the dashboard's files. \`GET /v1/openapi.json\` returns the same as an OpenAPI document. The examples run in order against a local cluster:
+
+\`\`\`console stays
+$ hutch cluster
+hutch: a cluster of 3 nodes is running
+...
+\`\`\`
+
+- **Values** are raw bytes. A bucket needs no creation, and its name matches \`[a-z0-9][a-z0-9._-]{0,62}\`.
+- **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. Write a backslash as \`%5C\`, or it arrives as a slash. Keys that a URL cannot carry (the segments \`.\` and \`..\`, or bytes that are not UTF-8) go in base64url to \`/v1/kv64/{bucket}/{key}\`, which has the same methods.
+- **Parameters.** Most [headers](headers.md) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored. A write of a value with \`Content-Range\` is HTTP 400.
+- **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`, except that browsers may cache the dashboard's files. \`HEAD\` is \`GET\` without the body.
+- **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes), unless the HTTP server itself refuses the request, as it does oversized headers. Each route lists only the codes that are specific to it.
+- **Roles** (\`read\`, \`write\`, \`admin\`, \`metrics\`, \`link\`) apply if the cluster has [tokens](security.md#tokens).
+- **Sizes and counts** are under [limits](limits.md), and the members of a bucket's JSON under [bucket properties](bucket-properties.md).`;
+
+const HEADERS = `## Headers
+
+[HTTP headers](headers.md) describes all request and response headers. These are the ones that most applications need:
+
+- \`X-Consistency\` selects the [consistency level](consistency-levels.md): ${codes([...LEVELS.keys()])}, or explicit counts.
+- \`X-Causal-Context\` comes with each read. Send it with the next write, so that a concurrent write is not lost, unless the bucket is \`lww\`.
+- \`Idempotency-Key\` lets a node recognise a retry.
+- \`If-Match\` and \`If-None-Match\` make a write conditional. In a [strong bucket](strong.md) this is a linearizable compare-and-swap.
+- \`X-Fencing-Token\` comes with the writes and the \`STRONG\` reads of a strong bucket, and grows with each write of the key.`;
+
+interface Group {
+  readonly title: string;
+  /** Calls belong to the first group that fits. */
+  readonly pattern: RegExp;
+  /** Calls without much to say are lines of a list, with the examples below. */
+  readonly isList?: boolean;
+  readonly intro?: string;
+  /** What a call of the group needs unless its line says otherwise. */
+  readonly role?: string;
+}
+
+/** In the order of the page. */
+const GROUPS: readonly Group[] = [
+  { title: "One key", pattern: /^\/v1\/kv\/\{bucket\}\/\{key\}/ },
+  { title: "Many keys", pattern: /^\/v1\/(kv\/|batch|export|import|watch|deletions)/ },
+  { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
+  { title: "Buckets", pattern: /^\/v1\/(buckets|caches)/ },
+  {
+    title: "Upstash and unstorage",
+    pattern: /^\/(redis|unstorage)/,
+    isList: true,
+    intro:
+      "These routes serve the [clients of Upstash and unstorage](from-redis.md). A Redis command that writes needs the role `write`.",
+  },
+  {
+    title: "Cluster",
+    pattern: /^\/v1\/(cluster|links)/,
+    isList: true,
+    intro: "A long-running change responds with HTTP 202, and `Location` names its job.",
+  },
+  {
+    title: "Administration",
+    pattern: /^\/v1\/admin/,
+    isList: true,
+    intro:
+      "These routes act on the node that receives the request, or on the node that `?node=n2` names. They need the role `admin` unless another is shown.",
+    role: "admin",
+  },
+  {
+    title: "Health, metrics and OpenAPI",
+    pattern: /^\/(healthz|readyz|metrics|v1\/openapi|$)/,
+    isList: true,
+    intro: "These routes need no token unless a role is shown.",
+    role: "none",
+  },
+];
+/** The twins of keys in base64url are told in words, the page of the dashboard elsewhere. */
+const NOT_LISTED = /^\/(v1\/kv64|ui)/;
+
+interface Call {
+  readonly path: string;
+  readonly name: string;
+  readonly operation: Operation;
+}
+
+export function restPage(): string {
+  const paths = openApiDocument(ROUTES)["paths"] as Record<string, Record<string, Operation>>;
+  const calls = Object.entries(paths).flatMap(([path, operations]) =>
+    Object.entries(operations)
+      .filter(([method]) => method !== "head" && !NOT_LISTED.test(path))
+      .map(([method, operation]) => ({ path, name: `${method.toUpperCase()} ${path}`, operation })),
+  );
+  const groupOf = (path: string): Group | undefined =>
+    GROUPS.find(({ pattern }) => pattern.test(path));
+  const lost = calls.filter(({ path }) => groupOf(path) === undefined);
+  if (lost.length > 0) throw new Error(`no group for ${lost.map(({ name }) => name).join(", ")}`);
+  const told = new Map<string, string>();
+  const sections = GROUPS.map((group) => {
+    const own = calls.filter(({ path }) => groupOf(path) === group);
+    return sectionText(group, own, told);
+  });
+  const source = "the routes in src/http and scripts/manual/rest-doc.ts";
+  return page(source, HEAD, sections.join("").trim(), HEADERS, codesText());
+}
+
+/** @param told which call has said a text already: what is the same is not repeated */
+function sectionText(group: Group, calls: readonly Call[], told: Map<string, string>): string {
+  const { title, isList = false, intro = "" } = group;
+  const head = `\n## ${title}\n${intro === "" ? "" : `\n${intro}\n`}`;
+  if (!isList) return head + calls.map((call) => callText(call, told)).join("");
+  const lines = calls.map((call) => lineText(call, group, told));
+  return `${head}\n${lines.join("\n")}\n${examplesText(calls)}`;
+}
+
+function callText({ name, operation }: Call, told: Map<string, string>): string {
+  const { summary, parameters, requestBody, responses } = operation;
+  const lines = [`\n### ${name}\n`, `${summary}. Role \`${operation["x-role"]}\`.\n`];
+  if (requestBody !== undefined) lines.push(`- **body** ${bodyText(requestBody)}`);
+  const query = parameters.filter((parameter) => parameter.in === "query");
+  if (query.length > 0)
+    lines.push("- **query**", ...query.map((one) => `  - ${parameterText(one)}`));
+  const headers = parameters.filter((parameter) => parameter.in === "header");
+  const headerNames = codes(headers.map((header) => headerName(header.name)));
+  const answers = Object.entries(responses).filter(([status]) => Number(status) < 400);
+  const answerTexts = answers.map(([status, { description }]) => `${status} ${description}`);
+  for (const [title, text] of [
+    ["[headers](headers.md)", headerNames],
+    ["responses", answerTexts.join(" · ")],
+    ["errors", problemsText(responses)],
+  ] as const) {
+    if (text === "") continue;
+    const before = text.length > 60 ? told.get(text) : undefined;
+    lines.push(`- **${title}** ${before === undefined ? text : `as ${linkTo(before)}`}`);
+    if (before === undefined) told.set(text, name);
+  }
+  return `${lines.join("\n")}\n${examplesText([{ name }])}`;
+}
+
+/** To the heading of a call, by its method. */
+function linkTo(name: string): string {
+  const anchor = name.toLowerCase().replaceAll(/[^a-z0-9 ]/g, "");
+  return `[${name.slice(0, name.indexOf(" "))}](#${anchor.replaceAll(" ", "-")})`;
+}
+
+function lineText({ name, operation }: Call, group: Group, told: Map<string, string>): string {
+  const { summary, parameters, requestBody, responses } = operation;
+  const query = parameters.filter((parameter) => parameter.in === "query");
+  const queryTexts = query.map((parameter) => {
+    const text = `\`?${parameter.name}\`${aboutText(parameter)}`;
+    const isTold = told.has(text);
+    told.set(text, name);
+    return isTold ? `\`?${parameter.name}\`` : text;
+  });
+  const more = [
+    ...(requestBody === undefined ? [] : [`body: ${bodyText(requestBody)}`]),
+    ...queryTexts,
+    problemsText(responses),
+  ].filter((text) => text !== "");
+  const role = operation["x-role"] === group.role ? "" : ` (\`${operation["x-role"]}\`)`;
+  return `- **${name}**${role} ${[summary, ...more].join(" · ")}`;
+}
+
+function examplesText(calls: readonly Pick<Call, "name">[]): string {
+  const examples = calls.flatMap(({ name }) => EXAMPLES[name]?.trim() ?? []);
+  return examples.length === 0 ? "" : `\n\`\`\`console\n${examples.join("\n\n")}\n\`\`\`\n`;
+}
+
+function bodyText({ description, content }: NonNullable<Operation["requestBody"]>): string {
+  const [[mediaType, { schema }]] = Object.entries(content) as [[string, Content]];
+  const fields = Object.keys(schema?.properties ?? {}).map((name) => `\`${name}\``);
+  return fields.length === 0 ? `${description} (\`${mediaType}\`)` : fields.join(", ");
+}
+
+function parameterText({ name, description }: Parameter): string {
+  return description === undefined ? code(name) : `${code(name)}: ${description}`;
+}
+
+function aboutText({ description }: Parameter): string {
+  return description === undefined ? "" : ` (${description})`;
+}
+
+/** Codes that are told once, by what brings them. */
+const COMMON: Readonly<Record<string, readonly RestCode[]>> = {
+  "any request": [
+    "bad-request",
+    "unauthenticated",
+    "forbidden",
+    "wrong-cluster",
+    "rate-limited",
+    "internal",
+  ],
+  "a path": [
+    "bad-bucket",
+    "bad-key",
+    "bad-key-encoding",
+    "key-too-long",
+    "no-such-route",
+    "method-not-allowed",
+  ],
+  "a header or parameter": [
+    "bad-consistency",
+    "bad-timeout",
+    "bad-session",
+    "bad-ttl",
+    "bad-context",
+    "context-mismatch",
+    "metadata-too-large",
+    "not-acceptable",
+  ],
+  "a body": [
+    "bad-json",
+    "unknown-field",
+    "body-timeout",
+    "value-too-large",
+    "unsupported-encoding",
+    "unsupported-media-type",
+  ],
+  "nodes that are down, or clock skew": ["unavailable", "clock-skew"],
+};
+const TOLD_ONCE = new Set<string>(Object.values(COMMON).flat());
+
+/** Those that are special to a call. */
+function problemsText(responses: Operation["responses"]): string {
+  const problems = Object.entries(responses).filter(([status]) => Number(status) >= 400);
+  const own = problems.flatMap(([status, { description }]) => {
+    const names = description.split(", ").filter((name) => !TOLD_ONCE.has(name));
+    return names.length === 0 ? [] : [`${status} ${codes(names)}`];
+  });
+  return own.join(" · ");
+}
+
+const RETRY_ADVICE: Readonly<Record<Retry, string>> = {
+  safe: "The request had no effect, except that an import or a restore keeps the records that it had written. Retry it, after `Retry-After` if that is present.",
+  "safe-with-idempotency-key":
+    "The write may have been applied. Retry it with the same `Idempotency-Key`.",
+  no: "The same request would fail again until its cause is removed.",
+};
+
+function codesText(): string {
+  const common = Object.entries(COMMON).map(([cause, names]) => `- ${cause}: ${codes(names)}`);
+  const advice = Object.entries(RETRY_ADVICE).map(([retry, text]) => `- ${code(retry)}: ${text}`);
+  const rows = REST_CODES.map((name) => {
+    const { status, title } = PROBLEM_KINDS[name];
+    return [String(status), code(name), title, code(retryOf(name))];
+  });
+  return [
+    "## Codes",
+    "A problem document has a `code` for programs and a `detail` for people. Its member `retry` has one of three values. The table shows the default of each code, which a response may override.",
+    advice.join("\n"),
+    table(
+      ["status", "code", "title", "retry"],
+      rows.toSorted(([a], [b]) => Number(a) - Number(b)),
+    ),
+    "The routes above do not repeat the codes with these common causes:",
+    common.join("\n"),
+  ].join("\n\n");
+}

@@ -1,0 +1,127 @@
+/**
+ * `bun run nightly`: everything that is too long, or too new in its seeds, for `.ci/run`.
+ *
+ *   --for 2h          the time for fresh seeds of the simulator; fuzzing and the nemesis each get a tenth as much
+ *   --only A,B        these steps only            --seed N    the seed of all other steps, instead of a fresh one
+ *
+ * The simulations run in virtual time, so they take whatever CPU time the real processes beside them leave. Each step
+ * writes to a log in `build/nightly`. A drill that this machine cannot run is listed as skipped, with its reason.
+ */
+import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { parseDurationMs } from "../src/base/spellings.ts";
+import { inParallel } from "./in-parallel.ts";
+
+const ROOT = join(import.meta.dir, "..");
+const LOGS = join(ROOT, "build", "nightly");
+/** With this exit code a drill says that the machine lacks a program or a privilege. */
+const CANNOT_RUN = 69;
+/** A step that takes this much longer than `--for` is stopped, and fails. */
+const OVERRUN_MS_MAX = 3 * 60 * 60_000;
+const FAILURE_LINES = 30;
+
+export interface Step {
+  /** A script of `package.json`, and its arguments. */
+  readonly words: readonly string[];
+  readonly isSimulated?: boolean;
+  readonly needsMachine?: boolean;
+}
+
+export type Verdict = "passed" | "failed" | "skipped";
+
+export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
+  const jobs = ["--jobs", `${availableParallelism()}`];
+  const tenth = ["--minutes", `${seedsMs / 600_000}`];
+  const seeded = ["--seed", `${seed}`];
+  const drill = (...words: string[]): Step => ({ words, needsMachine: true });
+  return [
+    { words: ["sim:long", "--for", `${seedsMs}ms`, "--keep-going", ...jobs], isSimulated: true },
+    { words: ["planted", ...jobs], isSimulated: true },
+    { words: ["fuzz", ...tenth, ...seeded] },
+    { words: ["test:long"] },
+    {
+      words: [
+        "torture",
+        "--power-losses",
+        "1000",
+        "--sim-kills",
+        "1000",
+        "--kills",
+        "50",
+        ...seeded,
+      ],
+    },
+    drill("power-loss", "--rounds", "20", ...seeded),
+    { words: ["drill", "--rounds", "6", ...seeded] },
+    { words: ["elastic", "--records", "20000", ...seeded] },
+    { words: ["nemesis", ...tenth, ...seeded, "--out", join(LOGS, "nemesis")] },
+    ...["late-dns", "deploy", "image", "kubernetes"].map((name) => drill(`drill:${name}`)),
+  ];
+}
+
+/** `hutch sim` also exits with 69, for a run that has proved nothing, and that is a failure. */
+export function verdictOf({ needsMachine }: Step, exitCode: number): Verdict {
+  if (exitCode === 0) return "passed";
+  return needsMachine === true && exitCode === CANNOT_RUN ? "skipped" : "failed";
+}
+
+/** Prints one line when the step has ended, with the end of its log unless it has passed. */
+async function runStep(step: Step, seed: number, timeoutMs: number): Promise<Verdict> {
+  const path = join(LOGS, `${step.words[0]!.replace(":", "-")}.log`);
+  const log = openSync(path, "w");
+  const startMs = performance.now();
+  const nice = step.isSimulated === true ? ["nice", "-n", "19"] : [];
+  const child = Bun.spawn([...nice, process.execPath, "run", "--silent", ...step.words], {
+    cwd: ROOT,
+    env: { ...process.env, BUN_BE_BUN: "1", HUTCH_SEED_BASE: `${seed}` },
+    stdio: ["ignore", log, log],
+    timeout: timeoutMs,
+  });
+  closeSync(log);
+  const verdict = verdictOf(step, await child.exited);
+  const minutes = ((performance.now() - startMs) / 60_000).toFixed(1);
+  console.log(`${verdict.padEnd(7)} ${minutes.padStart(5)} min  bun run ${step.words.join(" ")}`);
+  const lines = readFileSync(path, "utf8").trimEnd().split("\n");
+  const shown = { passed: [], skipped: lines.slice(-1), failed: lines.slice(-FAILURE_LINES) };
+  for (const line of shown[verdict]) console.log(`    ${line}`);
+  return verdict;
+}
+
+function usage(wanted: string): never {
+  process.stderr.write(`nightly: want ${wanted}\n`);
+  process.exit(64);
+}
+
+if (import.meta.main) {
+  const { values } = parseArgs({
+    options: {
+      for: { type: "string", default: "2h" },
+      only: { type: "string" },
+      seed: { type: "string" },
+    },
+  });
+  const seedsMs = parseDurationMs(values.for, 1000) ?? usage("--for with a time such as 30m");
+  const seed = Number(values.seed ?? Math.floor(Math.random() * 2 ** 28));
+  if (!Number.isSafeInteger(seed)) usage("--seed with a number");
+  const all = nightlySteps(seedsMs, seed);
+  const names = all.map(({ words }) => words[0]!);
+  const wanted = values.only?.split(",") ?? names;
+  if (!wanted.every((name) => names.includes(name))) usage(`--only with some of ${names.join()}`);
+  const steps = all.filter(({ words }) => wanted.includes(words[0]!));
+  mkdirSync(LOGS, { recursive: true });
+  console.log(`${steps.length} steps with HUTCH_SEED_BASE=${seed}; their logs are in ${LOGS}`);
+  const counts: Record<Verdict, number> = { passed: 0, failed: 0, skipped: 0 };
+  const lanes = Map.groupBy(steps, ({ isSimulated }) => isSimulated).values();
+  await Promise.all(
+    lanes.map((lane) =>
+      inParallel(lane, 1, async (step) => {
+        const verdict = await runStep(step, seed, seedsMs + OVERRUN_MS_MAX);
+        counts[verdict]++;
+      }),
+    ),
+  );
+  console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
+  process.exitCode = counts.failed === 0 && counts.passed > 0 ? 0 : 1;
+}

@@ -1,0 +1,60 @@
+/**
+ * `bun run sim:long`: fresh seeds for an hour, in two processes. Half of the time is divided among all runs of
+ * `test/planted/own-runs.ts`, each of which finishes at least one seed. The other half goes to `hutch sim`, which gets
+ * all further options.
+ *
+ *   bun run sim:long --for 8h --keep-going --shrink
+ */
+import { parseArgs } from "node:util";
+import { parseDurationMs } from "../../src/base/spellings.ts";
+import { OWN_RUN_NAMES } from "../../test/planted/bugs.ts";
+import { hunt } from "../../test/planted/hunt.ts";
+import { inParallel } from "../in-parallel.ts";
+
+const SEEDS_END = 2 ** 30;
+
+const given = process.argv.slice(2);
+const { values } = parseArgs({
+  args: given,
+  strict: false,
+  options: { for: { type: "string", default: "60m" }, jobs: { type: "string", default: "2" } },
+});
+const totalMs = parseDurationMs(String(values.for), 1000);
+const jobs = Number(values.jobs);
+if (totalMs === undefined || !Number.isInteger(jobs) || jobs < 1) {
+  process.stderr.write("sim:long: want --for with a time such as 30m, and --jobs with a number\n");
+  process.exit(64);
+}
+
+const limitMs = (totalMs / 2) * Math.min(1, jobs / OWN_RUN_NAMES.length);
+let isBroken = false;
+const isOver = (): boolean => isBroken && values["keep-going"] !== true;
+
+await inParallel(OWN_RUN_NAMES, jobs, async (run) => {
+  if (isOver()) return;
+  const firstSeed = Math.floor(Math.random() * SEEDS_END);
+  const { found, runs } = await hunt({
+    bug: "",
+    run,
+    firstSeed,
+    seeds: SEEDS_END,
+    jobs: 1,
+    limitMs,
+  });
+  if (found === undefined && runs > 0)
+    return console.log(`${run}: ${runs} seeds from ${firstSeed} hold`);
+  isBroken = true;
+  if (found === undefined) return console.log(`${run}: seed ${firstSeed} ended without a result`);
+  console.log(`${run}: seed ${found.seed} is broken: ${found.broken}`);
+  console.log(
+    `  repeat it with: bun test/planted/hunt-child.ts --run "${run}" --seed ${found.seed}`,
+  );
+});
+if (isOver()) process.exit(1);
+
+// The last of two equal options counts.
+const options = [...given, "--for", `${Math.ceil(totalMs / 2000)}s`, "--jobs", `${jobs}`];
+const sim = Bun.spawn([process.execPath, "run", "--silent", "hutch", "sim", ...options], {
+  stdio: ["inherit", "inherit", "inherit"],
+});
+process.exit((await sim.exited) || Number(isBroken));

@@ -1,0 +1,52 @@
+/**
+ * Groups test files into batches. The files of a batch share one process, so the program is loaded and
+ * compiled once for all of them.
+ *
+ * Invariant: the batches follow from the files and the committed timings alone. A file therefore has the
+ * same predecessors in its process on every machine and in every run.
+ */
+import { type Timings, UNMEASURED } from "./timings.ts";
+
+/** Longer batches share more, and leave a core idle for longer at the end of a run. */
+const BATCH_SECONDS_MAX = 40;
+/** A file waits for timers if it takes this long, and uses at most this share of a core. */
+const WAITING_SECONDS_MIN = 3;
+const WAITING_SHARE_MAX = 0.45;
+
+export interface Batch {
+  readonly files: readonly string[];
+  readonly seconds: number;
+  /** Its files mostly wait, so it can run in addition to those that keep the cores busy. */
+  readonly isWaiting: boolean;
+}
+
+/** Returns the batches, the longest first. @param alone files that get a process of their own */
+export function batchesOf(
+  files: readonly string[],
+  timings: Timings,
+  alone: readonly string[] = [],
+): Batch[] {
+  const singles = files.toSorted().map((file): Batch => {
+    const { seconds, cpuSeconds } = timings.get(file) ?? UNMEASURED;
+    const isWaiting = seconds >= WAITING_SECONDS_MIN && cpuSeconds <= seconds * WAITING_SHARE_MAX;
+    return { files: [file], seconds, isWaiting };
+  });
+  const groups = Map.groupBy(singles, ({ files: [file], isWaiting }) =>
+    alone.includes(file!) ? file : isWaiting,
+  );
+  return [...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds);
+}
+
+/** Merges neighbours, which mostly test the same code. */
+function merged(singles: readonly Batch[]): Batch[] {
+  const batches: Batch[] = [];
+  for (const next of singles) {
+    const last = batches.at(-1);
+    if (last === undefined || last.seconds + next.seconds > BATCH_SECONDS_MAX) batches.push(next);
+    else {
+      const files = [...last.files, ...next.files];
+      batches[batches.length - 1] = { ...last, files, seconds: last.seconds + next.seconds };
+    }
+  }
+  return batches;
+}

@@ -1,0 +1,141 @@
+/**
+ * Runs checks and batches of tests side by side, prints a line for each that ends, and closes with what
+ * was skipped, what failed, and the line `N passed, N failed`.
+ *
+ * A lane runs one process after the other, with ports of its own (`test/e2e/node-process.ts`). Most lanes
+ * take the batches that compute, the longest first. One more lane takes those that mostly wait. Every step
+ * runs even if another has failed, so that one run shows all errors.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Results, runBatch } from "./batch-run.ts";
+import type { Batch } from "./batches.ts";
+import type { Timing } from "./timings.ts";
+
+const LANES_MIN = 2;
+/** The lanes divide one range of ports, and each needs enough of them for a cluster. */
+const LANES_MAX = 8;
+
+/** Scripts of `package.json`, with their arguments. */
+const CHECKS: readonly (readonly string[])[] = [["types"], ["format", "--check"], ["lint"]];
+const NOTHING: Results = { passed: 0, failed: [], skipped: [], output: "", timings: [] };
+
+export interface TestRun {
+  /** The project whose checks and tests run. */
+  readonly directory: string;
+  readonly batches: readonly Batch[];
+  readonly hasChecks: boolean;
+  readonly isMeasured: boolean;
+  /** Builds what the tests share into `folder`, and returns the variables that tell them of it. */
+  readonly prepare?: (folder: string) => Promise<Readonly<Record<string, string>>>;
+}
+
+export interface Outcome {
+  readonly exitCode: number;
+  readonly timings: ReadonlyMap<string, Timing>;
+}
+
+/** The number of computing lanes: half of the cores, because some files start whole clusters. */
+export function laneCount(cores: number): number {
+  return Math.min(LANES_MAX, Math.max(LANES_MIN, Math.floor(cores / 2)));
+}
+
+export async function runTests(run: TestRun): Promise<Outcome> {
+  const folder = mkdtempSync(join(tmpdir(), "hutch-tested-"));
+  const progress = new Progress(run.batches);
+  try {
+    await Promise.all([runChecks(run, progress), runBatches(run, folder, progress)]);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+  return progress.close();
+}
+
+async function runChecks({ directory, hasChecks }: TestRun, progress: Progress): Promise<void> {
+  for (const words of hasChecks ? CHECKS : []) {
+    const child = Bun.spawn([process.execPath, "run", "--silent", ...words], {
+      cwd: directory,
+      env: { ...process.env, BUN_BE_BUN: "1" },
+      stdio: ["ignore", "pipe", "pipe"],
+    });
+    const output = (await Promise.all([child.stdout.text(), child.stderr.text()])).join("");
+    const failed = (await child.exited) === 0 ? [] : [`bun run ${words.join(" ")}`];
+    progress.add(words[0]!, { ...NOTHING, failed, output });
+  }
+}
+
+async function runBatches(run: TestRun, folder: string, progress: Progress): Promise<void> {
+  const { directory, batches, isMeasured } = run;
+  const fail = (failure: string, output = ""): void =>
+    progress.add("tests", { ...NOTHING, failed: [failure], output });
+  if (batches.length === 0) return fail("no test file was selected");
+  let shared: Readonly<Record<string, string>> | undefined;
+  try {
+    shared = await run.prepare?.(folder);
+  } catch (thrown) {
+    return fail("the build of the program that the tests start", Bun.inspect(thrown));
+  }
+  const waiting = batches.filter(({ isWaiting }) => isWaiting);
+  const computing = batches.filter(({ isWaiting }) => !isWaiting);
+  const lanes = laneCount(availableParallelism()) + 1;
+  const runLane = async (lane: number): Promise<void> => {
+    const next = (): Batch | undefined =>
+      (lane === 0 ? undefined : computing.shift()) ?? waiting.shift();
+    const environment = { ...shared, TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
+    for (let batch = next(); batch !== undefined; batch = next()) {
+      const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
+      const results = await runBatch(batch.files, { directory, scratch, environment, isMeasured });
+      progress.add(nameOf(batch), results, batch.seconds);
+    }
+  };
+  await Promise.all(Array.from({ length: lanes }, (_, lane) => runLane(lane)));
+}
+
+function nameOf({ files }: Batch): string {
+  const short = (file: string): string => file.replace(/^test\/|\.test\.tsx?$/g, "");
+  if (files.length === 1) return short(files[0]!);
+  return `${files.length} files, ${short(files[0]!)} to ${short(files.at(-1)!)}`;
+}
+
+class Progress {
+  readonly #results: Results[] = [];
+  readonly #totalSeconds: number;
+  readonly #startMs = performance.now();
+  #doneSeconds = 0;
+
+  constructor(batches: readonly Batch[]) {
+    this.#totalSeconds = batches.reduce((sum, { seconds }) => sum + seconds, 0);
+  }
+
+  /** Prints one line, and the step's own output if it has failed. */
+  add(name: string, results: Results, expectedSeconds = 0): void {
+    this.#results.push(results);
+    this.#doneSeconds += expectedSeconds;
+    const isOk = results.failed.length === 0;
+    if (!isOk) console.log(results.output.trimEnd());
+    const percent = Math.round((100 * this.#doneSeconds) / (this.#totalSeconds || 1));
+    const place = `${this.#elapsed().padStart(5)} ${`${percent}`.padStart(3)} %`;
+    console.log(`${place}  ${isOk ? "ok    " : "FAILED"}  ${name}`);
+  }
+
+  close(): Outcome {
+    const passed = this.#results.reduce((sum, results) => sum + results.passed, 0);
+    const skipped = this.#results.flatMap((results) => results.skipped).sort();
+    const failed = this.#results.flatMap((results) => results.failed).sort();
+    if (passed === 0 && failed.length === 0) failed.push("every test was skipped");
+    for (const [heading, names] of Object.entries({ Skipped: skipped, Failed: failed }))
+      if (names.length > 0)
+        console.log(`\n${heading}:\n${names.map((name) => `  ${name}`).join("\n")}`);
+    console.log(`\nThe run took ${this.#elapsed()}.`);
+    console.log(`${skipped.length} skipped`);
+    console.log(`${passed} passed, ${failed.length} failed`);
+    const timings = new Map(this.#results.flatMap((results) => results.timings));
+    return { exitCode: failed.length === 0 ? 0 : 1, timings };
+  }
+
+  #elapsed(): string {
+    const seconds = Math.round((performance.now() - this.#startMs) / 1000);
+    return `${Math.floor(seconds / 60)}:${`${seconds % 60}`.padStart(2, "0")}`;
+  }
+}

@@ -1,0 +1,118 @@
+/** The simulations besides that of `hutch sim`. Each brings about a situation that its plans seldom reach. */
+import { messageOf } from "../../src/base/errors.ts";
+import { drawPlan } from "../../src/simulator/draw-plan.ts";
+import { runPlan } from "../../src/simulator/run.ts";
+import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
+import { runCaches } from "../support/scenarios/cache-run.ts";
+import { runCacheScenarios } from "../support/scenarios/cache-scenarios.ts";
+import { runCatchUp } from "../support/scenarios/catch-up-run.ts";
+import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
+import { runCopies } from "../support/scenarios/copies-run.ts";
+import { runCrashMaps } from "../support/scenarios/crash-maps-run.ts";
+import { crashRun, type CrashRunOptions } from "../support/scenarios/crash-run.ts";
+import { runDamagedIndex } from "../support/scenarios/damaged-index-run.ts";
+import { runDeletions } from "../support/scenarios/deletion-run.ts";
+import { runFaultyNode } from "../support/scenarios/faulty-node-run.ts";
+import { runFirstAttempts } from "../support/scenarios/first-attempt-run.ts";
+import { runFlood } from "../support/scenarios/flood-run.ts";
+import { runHasty } from "../support/scenarios/hasty-run.ts";
+import { runHotKey } from "../support/scenarios/hot-run.ts";
+import { runIngestion } from "../support/scenarios/ingest-run.ts";
+import { runKindChanges } from "../support/scenarios/kind-change-run.ts";
+import { runLargeLink } from "../support/scenarios/large-link-run.ts";
+import { runLarge } from "../support/scenarios/large-run.ts";
+import { linkedLate, runLinked } from "../support/scenarios/linked-run.ts";
+import { runManyBuckets } from "../support/scenarios/many-buckets-run.ts";
+import { MergingRun } from "../support/scenarios/merging-run.ts";
+import { MerkleCrashRun } from "../support/scenarios/merkle-crash-run.ts";
+import { MirrorRun } from "../support/scenarios/mirror-run.ts";
+import { runOldValues } from "../support/scenarios/old-values-run.ts";
+import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
+import { runQuotas } from "../support/scenarios/quota-run.ts";
+import { runRestores } from "../support/scenarios/restore-run.ts";
+import { runShipping } from "../support/scenarios/ship-run.ts";
+import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
+import { runSpread } from "../support/scenarios/spread-run.ts";
+import { runStrongRetries } from "../support/scenarios/strong-retries-run.ts";
+import {
+  runStrong,
+  runStrongBesideAbsent,
+  runStrongCommands,
+} from "../support/scenarios/strong-run.ts";
+import { runStrongScenarios } from "../support/scenarios/strong-scenarios.ts";
+import { runSummaries } from "../support/scenarios/summary-run.ts";
+import { runTimeouts } from "../support/scenarios/timeouts-run.ts";
+import { runTold } from "../support/scenarios/told-run.ts";
+import { runUneven } from "../support/scenarios/uneven-run.ts";
+import type { OwnRun } from "./bugs.ts";
+
+/** A store that loses its power at any of its calls. */
+async function brokenStore(seed: number, shape: Partial<CrashRunOptions> = {}): Promise<string> {
+  try {
+    await crashRun({ seed, lives: 12, crash: "power-loss", ...shape });
+    return "";
+  } catch (thrown) {
+    return messageOf(thrown);
+  }
+}
+
+/** Nodes join and leave, and only the handover gives them their partitions. */
+function brokenRing(seed: number, words: number): string {
+  const plan = drawPlan(seed, {
+    nodes: 3,
+    clients: 3,
+    durationMs: 8000,
+    keysPerBucket: 30,
+    faults: [],
+    changes: ["join", "leave"],
+    knobs: { repairIntervalMs: "1h" },
+  });
+  const [first] = runPlan(plan, { words }).violations;
+  return first === undefined ? "" : `${first.invariant}: ${first.message}`;
+}
+
+/** Each returns what is wrong, or "" if nothing is. It may also throw. */
+export const OWN_RUNS = {
+  "one store": (seed) => brokenStore(seed),
+  "deep store": (seed) => brokenStore(seed, { isDeep: true, callsMax: 4000 }),
+  trees: (seed) => new MerkleCrashRun(seed).run(),
+  "moving ring": brokenRing,
+  "hasty operators": (seed) => runHasty(seed),
+  "uneven copies": (seed) => runUneven(seed),
+  deletions: (seed) => runDeletions(seed),
+  summaries: (seed) => runSummaries(seed),
+  "crash maps": (seed) => runCrashMaps(seed),
+  "damaged index": (seed) => runDamagedIndex(seed),
+  mirrors: (seed) => new MirrorRun(seed).run(),
+  "hot key": (seed) => runHotKey(seed),
+  merging: (seed) => new MergingRun(seed).run(),
+  told: (seed) => runTold(seed),
+  caches: (seed) => runCacheScenarios(seed) || runCaches(seed),
+  strong: (seed) => runStrong(seed),
+  "strong scenarios": () => runStrongScenarios(),
+  "strong commands": (seed) => runStrongCommands(seed),
+  "strong retries": (seed) => runStrongRetries(seed),
+  flood: (seed) => runFlood(seed),
+  timeouts: (seed) => runTimeouts(seed),
+  "first attempts": (seed) => runFirstAttempts(seed),
+  "catch-up": (seed) => runCatchUp(seed),
+  "slow node": (seed) => runSlowNode(seed),
+  large: (seed) => runLarge(seed),
+  linked: (seed) => linkedLate(seed) || runLinked(seed),
+  "many buckets": (seed) => runManyBuckets(seed),
+  quotas: (seed) => (runQuotas(seed), ""),
+  "kind changes": (seed) => runKindChanges(seed),
+  "large link": (seed) => runLargeLink(seed),
+  "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
+  copies: (seed) => runCopies(seed),
+  "layout spread": (seed) => runSpread(seed),
+  restores: (seed) => runRestores(seed),
+  "prefix deletions": (seed) => runPrefixDeletions(seed),
+  absent: (seed, words) => runAbsent(seed, words),
+  "absent strong": (seed) => runStrongBesideAbsent(seed),
+  "absent scenarios": (seed) => runAbsentScenarios(seed),
+  "old values": (seed) => runOldValues(seed),
+  ingestion: (seed) => runIngestion(seed),
+  shipping: (seed) => runShipping(seed),
+  "faulty node": (seed) => runFaultyNode(seed),
+} satisfies Record<OwnRun, (seed: number, words: number) => string | Promise<string>>;

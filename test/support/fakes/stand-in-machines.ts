@@ -1,0 +1,83 @@
+/**
+ * Machines for docs/deploy.md. Each is a directory that stands for its root, and a network namespace
+ * or a loopback address. `scp`, `ssh`, `systemctl` and `journalctl` are substitutes; everything that they run is real.
+ *
+ * The substitute for systemd runs a unit's ExecStart, with its EnvironmentFile and WorkingDirectory moved
+ * below the machine's root. It applies neither the unit's user and sandbox nor its ExecStartPre.
+ * `bun run drill:deploy` runs the real programs.
+ */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { hutchInShell } from "../program.ts";
+
+const BELOW_ROOT = String.raw`sed -E "s#(^|[ =])/(etc/hutch|var/lib|var/backups|usr/local/bin)#\1$DESTDIR/\2#g"`;
+
+const SCP = String.raw`shift
+for target; do :; done
+host=$(echo "$target" | sed 's/^root@//; s/:$//')
+while [ $# -gt 1 ]; do cp -r "$1" "$MACHINES/$host/root/"; shift; done`;
+
+const SSH = String.raw`export DESTDIR="$MACHINES/$(echo "$1" | sed 's/^root@//')"
+shift
+cd "$DESTDIR/root"
+exec $(cat "$DESTDIR/enter") env -i DESTDIR="$DESTDIR" HOME="$PWD" PATH="$DESTDIR/usr/local/bin:$PATH" \
+  sh -c "$(echo "$*" | ${BELOW_ROOT})"`;
+
+const SYSTEMCTL = String.raw`echo "$*" >> "$DESTDIR/calls"
+for unit; do :; done
+file=$DESTDIR/etc/systemd/system/$unit.service
+field() { sed -n "s/^$1=//p" "$file" | ${BELOW_ROOT}; }
+mark() { cat "$DESTDIR/journal" 2>/dev/null | wc -l > "$DESTDIR/mark"; }
+case $1 in
+daemon-reload | reset-failed) ;;
+show) cat "$DESTDIR/pid" ;;
+enable) [ -e "$file" ] || [ -e "$DESTDIR/etc/systemd/system/$unit" ] ;;
+is-active) [ -e "$DESTDIR/pid" ] && grep -qs '^State:.[^Z]' "/proc/$(cat "$DESTDIR/pid")/status" ;;
+reload) mark; MAINPID=$(cat "$DESTDIR/pid"); eval "$(field ExecReload | sed 's#^/bin/##')" ;;
+restart)
+  kill "$(cat "$DESTDIR/pid")"
+  while grep -qs '^State:.[^Z]' "/proc/$(cat "$DESTDIR/pid")/status"; do sleep 0.05; done
+  systemctl start "$unit" ;;
+start)
+  mark
+  if [ "$(field Type)" = oneshot ]; then
+    export $(grep -v '^#' "$(field EnvironmentFile)" | ${BELOW_ROOT})
+    eval "$(field ExecStart)"
+  else
+    mkdir -p "$DESTDIR/var/lib/$(field StateDirectory)"
+    cd "$(field WorkingDirectory)"
+    $(field ExecStart) >> "$DESTDIR/journal" 2>&1 < /dev/null &
+    echo $! > "$DESTDIR/pid"
+  fi ;;
+*) echo "systemctl $1 has no substitute" >&2; exit 1 ;;
+esac`;
+
+/** Prints the node's output since it was last started or reloaded. */
+const JOURNALCTL = String.raw`tail -n "+$(($(cat "$DESTDIR/mark") + 1))" "$DESTDIR/journal"`;
+
+export interface StandInMachine {
+  readonly address: string;
+  /** The words that run a command in the machine's network. */
+  readonly enter: readonly string[];
+}
+
+/** Creates the machines, and `work` with the program in it. Returns the variables for the operator's shell. */
+export function makeMachines(
+  directory: string,
+  machines: readonly StandInMachine[],
+): Readonly<Record<string, string>> {
+  const script = (path: string, text: string): void =>
+    writeFileSync(join(directory, path), `#!/bin/sh -e\n${text}\n`, { mode: 0o755 });
+  for (const folder of ["tools", "work"]) mkdirSync(join(directory, folder));
+  script("tools/scp", SCP);
+  script("tools/ssh", SSH);
+  script("tools/systemctl", SYSTEMCTL);
+  script("tools/journalctl", JOURNALCTL);
+  // A service outlives the command that starts it.
+  script("work/hutch", `exec ${hutchInShell().replace(/"--no-orphans"|BUN_OPTIONS=\S+/, "")} "$@"`);
+  for (const { address, enter } of machines) {
+    mkdirSync(join(directory, address, "root"), { recursive: true });
+    writeFileSync(join(directory, address, "enter"), enter.join(" "));
+  }
+  return { MACHINES: directory, PATH: `${join(directory, "tools")}:${process.env["PATH"]}` };
+}

@@ -1,0 +1,128 @@
+/** Moments in the life of a cache that random runs seldom meet, each made by hand. Each says what is wrong, "" for nothing. */
+import { utf8 } from "../../../src/base/bytes.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { SimOperator } from "../../../src/simulator/operator.ts";
+
+const BUCKET = "c";
+/** By then all have heard who is first in line, and let go of what was written before. */
+const NEWS_MS = 8000;
+/** That far apart they hear of a new ring, each write is decided before. */
+const JITTER_MS = 60;
+const WAIT_MS_MAX = 60_000;
+/** The ring changes until some key had two nodes. */
+const CHANGES_MAX = 10;
+const NAMES = Array.from({ length: 300 }, (_, number) => `k${number}`);
+
+class Scene {
+  readonly cluster: SimCluster;
+
+  constructor(name: string) {
+    this.cluster = new SimCluster(name, { nodes: 5 }).form();
+    this.cluster.request(0, `/v1/buckets/${BUCKET}`, { method: "PUT", body: `{"cache":{}}` });
+    this.cluster.world.run(NEWS_MS);
+  }
+
+  /** Was it acknowledged? */
+  async put(node: number, key: string, body: string): Promise<boolean> {
+    const sent = { method: "PUT", body, headers: { "X-Timeout": "1s" } };
+    const heard = await this.cluster.send(node, `/v1/kv/${BUCKET}/${key}`, sent);
+    return typeof heard !== "string" && heard.status === 204;
+  }
+
+  putAll(node: number, keys: readonly string[], body: string): void {
+    for (const key of keys)
+      if (!this.cluster.world.runUntil(this.put(node, key, body)))
+        throw this.cluster.broken(`${key} cannot be written at node ${node}`);
+  }
+
+  get(node: number, key: string): string | undefined {
+    const { status, text } = this.cluster.request(node, `/v1/kv/${BUCKET}/${key}`);
+    return status === 200 ? text : undefined;
+  }
+
+  /** What was replaced is nowhere any more, though what came after it may be lost. */
+  judge(replaced: readonly string[]): string {
+    const { cluster } = this;
+    if (replaced.length === 0) return "nothing was replaced";
+    cluster.quiesce();
+    cluster.world.run(NEWS_MS);
+    const back = replaced.filter((key) =>
+      cluster.present.some((index) => this.get(index, key) === "earlier"),
+    );
+    return back.length === 0 ? "" : `${back.join()} are what they were before they were replaced`;
+  }
+
+  /** The nodes that may have a key, as this one knows the ring. */
+  lineOf(key: string, asked: number): readonly number[] {
+    const { view, local } = this.cluster.clusterOf(asked);
+    const { partition } = local.placeOf(local.bucket(BUCKET), utf8(key));
+    return view.walk(partition).map((id) => this.cluster.names.indexOf(view.nameOf(id)));
+  }
+
+  /** Keys that two nodes believe to have, the one by an older ring than the other. */
+  torn(): readonly { key: string; before: number; after: number }[] {
+    const { present } = this.cluster;
+    const versionOf = (index: number): number =>
+      this.cluster.clusterOf(index).view.readLayout.version;
+    if (new Set(present.map(versionOf)).size === 1) return [];
+    return NAMES.flatMap((key) => {
+      const having = present.filter((index) => this.lineOf(key, index)[0] === index);
+      const [before, after] = having.toSorted((a, b) => versionOf(a) - versionOf(b));
+      return before === undefined || after === undefined ? [] : [{ key, before, after }];
+    });
+  }
+}
+
+/** While a node was cut off, another one had its keys, and is dead before it can say so. */
+export function givenUp(name: string): string {
+  const scene = new Scene(name);
+  const { cluster } = scene;
+  const { names, world } = cluster;
+  const [first, second, third] = scene.lineOf("k0", 0) as [number, number, number];
+  const keys = NAMES.filter((key) => `${scene.lineOf(key, 0)}` === `${scene.lineOf("k0", 0)}`);
+  scene.putAll(first, keys, "earlier");
+  const heal = world.network.isolate(names[first]!, names);
+  const { id } = cluster.clusterOf(first).local;
+  const others = cluster.present.filter((index) => index !== first);
+  const isGivenUp = (): boolean => others.every((other) => !cluster.clusterOf(other).view.isUp(id));
+  cluster.waitFor("the others have given it up", isGivenUp, WAIT_MS_MAX);
+  scene.putAll(third, keys, "later");
+  cluster.crash(second);
+  heal();
+  cluster.restart(second);
+  return scene.judge(keys);
+}
+
+/** With a new ring another node has the key. It and the one that had it both take a write, because that one has not heard of it yet. */
+export function anotherRing(name: string): string {
+  const scene = new Scene(name);
+  const { cluster } = scene;
+  const operator = new SimOperator(cluster);
+  cluster.world.network.disturb({ jitterMs: JITTER_MS });
+  /** Written at the old place when the new one had been written to. */
+  const replaced = new Set<string>();
+  let isOver = false;
+  const write = async (): Promise<void> => {
+    while (!isOver) {
+      await cluster.sleep(1);
+      for (const { key, before, after } of scene.torn().filter((torn) => !replaced.has(torn.key))) {
+        await scene.put(after, key, "earlier");
+        if (await scene.put(before, key, "later")) replaced.add(key);
+      }
+    }
+  };
+  const writing = write();
+  for (let change = 0; change < CHANGES_MAX && (change < 3 || replaced.size === 0); change++) {
+    const weight = change < cluster.names.length ? 3 : 1;
+    cluster.world.runUntil(operator.reweigh(change % cluster.names.length, weight), WAIT_MS_MAX);
+    cluster.quiesce();
+  }
+  isOver = true;
+  cluster.world.runUntil(writing);
+  return scene.judge([...replaced]);
+}
+
+/** "" for nothing wrong. */
+export function runCacheScenarios(seed: number | string): string {
+  return givenUp(`given up/${seed}`) || anotherRing(`ring/${seed}`);
+}

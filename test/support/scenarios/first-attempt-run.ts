@@ -1,0 +1,130 @@
+/** Scenarios for writes with `X-Attempt: first` (docs/decisions/first-attempts.md). Each returns what is wrong, "" for nothing. */
+import { Prng } from "../../../src/base/prng.ts";
+import { STEADY_AFTER_MS } from "../../../src/cluster/node/steadiness.ts";
+import type { Answer } from "../../../src/simulator/clients.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+
+const PATH = "/v1/kv/b/k";
+const RETRY = { "Idempotency-Key": "once" };
+const FIRST = { ...RETRY, "X-Attempt": "first" };
+const DELAY_MS = 30;
+
+const put = (body: string, headers = {}): RequestInit => ({ method: "PUT", body, headers });
+const contextOf = ({ headers }: Answer) => ({
+  "X-Causal-Context": headers.get("X-Causal-Context")!,
+});
+const unless = (isRight: boolean, facts: object) => (isRight ? "" : JSON.stringify(facts));
+
+/** Three steady nodes, and the replicas of the key in ring order. */
+function steady(seed: number) {
+  const cluster = new SimCluster(`first/${seed}`, { nodes: 3, flags: { preset: "lan" } }).form();
+  const opened = cluster.present.map((index) => cluster.request(index, "/v1/kv/b/other", put("x")));
+  if (opened.some(({ status }) => status !== 204)) throw cluster.broken("a plain PUT has failed");
+  cluster.world.run(2 * STEADY_AFTER_MS);
+  const [a, b, c] = cluster.ownersOf("b", "k") as [number, number, number];
+  const versionsBy = (index: number) => cluster.clusterOf(index).local.replica.counters.minted;
+  const before = cluster.present.map(versionsBy);
+  const assignedBy = (...nodes: number[]): number =>
+    nodes.reduce((sum, index) => sum + versionsBy(index) - before[index]!, 0);
+  const block = (from: number, to: number) =>
+    cluster.world.network.block(cluster.names[from]!, cluster.names[to]!);
+  return { cluster, a, b, c, assignedBy, block };
+}
+
+function roundTrips(seed: number): string {
+  const { cluster, a, b } = steady(seed);
+  cluster.world.network.disturb({ delayMs: DELAY_MS });
+  let count = 0;
+  const tripsOf = (node: number, headers: object): number => {
+    const startMs = cluster.nowMs;
+    const init = put("x", { ...headers, "Idempotency-Key": `${count++}` });
+    const { status } = cluster.request(node, PATH, init);
+    return status === 204 ? Math.floor((cluster.nowMs - startMs) / (2 * DELAY_MS)) : -status;
+  };
+  const hasty = { ...FIRST, "X-Timeout": "500ms" };
+  const trips = [FIRST, RETRY, hasty].flatMap((each) => [tripsOf(a, each), tripsOf(b, each)]);
+  return unless(trips.join() === "1,2,2,3,2,3", { trips });
+}
+
+/** The pause outlasts the retry's lookup, but is too short for the node to leave service. The first attempt heads its queue. */
+function overtaken(seed: number): string {
+  const { cluster, a, b, c, assignedBy } = steady(seed);
+  const context = contextOf(cluster.request(a, PATH, put("old")));
+  const pauseMs = new Prng(`first/${seed}`).between(cluster.config.replicaTimeoutMs + 200, 900);
+  const wakesMs = cluster.nowMs + pauseMs;
+  cluster.machines[a]!.pause(pauseMs);
+  const late = cluster.send(a, PATH, put("mine", { ...FIRST, ...context }));
+  cluster.world.run(10);
+  const retried = cluster.request(b, PATH, put("mine", { ...RETRY, ...context }));
+  cluster.request(b, PATH, put("newer", contextOf(retried)));
+  if (cluster.nowMs >= wakesMs) throw cluster.broken("the retry has not overtaken the attempt");
+  cluster.world.runUntil(late);
+  const { text } = cluster.request(c, PATH, { headers: { "X-Consistency": "ALL" } });
+  const versions = assignedBy(a, b, c);
+  return unless(text === "newer" && versions === 3, { text, versions });
+}
+
+/** The context makes the replica that has missed the PATCH its coordinator. */
+function duplicatedPatch(seed: number): string {
+  const { cluster, a, b, c, block } = steady(seed);
+  const patch = (node: number, headers: Record<string, string>): Answer =>
+    cluster.request(node, PATH, { method: "PATCH", body: `{"increment":1}`, headers });
+  const headers = { ...FIRST, ...contextOf(patch(a, { "X-Consistency": "ALL" })) };
+  const heal = block(a, b);
+  const statuses = [patch(a, headers).status, patch(b, headers).status];
+  heal();
+  cluster.quiesce();
+  const { text } = cluster.request(c, PATH, { headers: { "X-Consistency": "ALL" } });
+  return unless(text === "2" && statuses.join() === "200,200", { text, statuses });
+}
+
+/** As above. A coordinator that did not ask would fail the condition on the write's own result. */
+function duplicatedCondition(seed: number): string {
+  const { cluster, a, b, c, assignedBy, block } = steady(seed);
+  const old = cluster.request(a, PATH, put("old", { "X-Consistency": "ALL" }));
+  const init = put("x", { ...FIRST, ...contextOf(old), "If-Match": old.headers.get("ETag")! });
+  block(a, b);
+  const statuses = [a, b].map((node) => cluster.request(node, PATH, init).status);
+  const versions = assignedBy(a, b, c);
+  return unless(statuses.join() === "204,204" && versions === 2, { statuses, versions });
+}
+
+/** The forwarding node hears nothing from the first coordinator in time, and is the next one itself. */
+function lateReply(seed: number): string {
+  const { cluster, a, b, c, assignedBy } = steady(seed);
+  const delayMs = 3 * cluster.config.replicaTimeoutMs;
+  cluster.world.network.path(cluster.names[a]!, cluster.names[b]!).faults = { delayMs };
+  const { status } = cluster.request(b, PATH, put("x", FIRST));
+  const versions = [assignedBy(a), assignedBy(b, c)];
+  return unless(status === 204 && versions.join() === "1,0", { status, versions });
+}
+
+function forwarderDies(seed: number): string {
+  const { cluster, a, b, c, assignedBy } = steady(seed);
+  cluster.world.network.disturb({ delayMs: DELAY_MS });
+  const lost = cluster.send(b, PATH, put("x", FIRST));
+  cluster.world.run(new Prng(`first/${seed}`).between(1, 3 * DELAY_MS));
+  cluster.crash(b);
+  cluster.world.runUntil(lost);
+  const { status } = cluster.request(c, PATH, put("x", RETRY));
+  const { text } = cluster.request(c, PATH);
+  const versions = assignedBy(a, c);
+  return unless(status === 204 && text === "x" && versions === 1, { status, text, versions });
+}
+
+export const FIRST_ATTEMPT_SCENARIOS: Readonly<Record<string, (seed: number) => string>> = {
+  "a first attempt saves a round trip, unless its timeout is short": roundTrips,
+  "a first attempt that its retry has overtaken does not come back": overtaken,
+  "a duplicate of a marked PATCH counts once": duplicatedPatch,
+  "a duplicate of a marked conditional write gets the first response": duplicatedCondition,
+  "a second coordinator looks for the attempt of the first": lateReply,
+  "the retry after the death of the forwarding node is the same write": forwarderDies,
+};
+
+export function runFirstAttempts(seed: number): string {
+  for (const [name, run] of Object.entries(FIRST_ATTEMPT_SCENARIOS)) {
+    const wrong = run(seed);
+    if (wrong !== "") return `${name}: ${wrong}`;
+  }
+  return "";
+}

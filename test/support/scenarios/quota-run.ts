@@ -1,0 +1,62 @@
+/** Sizes and quotas of each kind of bucket, on four nodes in virtual time. A run throws where one is wrong. */
+import { SIZE_AGE_MS } from "../../../src/cluster/sizes/local-sizes.ts";
+import type { BucketSize } from "../../../src/quorum/administration.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+
+export const KINDS = {
+  plain: {},
+  single: { n: 1, conflicts: "lww" },
+  strong: { strong: true },
+  cache: { cache: { bytesMax: "1MiB" } },
+} as const;
+const NODES = 4;
+const KEYS = 20;
+/** With its key, a value has 1,000 bytes. */
+const VALUE = "v".repeat(997);
+const keyOf = (index: number): string => `k${10 + index}`;
+
+export function expectStatus(
+  cluster: SimCluster,
+  node: number,
+  request: string,
+  status: number,
+  body?: string,
+): void {
+  const [method = "", path = ""] = request.split(" ");
+  const got = cluster.request(node, `/v1/${path}`, { method, body: body ?? null }).status;
+  if (status === 200 ? got >= 300 : got !== status)
+    throw cluster.broken(`${request} at node ${node} is ${got}, want ${status}`);
+}
+
+/** Waits until all estimates are too old, and asks for a new one. */
+export function freshSize(cluster: SimCluster, bucket: string, node = 0): BucketSize {
+  cluster.world.runUntil(cluster.sleep(2 * SIZE_AGE_MS + 100));
+  return cluster.json<{ size: BucketSize }>(node, `/v1/buckets/${bucket}`).size;
+}
+
+function expectKeys(cluster: SimCluster, bucket: string, keys: number): void {
+  const size = freshSize(cluster, bucket);
+  // The size of a cache is its memory.
+  const hasBytes = bucket === "cache" ? size.bytes >= keys * 1000 : size.bytes === keys * 1000;
+  if (size.keys !== keys || !hasBytes || size.uncounted !== undefined)
+    throw cluster.broken(`bucket ${bucket} has ${JSON.stringify(size)}, want ${keys} keys`);
+}
+
+export function runQuotas(seed: number | string): void {
+  const cluster = new SimCluster(seed, { nodes: NODES }).form();
+  for (const [bucket, properties] of Object.entries(KINDS)) {
+    const send = (method: string, index: number, status: number): void => {
+      const body = method === "PUT" ? VALUE : undefined;
+      expectStatus(cluster, index % NODES, `${method} kv/${bucket}/${keyOf(index)}`, status, body);
+    };
+    expectStatus(cluster, 0, `PUT buckets/${bucket}`, 200, JSON.stringify(properties));
+    cluster.world.runUntil(cluster.sleep(1000));
+    for (let index = 0; index < 2 * KEYS; index++) send("PUT", index % KEYS, 200);
+    expectKeys(cluster, bucket, KEYS);
+    expectStatus(cluster, 1, `PATCH buckets/${bucket}`, 200, '{"quotaBytes":15000}');
+    for (let index = 0; index < NODES; index++) send("PUT", KEYS + index, 507);
+    for (let index = 5; index < KEYS; index++) send("DELETE", index, 200);
+    expectKeys(cluster, bucket, 5);
+    for (let index = 0; index < NODES; index++) send("PUT", KEYS + index, 200);
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * Moments in the order of strong keys that random runs seldom meet, each made by hand: an owner is asked what only a leader asks, a leader is cut off, or its
+ * disk takes back what it had. Each says what is wrong, "" for nothing.
+ */
+import { type Dotted, decodeSingle } from "../../../src/causality/record.ts";
+import { groupOf, termOf } from "../../../src/causality/timeline.ts";
+import { ROUND_MS_MAX } from "../../../src/cluster/strong/owners.ts";
+import { encodedSingle } from "../../../src/cluster/strong/strong-copy.ts";
+import {
+  type ReplicaReply,
+  type StrongQuestion,
+  REPLICA_REPLY,
+  STRONG_QUESTION,
+} from "../../../src/cluster/strong/strong-messages.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+
+const SYNC_MS = 300;
+const NEXT = { "X-Timeout": "2s" };
+
+/** The node that was asked has no say. */
+class Silent extends Error {}
+
+class Scene {
+  readonly cluster: SimCluster;
+  /** Who leads the key, and the two other owners. */
+  readonly leader: number;
+  readonly others: readonly [number, number];
+  readonly first: ReturnType<SimCluster["request"]>;
+
+  constructor(name: string) {
+    const cluster = new SimCluster(name, { nodes: 3, flags: { repairIntervalMs: "1h" } }).form();
+    this.cluster = cluster;
+    cluster.request(0, "/v1/buckets/s", { method: "PUT", body: `{"strong":true}` });
+    this.first = this.put(0, "one");
+    const { lead } = JSON.parse(cluster.request(0, "/v1/kv/s/key?explain=1").text);
+    this.leader = cluster.names.indexOf(lead.node);
+    this.others = [(this.leader + 1) % 3, (this.leader + 2) % 3];
+  }
+
+  put(node: number, body: string, headers = {}, key = "key") {
+    const sent = { method: "PUT", body, headers: { ...NEXT, ...headers } };
+    return this.cluster.request(node, `/v1/kv/s/${key}`, sent);
+  }
+
+  get(node: number): string {
+    return this.cluster.request(node, "/v1/kv/s/key", { headers: NEXT }).text;
+  }
+
+  addressOf(key: string) {
+    const { local } = this.cluster.clusterOf(0);
+    return local.placeOf(local.bucket("s"), new TextEncoder().encode(key));
+  }
+
+  get internalKey(): Uint8Array {
+    return this.addressOf("key").internalKey;
+  }
+
+  /** Another key with the same leader and the same term. */
+  get neighbour(): string {
+    const { partition } = this.addressOf("key");
+    for (let number = 0; ; number++)
+      if (this.addressOf(`n${number}`).partition === partition) return `n${number}`;
+  }
+
+  /** As one node asks another. */
+  ask(from: number, to: number, question: StrongQuestion): ReplicaReply {
+    return REPLICA_REPLY.decode(this.askFor(from, to, question));
+  }
+
+  askFor(from: number, to: number, question: StrongQuestion): Uint8Array {
+    const { peers } = this.cluster.clusterOf(from).local;
+    const target = this.cluster.clusterOf(to).local.id;
+    const message = { kind: "strong", body: STRONG_QUESTION.encode(question) } as const;
+    const reply = this.cluster.world.runUntil(peers.call(target, message, 2000, "replica"));
+    if (reply.kind !== "strong") throw new Silent(`answered with ${JSON.stringify(reply)}`);
+    return reply.body;
+  }
+
+  promise(from: number, to: number, term: number, key = "key"): ReplicaReply {
+    const { internalKey } = this.addressOf(key);
+    return this.ask(from, to, { kind: "promise", term, internalKey });
+  }
+
+  /** Is `node` an owner of the key that counts? */
+  hasSay(node: number, key = "key"): boolean {
+    try {
+      this.promise(node === 0 ? 1 : 0, node, 1, key);
+      return true;
+    } catch (thrown) {
+      if (thrown instanceof Silent) return false;
+      throw thrown;
+    }
+  }
+
+  copyAt(node: number): Dotted {
+    const { internalKey } = this;
+    const question = { kind: "look", internalKey, knownDigest: new Uint8Array() } as const;
+    return decodeSingle(this.ask(node === 0 ? 1 : 0, node, question).record!)!;
+  }
+
+  slowDown(node: number): void {
+    this.cluster.machines[node]!.disk.faults.syncDelayMs = { min: SYNC_MS, max: SYNC_MS };
+  }
+}
+
+const termIn = ({ headers }: { headers: Headers }): number =>
+  termOf(Number(headers.get("x-fencing-token")));
+
+const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
+  "an owner stores nothing of a term below its promise": (name) => {
+    const scene = new Scene(name);
+    const [owner, other] = scene.others;
+    const copy = scene.copyAt(owner);
+    if (!scene.promise(other, owner, termOf(copy.counter) + 1).isYes) return "no promise was given";
+    const record = encodedSingle({ ...copy, counter: copy.counter + 1 });
+    const { internalKey } = scene;
+    const word = scene.ask(scene.leader, owner, { kind: "accept", internalKey, record });
+    return word.isYes ? "it has accepted the version" : "";
+  },
+  "a promise is told when it is on disk": (name) => {
+    const scene = new Scene(name);
+    const [owner, other] = scene.others;
+    const term = termOf(scene.copyAt(owner).counter) + 1;
+    scene.slowDown(owner);
+    const startMs = scene.cluster.nowMs;
+    scene.promise(other, owner, term);
+    return scene.cluster.nowMs - startMs < SYNC_MS ? "it was told before" : "";
+  },
+  "a version is acknowledged when it is on disk": (name) => {
+    const scene = new Scene(name);
+    const [owner] = scene.others;
+    const copy = scene.copyAt(owner);
+    scene.slowDown(owner);
+    const startMs = scene.cluster.nowMs;
+    const record = encodedSingle({ ...copy, counter: copy.counter + 1 });
+    const { internalKey } = scene;
+    scene.ask(scene.leader, owner, { kind: "accept", internalKey, record });
+    return scene.cluster.nowMs - startMs < SYNC_MS ? "it was acknowledged before" : "";
+  },
+  "a leader whose own node has promised a later term takes one above it": (name) => {
+    const scene = new Scene(name);
+    const later = termIn(scene.first) + 1;
+    scene.promise(scene.others[0], scene.leader, later);
+    const next = scene.put(scene.leader, "two");
+    if (next.status !== 204) return `the next write is answered with ${next.text}`;
+    return termIn(next) > later ? "" : `it goes on in term ${termIn(next)}`;
+  },
+  "owners that have promised somebody else do not let a leader know a key": (name) => {
+    const scene = new Scene(name);
+    const [a, b] = scene.others;
+    const later = termIn(scene.first) + 5;
+    scene.promise(a, b, later);
+    scene.promise(b, a, later);
+    const next = scene.put(scene.leader, "new in its term", {}, scene.neighbour);
+    if (next.status !== 204) return `answered with ${next.text}`;
+    return termIn(next) > later ? "" : `it goes on in term ${termIn(next)}`;
+  },
+  "owners that have promised a later term are not believed before the value is in one": (name) => {
+    const scene = new Scene(name);
+    const { leader, others } = scene;
+    const [a, b] = others;
+    const later = termIn(scene.first) + 5;
+    for (const owner of [leader, a, b]) scene.promise(owner === b ? a : b, owner, later);
+    if (scene.get(a) !== "one") return "the value is gone";
+    return termOf(scene.copyAt(a).counter) >= later ? "" : "it was read in the earlier term";
+  },
+  "a refusal is true for everybody": (name) => {
+    const scene = new Scene(name);
+    const { cluster, leader, others, first } = scene;
+    const match = { "If-Match": first.headers.get("etag")! };
+    const heal = cluster.world.network.isolate(cluster.names[leader]!, cluster.names);
+    // It stays with the leader, and nobody is told that it is there.
+    const lost = scene.put(leader, "two", { ...match, "X-Timeout": "300ms" });
+    if (lost.status < 500) return `cut off, it answers ${lost.status}`;
+    heal();
+    // Before the others get it as what they have missed.
+    cluster.world.run(50);
+    const refused = scene.put(leader, "three", match);
+    const seen = scene.get(others[0]);
+    if (refused.status === 412 && seen === "one") return "412, and then what was said to be gone";
+    return refused.status === 204 && seen !== "three" ? `204, and then ${seen}` : "";
+  },
+  "a change is refused for a value that everybody sees": (name) => {
+    const scene = new Scene(name);
+    const { cluster, leader, others } = scene;
+    scene.put(leader, "1");
+    const heal = cluster.world.network.isolate(cluster.names[leader]!, cluster.names);
+    // It stays with the leader, and nobody is told that it is there.
+    const lost = scene.put(leader, "no count", { "X-Timeout": "300ms" });
+    if (lost.status < 500) return `cut off, it answers ${lost.status}`;
+    heal();
+    // Before the others get it as what they have missed.
+    cluster.world.run(50);
+    const sent = { method: "PATCH", body: `{"increment":1}`, headers: NEXT };
+    const changed = cluster.request(leader, "/v1/kv/s/key", sent);
+    const seen = scene.get(others[0]);
+    return changed.status === 409 && seen === "1" ? "409 for what is a count to others" : "";
+  },
+  "a leader whose disk has taken a version back does not trust its copy": (name) => {
+    const scene = new Scene(name);
+    const { leader, others, first } = scene;
+    const { faults } = scene.cluster.machines[leader]!.disk;
+    faults.failNth("append", 1, "no-space");
+    const second = scene.put(others[0], "two");
+    faults.clearPlanned();
+    scene.cluster.world.run(1500);
+    const match = { "If-Match": first.headers.get("etag")! };
+    const third = scene.put(leader, "three", match);
+    if (second.status === 204 && third.status === 204) return "two writes have replaced one value";
+    return scene.get(others[1]) === "one" && second.status === 204
+      ? "an acknowledged write is gone"
+      : "";
+  },
+  "a new owner knows what the old ones have promised": (name) => {
+    const scene = new Scene(name);
+    const { cluster } = scene;
+    const keys = Array.from({ length: 12 }, (_, number) => `k${number}`);
+    const later = termIn(scene.first) + 20;
+    for (const key of keys)
+      for (const owner of [0, 1, 2]) scene.promise((owner + 1) % 3, owner, later, key);
+    const joined = cluster.add();
+    cluster.waitFor("it serves", () => cluster.isStarted(joined), 60_000);
+    cluster.quiesce();
+    const own = keys.filter((key) => scene.hasSay(joined, key));
+    if (own.length === 0) return "it owns none of the keys";
+    const forgotten = own.filter((key) => scene.promise(0, joined, later - 1, key).isYes);
+    return forgotten.length === 0 ? "" : `it promises an earlier term of ${forgotten.join(", ")}`;
+  },
+  "a promise never goes down": (name) => {
+    const scene = new Scene(name);
+    const [owner, other] = scene.others;
+    const later = termIn(scene.first) + 20;
+    scene.promise(other, owner, later);
+    const { local } = scene.cluster.clusterOf(owner);
+    const group = groupOf(scene.addressOf("key").partition, 3);
+    const given = [{ group, promised: { term: later - 10, node: local.id } }];
+    scene.askFor(other, owner, { kind: "terms", given });
+    return scene.promise(other, owner, later - 1).isYes ? "an earlier term was promised" : "";
+  },
+  "an owner that may have forgotten says nothing for a while, and then asks the others": (name) => {
+    const scene = new Scene(name);
+    const { cluster, leader } = scene;
+    const [a, b] = scene.others;
+    const later = termIn(scene.first) + 20;
+    cluster.clusterOf(leader).local.events.rolledBack.tell();
+    scene.promise(a, b, later);
+    scene.promise(b, a, later);
+    cluster.world.run(ROUND_MS_MAX);
+    if (scene.hasSay(leader)) return "it has a say while its old answers count";
+    cluster.world.run(3 * ROUND_MS_MAX);
+    if (!scene.hasSay(leader)) return "it is silent for ever";
+    return scene.promise(a, leader, later - 1).isYes ? "an earlier term was promised" : "";
+  },
+};
+
+export const STRONG_SCENARIOS = Object.keys(SCENARIOS);
+
+export function strongScenario(name: string): string {
+  return SCENARIOS[name]!(name);
+}
+
+/** All of them; the seed changes nothing. */
+export function runStrongScenarios(): string {
+  for (const name of STRONG_SCENARIOS) {
+    const wrong = strongScenario(name);
+    if (wrong !== "") return `${name}: ${wrong}`;
+  }
+  return "";
+}

@@ -1,0 +1,25 @@
+/** A test that cannot run on a machine is skipped, and its title says why. The runner lists these titles at its end. */
+import { describe, test } from "bun:test";
+
+/** The reason why a test cannot run here, or `undefined` if it can. */
+export type WhyNot = string | undefined;
+
+export function testUnless(whyNot: WhyNot) {
+  return (title: string, body: () => unknown, timeoutMs?: number): void =>
+    test.skipIf(whyNot !== undefined)(withReason(title, whyNot), body, timeoutMs);
+}
+
+export function describeUnless(whyNot: WhyNot) {
+  return (title: string, body: () => void): void =>
+    describe.skipIf(whyNot !== undefined)(withReason(title, whyNot), body);
+}
+
+/** Names those of `programs` that are not on the path. */
+export function lacking(...programs: readonly string[]): WhyNot {
+  const missing = programs.filter((program) => Bun.which(program) === null);
+  return missing.length === 0 ? undefined : `needs ${missing.join(", ")}`;
+}
+
+function withReason(title: string, whyNot: WhyNot): string {
+  return whyNot === undefined ? title : `${title} (skipped: ${whyNot.replaceAll("%", "%%")})`;
+}

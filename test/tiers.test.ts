@@ -1,0 +1,73 @@
+/** Every test file has one tier, and the runner groups and counts files as it promises. */
+import { expect, test } from "bun:test";
+import { nightlySteps, verdictOf } from "../scripts/nightly.ts";
+import { resultsIn } from "../scripts/test-run/batch-run.ts";
+import { batchesOf } from "../scripts/test-run/batches.ts";
+import { laneCount } from "../scripts/test-run/test-run.ts";
+import { ALONE, isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
+import { pageText, ROOT } from "./support/pages.ts";
+
+const files = testFiles(ROOT);
+
+test("every test file is in exactly one tier of scripts/test-run/tiers.ts", () => {
+  expect(files.length).toBeGreaterThan(500);
+  expect(files.filter((file) => tierOf(file) === undefined)).toEqual([]);
+  expect(tierOf("test/new-folder/new.test.ts")).toBeUndefined();
+});
+
+test("every entry of a tier names a test file", () => {
+  const entries = Object.values(TIERS).flat();
+  expect(entries.filter((entry) => !files.some((file) => isEntryOf(entry, file)))).toEqual([]);
+  expect(ALONE.filter((file) => !files.includes(file))).toEqual([]);
+});
+
+test(".ci/run calls the README's command, and then the system tier", () => {
+  expect(pageText("README.md")).toMatch(/^npx -y bun@1\.5\.0 run test /m);
+  expect(pageText(".ci/run").match(/^run_tier \S+/gm)).toEqual([
+    "run_tier test",
+    "run_tier test:system",
+  ]);
+});
+
+test("batches hold each file once, keep waiting files apart, and begin with the longest", () => {
+  const timing = (seconds, cpuSeconds = seconds) => ({ seconds, cpuSeconds });
+  const timings = new Map(
+    Object.entries({ a: timing(30), b: timing(20, 1), c: timing(5), d: timing(90), e: timing(2) }),
+  );
+  expect(batchesOf(["new", "e", "d", "c", "b", "a", "z"], timings, ["e"])).toEqual([
+    { files: ["d"], seconds: 90, isWaiting: false },
+    { files: ["a", "c"], seconds: 35, isWaiting: false },
+    { files: ["b"], seconds: 20, isWaiting: true },
+    { files: ["new", "z"], seconds: 2, isWaiting: false },
+    { files: ["e"], seconds: 2, isWaiting: false },
+  ]);
+});
+
+test("a process that fails although its report has no failure counts as one", () => {
+  const report = '<testcase name="passes" classname="a" file="a" />';
+  expect(resultsIn(report, ["a"], 0)).toEqual({ passed: 1, failed: [], skipped: [] });
+  expect(resultsIn(report, ["a"], "SIGSEGV").failed).toEqual([expect.stringContaining("SIGSEGV")]);
+});
+
+test("half of the cores compute, at least two and at most eight", () => {
+  expect([1, 2, 5, 6, 16, 64].map(laneCount)).toEqual([2, 2, 2, 3, 8, 8]);
+});
+
+test("the nightly run calls scripts that exist, and every drill among them", () => {
+  const { scripts } = JSON.parse(pageText("package.json"));
+  const called = nightlySteps(60_000, 1).map(({ words }) => words[0]);
+  expect(Object.keys(scripts)).toEqual(expect.arrayContaining(called));
+  expect(called).toEqual(
+    expect.arrayContaining(Object.keys(scripts).filter((name) => name.startsWith("drill"))),
+  );
+  expect(pageText(".github/workflows/nightly.yml")).toMatch(/cron:[^]*\.ci\/nightly/);
+});
+
+test("only a drill can be skipped in the nightly run", () => {
+  expect([0, 1, 69].map((code) => verdictOf({ words: [], needsMachine: true }, code))).toEqual([
+    "passed",
+    "failed",
+    "skipped",
+  ]);
+  expect(verdictOf({ words: [] }, 69)).toBe("failed");
+});
