@@ -1,4 +1,4 @@
-# Recording rules and alerts for a hutch cluster. Each alert links to its runbook in docs/operations.md.
+# Recording rules and alerts for a hutch cluster. Each alert links to its runbook in docs/runbooks.md.
 #
 #   scrape_configs:
 #     - job_name: hutch
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: "{{ $value }} node(s) of {{ $labels.job }} are down"
           description: The other replicas keep serving reads and writes, and store hints for the node during hint-window.
-          runbook_url: docs/operations.md#node-down
+          runbook_url: docs/runbooks.md#node-down
       - alert: HutchNodeUnreachable
         expr: up{job=~".*hutch.*"} == 0 or up == 0 and on (job, instance) max_over_time(hutch_build_info[1d])
         for: 2m
@@ -37,7 +37,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
           description: Prometheus cannot scrape the node. If the other nodes see it as up, check access to its client port.
-          runbook_url: docs/operations.md#node-down
+          runbook_url: docs/runbooks.md#node-down
       - alert: HutchNodeSyncing
         expr: hutch_syncing == 1
         for: 30m
@@ -45,7 +45,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been syncing for half an hour"
           description: The node is still fetching the writes that it missed, and does not serve reads from its own data.
-          runbook_url: docs/operations.md#node-syncing
+          runbook_url: docs/runbooks.md#node-syncing
       - alert: HutchHintsGrowing
         expr: hutch_hints_oldest_age_seconds > 3600 and on (job, instance) sum by (job, instance) (hutch_hints_held) > 0
         for: 10m
@@ -53,14 +53,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} holds hints that are {{ $value | humanizeDuration }} old"
           description: Hints are dropped after hint-ttl. Only anti-entropy then delivers these writes to the replica.
-          runbook_url: docs/operations.md#hints-growing
+          runbook_url: docs/runbooks.md#hints-growing
       - alert: HutchHintsDropped
         expr: increase(hutch_hints_dropped_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} dropped hints that were too old"
           description: The target replicas lack these writes until anti-entropy repairs them.
-          runbook_url: docs/operations.md#hints-growing
+          runbook_url: docs/runbooks.md#hints-growing
       - alert: HutchRepairBehind
         expr: hutch_anti_entropy_last_round_age_seconds > 21600
         for: 10m
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has completed no round of anti-entropy for {{ $value | humanizeDuration }}"
           description: A round should take repair-interval (one hour by default). Replicas that have missed writes may stay stale meanwhile.
-          runbook_url: docs/operations.md#repair-behind
+          runbook_url: docs/runbooks.md#repair-behind
       - alert: HutchHandoverStuck
         expr: hutch_handover_partitions > hutch_handover_partitions_done and delta(hutch_handover_partitions_done[30m]) == 0
         for: 30m
@@ -76,7 +76,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is making no progress with its partition handover"
           description: The layout change is stuck, usually because a node is down.
-          runbook_url: docs/operations.md#handover-stuck
+          runbook_url: docs/runbooks.md#handover-stuck
       - alert: HutchDiskNearlyFull
         expr: hutch_store_disk_free_bytes / hutch_store_disk_size_bytes < 0.1
         for: 5m
@@ -84,21 +84,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk space left"
           description: Below disk-reserve (5 % by default) of free space, writes get HTTP 507.
-          runbook_url: docs/operations.md#disk-nearly-full
+          runbook_url: docs/runbooks.md#disk-nearly-full
       - alert: HutchDiskFull
         expr: increase(hutch_http_problems_total{code="disk-full"}[5m]) > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its disk is full"
           description: Reads continue. Writes resume automatically once there is free disk space.
-          runbook_url: docs/operations.md#disk-nearly-full
+          runbook_url: docs/runbooks.md#disk-nearly-full
       - alert: HutchStorageFailed
         expr: hutch_store_failed == 1
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has a storage failure"
           description: The node exits. The other replicas still have its data.
-          runbook_url: docs/operations.md#sync-stuck
+          runbook_url: docs/runbooks.md#sync-stuck
       - alert: HutchSyncStuck
         expr: hutch:wal_sync_seconds:p99 > 1
         for: 5m
@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: "The p99 fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           description: Every write waits for an fsync. The node exits when one takes longer than sync-stuck.
-          runbook_url: docs/operations.md#sync-stuck
+          runbook_url: docs/runbooks.md#sync-stuck
       - alert: HutchDataDamaged
         expr: hutch_store_lost_ranges > 0
         for: 15m
@@ -114,7 +114,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has corrupt data that is not repaired yet"
           description: Fetching the data from the other replicas is taking too long. Check that they are up.
-          runbook_url: docs/operations.md#data-damaged
+          runbook_url: docs/runbooks.md#data-damaged
       # A record stays in quarantine for 30 days, so the alert is about new ones.
       - alert: HutchValuesQuarantined
         expr: hutch_suspects_held > min_over_time(hutch_suspects_held[6h]) or increase(hutch_suspect_discarded_total[6h]) > 0
@@ -122,7 +122,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has quarantined or discarded old values"
           description: Reads do not return them. They may be deleted keys or acknowledged writes, so review the quarantine.
-          runbook_url: docs/operations.md#quarantined-values
+          runbook_url: docs/runbooks.md#quarantined-values
       - alert: HutchSlow
         expr: hutch:kv_seconds:p99 > 0.5
         for: 10m
@@ -130,7 +130,7 @@ groups:
         annotations:
           summary: "The p99 latency of {{ $labels.operation }} is {{ $value | humanizeDuration }}"
           description: The log event slow_request shows what each slow request waited for.
-          runbook_url: docs/operations.md#slow-requests
+          runbook_url: docs/runbooks.md#slow-requests
       # A node stands aside for 15 s at a time, and only while writes reach it: half of the time is enough.
       - alert: HutchNodeSlow
         expr: avg_over_time(hutch_standing_aside[5m]) > 0.5
@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is much slower than the other nodes"
           description: Other nodes coordinate its writes and lead its strong keys. Its own clients still wait for it.
-          runbook_url: docs/operations.md#slow-node
+          runbook_url: docs/runbooks.md#slow-node
       - alert: HutchFailing
         expr: hutch:kv_failed:ratio5m > 0.01
         for: 5m
@@ -147,7 +147,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the operations of {{ $labels.job }} fail"
           description: Break down hutch_http_problems_total by code to find the cause.
-          runbook_url: docs/operations.md#failing-requests
+          runbook_url: docs/runbooks.md#failing-requests
       - alert: HutchOverloaded
         expr: rate(hutch_store_refused_writes_total[5m]) > 0 or rate(hutch_http_problems_total{code="overloaded"}[5m]) > 0
         for: 5m
@@ -155,7 +155,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses requests because it cannot keep up"
           description: Admission control is shedding load, compaction is behind, or memory is short.
-          runbook_url: docs/operations.md#overloaded
+          runbook_url: docs/runbooks.md#overloaded
       - alert: HutchEventLoopBlocked
         expr: hutch:event_loop_lag_seconds:p99 > 0.25
         for: 10m
@@ -163,28 +163,28 @@ groups:
         annotations:
           summary: "The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}"
           description: The process gets too little CPU time.
-          runbook_url: docs/operations.md#overloaded
+          runbook_url: docs/runbooks.md#overloaded
       - alert: HutchClockSkew
         expr: increase(hutch_http_problems_total{code="clock-skew"}[5m]) > 0
         labels: { severity: critical }
         annotations:
           summary: "The clock of {{ $labels.instance }} jumped"
           description: The node refuses writes until one minute after the jump. Check NTP.
-          runbook_url: docs/operations.md#clock-skew
+          runbook_url: docs/runbooks.md#clock-skew
       - alert: HutchCertificateExpires
         expr: hutch_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 or hutch_peer_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: Replace the certificate and send SIGHUP to the node.
-          runbook_url: docs/operations.md#certificate-expires
+          runbook_url: docs/runbooks.md#certificate-expires
       - alert: HutchAuthorityExpires
         expr: hutch_peer_authority_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: "The certificate authority of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: Renew the authority, give it to all nodes and clients, and then renew the certificates.
-          runbook_url: docs/operations.md#certificate-expires
+          runbook_url: docs/runbooks.md#certificate-expires
       - alert: HutchLinkDown
         expr: hutch_link_up == 0
         for: 1h
@@ -192,7 +192,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not reached {{ $labels.link }} for an hour"
           description: Bucket {{ $labels.bucket }} is not replicated to that cluster, and its tombstones are not garbage-collected.
-          runbook_url: docs/operations.md#link-down
+          runbook_url: docs/runbooks.md#link-down
       - alert: HutchLinkIncomplete
         expr: hutch_link_refused_keys > 0
         for: 15m
@@ -200,7 +200,7 @@ groups:
         annotations:
           summary: "{{ $labels.link }} refuses keys of bucket {{ $labels.bucket }}"
           description: These keys exist in this cluster only. `hutch links` at {{ $labels.instance }} names one.
-          runbook_url: docs/operations.md#link-incomplete
+          runbook_url: docs/runbooks.md#link-incomplete
       - alert: HutchPeersRefused
         expr: increase(hutch_peer_links_unauthenticated_total[5m]) > 10 or increase(hutch_peer_handshakes_refused_total[5m]) > 10 or increase(hutch_peer_server_refused_links_total[5m]) > 10
         for: 5m
@@ -208,7 +208,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} rejects connections on its peer port"
           description: A caller keeps connecting with a missing or wrong cluster key, a wrong certificate, or from another cluster.
-          runbook_url: docs/operations.md#peers-refused
+          runbook_url: docs/runbooks.md#peers-refused
       # Both backup alerts expect one backup a day, of either kind, and allow six hours more. They look back over those 30
       # hours, so they stay silent even if every node that knew of the last backup is down or was replaced.
       - alert: HutchBackupStale
@@ -218,7 +218,7 @@ groups:
         annotations:
           summary: "The last good backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           description: The scheduled backup fails, does not run, or cannot record its success.
-          runbook_url: docs/operations.md#backup-overdue
+          runbook_url: docs/runbooks.md#backup-overdue
       - alert: HutchBackupMissing
         expr: max_over_time(hutch:backup_last_success_timestamp_seconds:max[30h]) == 0 and last_over_time(hutch:backup_last_success_timestamp_seconds:max[1d] offset 30h)
         for: 10m
@@ -226,4 +226,4 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has run for more than 30 hours, and no node knows of a backup"
           description: No backup is scheduled, or none has succeeded yet.
-          runbook_url: docs/operations.md#backup-overdue
+          runbook_url: docs/runbooks.md#backup-overdue

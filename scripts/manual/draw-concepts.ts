@@ -1,5 +1,5 @@
 /**
- * Draws the pictures of docs/concepts.md into docs/images: `bun scripts/manual/draw-concepts.ts`. `test/docs/concepts.test.ts` holds them fresh.
+ * Draws the pictures of docs/architecture.md into docs/images: `bun scripts/manual/draw-concepts.ts`. `test/docs/concepts.test.ts` holds them fresh.
  *
  * What can be computed is: the ring is a layout of `src/ring`, the quorum counts are those of the level QUORUM, the cart is merged by `src/causality`, the trees are
  * compared by `src/merkle`, and the sizes of the LSM tree are the defaults. So a picture that is no longer true makes the test fail.

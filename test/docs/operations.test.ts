@@ -25,12 +25,13 @@ describe("docs/operations.md", () => {
     },
   );
 
-  test("has the section that each alert names", () => {
+  test("docs/runbooks.md has the section that each alert names", () => {
     const links = pageText("ops/prometheus/rules.yml").matchAll(
-      /runbook_url: docs\/operations\.md#(.*)$/gm,
+      /runbook_url: docs\/runbooks\.md#(.*)$/gm,
     );
     const named = new Set([...links].map(([, anchor]) => anchor!));
     expect(named.size).toBeGreaterThan(10);
-    expect([...named].filter((anchor) => !anchorsOf(page).includes(anchor))).toEqual([]);
+    const sections = anchorsOf(pageText("docs/runbooks.md"));
+    expect([...named].filter((anchor) => !sections.includes(anchor))).toEqual([]);
   });
 });

@@ -120,4 +120,61 @@ describe("every page", () => {
     const others = pages.filter((page) => !page.endsWith("README.md"));
     expect(others.filter((page) => !index.includes(`(${page.replace("docs/", "")})`))).toEqual([]);
   });
+
+  test("the index of decisions lists each of them once", () => {
+    const entries = pageText("docs/decisions/README.md").matchAll(/^- \[.*\]\((.*)\)$/gm);
+    const listed = [...entries].map(([, name]) => `docs/decisions/${name}`);
+    expect(listed.sort()).toEqual(decisions.filter((page) => !page.endsWith("README.md")).sort());
+  });
+});
+
+/** The `runbook_url` of each alert in 97ae4f1, 1f0a7ed and 27fe801 is docs/operations.md with one of these anchors. */
+const RELEASED_RUNBOOKS = [
+  "backup-overdue",
+  "certificate-expires",
+  "clock-skew",
+  "data-damaged",
+  "disk-nearly-full",
+  "failing-requests",
+  "handover-stuck",
+  "hints-growing",
+  "link-down",
+  "link-incomplete",
+  "node-down",
+  "node-syncing",
+  "overloaded",
+  "peers-refused",
+  "quarantined-values",
+  "repair-behind",
+  "slow-node",
+  "slow-requests",
+  "sync-stuck",
+];
+/** The pages that the help texts and the files in ops/ of those releases name. Their findings and errors name none. */
+const RELEASED_PAGES = ["deploy", "install", "metrics", "operations", "scaling", "simulator"];
+
+describe("links from outside the manual", () => {
+  test.each(RELEASED_RUNBOOKS)("docs/operations.md#%s leads to its runbook", (anchor) => {
+    const forward = new RegExp(`<a id="${anchor}"></a>\\[[^\\]]+\\]\\(runbooks\\.md#${anchor}\\)`);
+    expect(pageText("docs/operations.md")).toMatch(forward);
+    expect(anchorsOf(pageText("docs/runbooks.md"))).toContain(anchor);
+  });
+
+  test.each(RELEASED_PAGES)("docs/%s.md, which a release names, exists", (name) => {
+    expect(pages).toContain(`docs/${name}.md`);
+  });
+
+  test("every page and section that src and ops name exists", () => {
+    const paths = [...new Bun.Glob("{src,ops}/**/*").scanSync(ROOT)];
+    const links = new Set(
+      paths.flatMap((path) => pageText(path).match(/\bdocs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []),
+    );
+    expect(links.size).toBeGreaterThan(RELEASED_RUNBOOKS.length);
+    const broken = [...links].filter((link) => {
+      const [page = "", anchor] = link.split("#");
+      if (!existsSync(join(ROOT, page))) return true;
+      return anchor !== undefined && !anchorsOf(pageText(page)).includes(anchor);
+    });
+    expect(broken).toEqual([]);
+  });
 });

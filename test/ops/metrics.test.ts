@@ -95,10 +95,10 @@ describe("metrics of a node", () => {
     expect(watched.filter((name) => !explained.includes(name))).toEqual([]);
   });
 
-  test("every alert names its section of the page of operations", () => {
+  test("every alert names its section of the page of runbooks", () => {
     const rules = fileOf(RULES);
     const alerts = rules.match(/- alert: \w+/g) ?? [];
-    const links = rules.match(/runbook_url: docs\/operations\.md#[a-z-]+$/gm) ?? [];
+    const links = rules.match(/runbook_url: docs\/runbooks\.md#[a-z-]+$/gm) ?? [];
     expect(alerts.length).toBeGreaterThan(10);
     expect(links).toHaveLength(alerts.length);
   });

@@ -138,7 +138,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["failed records that an import lists", count(http.importErrorsMax), "further failures are only counted"],
   ],
   "Load on one node": [
-    ["requests that wait for [admission](operations.md#overloaded)", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, OVERLOADED],
+    ["requests that wait for [admission](runbooks.md#overloaded)", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, OVERLOADED],
     ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
@@ -190,7 +190,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["layout versions in use at once", `${ACTIVE_LAYOUTS_MAX}; more for a change that goes on without a failed node`, problem("layout-conflict")],
     ["hints on a node", `${size(SETTINGS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
     ["downtime for which new hints are kept", `${duration(SETTINGS.hintWindowMs.default)} (\`hint-window\`, and at most \`hint-ttl\`)`, "the same"],
-    ["[quarantined values](operations.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
+    ["[quarantined values](runbooks.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
     ["downtime after which a node rejoins with its data", `${duration(SETTINGS.gcDelayMs.default)} (\`max-absence\`, \`gc-delay\`)`, "the node needs `--rejoin rebuild`"],
     ["history that a watch can replay", `${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
     ["clock skew between nodes", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a replica refuses versions from further ahead with ${code("clock-skew")}, so a write may miss its quorum`],
