@@ -160,7 +160,7 @@ describe("links from outside the manual", () => {
     expect(anchorsOf(pageText("docs/runbooks.md"))).toContain(anchor);
   });
 
-  test.each(RELEASED_PAGES)("docs/%s.md, which a release names, exists", (name) => {
+  test.each(RELEASED_PAGES)("the page %s, which a release names, exists", (name) => {
     expect(pages).toContain(`docs/${name}.md`);
   });
 
