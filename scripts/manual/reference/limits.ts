@@ -163,7 +163,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["key", `${size(SETTINGS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],
     ["string, hash, list, set or sorted set", `the bucket's limit for a value, ${size(bucket.valueBytesMax)} by default`, REDIS_ERROR],
     ["arguments of a command", count(WORDS_MAX), "a protocol error"],
-    ["reply", size(REPLY_BYTES_MAX), REDIS_ERROR],
+    ["reply, and the values that one command reads", size(REPLY_BYTES_MAX), REDIS_ERROR],
     ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others [wait](decisions/gathered-replies.md)"],
     ["values of other keys that a writing command reads", size(CARRIED_BYTES_MAX), REDIS_ERROR],
     ["CPU time of a command or script", `${count(SETTINGS.redisWorkMax.default)} [units of work](decisions/script-limits.md) (\`redis-work-max\`), about 2 s; more if the bucket allows larger values`, `${REDIS_ERROR}, and nothing is stored`],
