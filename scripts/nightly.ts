@@ -37,8 +37,8 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
   const seeded = ["--seed", `${seed}`];
   const drill = (...words: string[]): Step => ({ words, needsMachine: true });
   return [
-    { words: ["sim:long", "--for", `${seedsMs}ms`, "--keep-going", ...jobs], isSimulated: true },
     { words: ["planted", ...jobs], isSimulated: true },
+    { words: ["sim:long", "--for", `${seedsMs}ms`, "--keep-going", ...jobs], isSimulated: true },
     { words: ["fuzz", ...tenth, ...seeded] },
     { words: ["test:long"] },
     {
