@@ -253,8 +253,8 @@ function prettied(body: string): string {
 }
 
 /** The value comes first: a row is cut where the terminal ends. */
-function rowOf(member: object): string {
-  if (!("value" in member)) return JSON.stringify(member);
+function rowOf(member: unknown): string {
+  if (!(member instanceof Object && "value" in member)) return JSON.stringify(member);
   const { value, ...rest } = member;
   return JSON.stringify({ value, ...rest });
 }

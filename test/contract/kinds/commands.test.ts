@@ -5,6 +5,7 @@ import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 import { BucketCommands, type CommandWorld } from "../../../src/redis/bucket-commands.ts";
 import { manyKeysCommand } from "../../../src/redis/many-keys.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { StillClock } from "../../support/fakes/still-clock.ts";
 import { BUCKETS } from "./buckets.ts";
 
 function clusterWith(seed: string, buckets: Record<string, object>) {
@@ -171,7 +172,7 @@ test.each(["RENAME a b", "SMOVE a b member"])(
 test("KEYS goes on behind a page that has only tombstones", async () => {
   const list = async (_: string, { cursor }: { cursor: string }) =>
     cursor === "" ? { keys: [], cursor: "more" } : { keys: [{ key: utf8("late") }], cursor: "" };
-  const world = { store: { list } } as unknown as CommandWorld;
+  const world = { store: { list }, clock: new StillClock() } as unknown as CommandWorld;
   const bucket = new BucketCommands(world, "b", { requirePrefix() {} });
   expect(await manyKeysCommand(["KEYS", "*"])!(bucket)).toEqual(["late"]);
 });
