@@ -2,7 +2,7 @@
  * The program of a release, taken out of the repository's history: its source as it was, with the dependencies of this checkout. A copy without that history, as
  * an archive or a shallow clone is, cannot run it.
  */
-import { mkdirSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../support/pages.ts";
 
@@ -16,9 +16,28 @@ export function hasHistoryOf(commit: string, root = ROOT, ci = process.env["CI"]
   return false;
 }
 
-/** Makes a checkout in `directory`, from which `hutch` can run. */
+/**
+ * Returns a checkout from which `hutch` can run. All files of a test run share one, so no test may write
+ * to it. Without the runner, the checkout is made in `directory`.
+ */
 export async function checkOut(commit: string, directory: string): Promise<string> {
-  mkdirSync(directory);
+  const builds = process.env["TEST_BUILDS"];
+  if (!builds) return extract(commit, directory);
+  const shared = join(builds, `release-${commit}`);
+  if (existsSync(shared)) return shared;
+  const unfinished = mkdtempSync(`${shared}-`);
+  try {
+    renameSync(await extract(commit, unfinished), shared);
+  } catch (error) {
+    rmSync(unfinished, { recursive: true, force: true });
+    // Another process may have finished first.
+    if (!existsSync(shared)) throw error;
+  }
+  return shared;
+}
+
+async function extract(commit: string, directory: string): Promise<string> {
+  mkdirSync(directory, { recursive: true });
   const paths = ["src", "wasm", "scripts/build-wasm.ts", "package.json"];
   const archive = Bun.spawn(["git", "-C", ROOT, "archive", commit, ...paths], { stdout: "pipe" });
   const { exited } = Bun.spawn(["tar", "-x", "-C", directory], { stdin: archive.stdout });
