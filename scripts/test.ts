@@ -7,10 +7,11 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { buildExecutable } from "./builds/build-executable.ts";
 import { batchesOf } from "./test-run/batches.ts";
 import { runTests } from "./test-run/test-run.ts";
-import { ALONE, hasNightlyForm, testFiles, tierOf } from "./test-run/tiers.ts";
+import { hasNightlyForm, testFiles, tierOf } from "./test-run/tiers.ts";
 import { readTimings, UNMEASURED, writeTimings } from "./test-run/timings.ts";
 
 const ROOT = join(import.meta.dir, "..");
@@ -45,7 +46,8 @@ async function prepare(folder: string): Promise<Record<string, string>> {
   const outfile = join(folder, "hutch");
   await buildExecutable({ outfile });
   const size = values.tier === "long" ? { HUTCH_TESTS: "long" } : {};
-  return { TESTED_PROGRAM: outfile, TEST_BUILDS: folder, ...size };
+  // With the settings that a node gives itself, short simulations take a sixth less CPU time.
+  return { ...RUNTIME_SETTINGS, TESTED_PROGRAM: outfile, TEST_BUILDS: folder, ...size };
 }
 
 const isInTier = SELECTIONS[values.tier];
@@ -59,7 +61,7 @@ const all = testFiles(ROOT);
 const isNamed = (file: string): boolean => filters.some((part) => `./${file}`.includes(part));
 const outcome = await runTests({
   directory: ROOT,
-  batches: batchesOf(all.filter(filters.length > 0 ? isNamed : isInTier), timings, ALONE),
+  batches: batchesOf(all.filter(filters.length > 0 ? isNamed : isInTier), timings),
   hasChecks: values.tier !== "system" && values.tier !== "long",
   isMeasured: values.measure,
   prepare,

@@ -4,7 +4,7 @@ import { nightlySteps, verdictOf } from "../scripts/nightly.ts";
 import { resultsIn } from "../scripts/test-run/batch-run.ts";
 import { batchesOf } from "../scripts/test-run/batches.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
-import { ALONE, isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
+import { isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
 import { pageText, ROOT } from "./support/pages.ts";
 
 const files = testFiles(ROOT);
@@ -18,7 +18,6 @@ test("every test file is in exactly one tier of scripts/test-run/tiers.ts", () =
 test("every entry of a tier names a test file", () => {
   const entries = Object.values(TIERS).flat();
   expect(entries.filter((entry) => !files.some((file) => isEntryOf(entry, file)))).toEqual([]);
-  expect(ALONE.filter((file) => !files.includes(file))).toEqual([]);
 });
 
 test(".ci/run calls the README's command, and then the system tier", () => {
@@ -34,12 +33,11 @@ test("batches hold each file once, keep waiting files apart, and begin with the 
   const timings = new Map(
     Object.entries({ a: timing(30), b: timing(20, 1), c: timing(5), d: timing(90), e: timing(2) }),
   );
-  expect(batchesOf(["new", "e", "d", "c", "b", "a", "z"], timings, ["e"])).toEqual([
+  expect(batchesOf(["new", "e", "d", "c", "b", "a", "z"], timings)).toEqual([
     { files: ["d"], seconds: 90, isWaiting: false },
     { files: ["a", "c"], seconds: 35, isWaiting: false },
     { files: ["b"], seconds: 20, isWaiting: true },
-    { files: ["new", "z"], seconds: 2, isWaiting: false },
-    { files: ["e"], seconds: 2, isWaiting: false },
+    { files: ["e", "new", "z"], seconds: 4, isWaiting: false },
   ]);
 });
 

@@ -20,20 +20,14 @@ export interface Batch {
   readonly isWaiting: boolean;
 }
 
-/** Returns the batches, the longest first. @param alone files that get a process of their own */
-export function batchesOf(
-  files: readonly string[],
-  timings: Timings,
-  alone: readonly string[] = [],
-): Batch[] {
+/** Returns the batches, the longest first. */
+export function batchesOf(files: readonly string[], timings: Timings): Batch[] {
   const singles = files.toSorted().map((file): Batch => {
     const { seconds, cpuSeconds } = timings.get(file) ?? UNMEASURED;
     const isWaiting = seconds >= WAITING_SECONDS_MIN && cpuSeconds <= seconds * WAITING_SHARE_MAX;
     return { files: [file], seconds, isWaiting };
   });
-  const groups = Map.groupBy(singles, ({ files: [file], isWaiting }) =>
-    alone.includes(file!) ? file : isWaiting,
-  );
+  const groups = Map.groupBy(singles, ({ isWaiting }) => isWaiting);
   return [...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds);
 }
 

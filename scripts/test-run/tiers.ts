@@ -16,25 +16,21 @@ export const TIERS: Readonly<Record<Tier, readonly string[]>> = {
   core: [
     ...["adapters/", "attacks/", "base/", "bun/", "causality/", "checkers/", "cli/", "client/"],
     ...["cluster/", "config/", "contract/", "fuzz/", "gossip/", "http/", "kernels/", "large/"],
-    ...["merkle/", "planted/plans", "ports/", "quorum/", "records/", "redis/", "ring/"],
-    ...["simulated-world/", "storage/", "strong/", "tidy", "tiers", "ui/"],
+    ...["merkle/", "ports/", "quorum/", "records/", "redis/", "ring/", "simulated-world/"],
+    ...["storage/", "strong/", "tidy", "tiers", "ui/"],
+    // Saved plans, the stored data of the releases, the text of the pages, and one real cluster.
+    ...["planted/plans", "simulator/plans", "released/data", "released/kinds"],
+    ...["docs/contributing", "docs/page-words", "docs/pages", "docs/reference"],
+    "e2e/cluster-demonstration",
   ],
   system: [
-    "backup/",
-    "bench/",
-    "docs/",
-    "e2e/",
-    "nemesis/",
-    "ops/",
-    "planted/",
-    "released/",
-    "samples/",
-    "simulator/",
+    ...["backup/", "bench/", "docs/", "e2e/", "nemesis/", "ops/", "planted/", "released/"],
+    ...["samples/", "simulator/"],
+    // These need a compiler, OpenSSL, shells, HTTP clients or redis-server.
+    ...["bun/durable-sync", "cli/cluster/certificates", "cli/completions/", "http/early-refusals"],
+    "redis/differential",
   ],
 };
-
-/** These files measure or change their whole process, so they share it with no other. */
-export const ALONE: readonly string[] = [];
 
 /** The paths of all test files, relative to `root` and sorted. */
 export function testFiles(root: string): string[] {

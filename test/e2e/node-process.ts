@@ -3,6 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
 import { hutchProgram } from "../support/program.ts";
 
 /** Nothing of this machine's own configuration reaches a test. */
@@ -10,7 +11,10 @@ function cleanEnvironment(
   extra: Readonly<Record<string, string>> = {},
   checkout?: string,
 ): Record<string, string | undefined> {
-  const own = Object.entries(process.env).filter(([name]) => !name.startsWith("HUTCH_"));
+  // A node has to find its runtime settings by itself, as it does outside the tests.
+  const isPassedOn = (name: string): boolean =>
+    !name.startsWith("HUTCH_") && !(name in RUNTIME_SETTINGS);
+  const own = Object.entries(process.env).filter(([name]) => isPassedOn(name));
   return {
     ...Object.fromEntries(own),
     ...hutchProgram(checkout).environment,

@@ -5,6 +5,7 @@
  * started.
  */
 import { messageOf } from "../../src/base/errors.ts";
+import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
 import { BUGS, type OwnRun } from "./bugs.ts";
 
 /** One run, as `hunt-child.ts` tells it. */
@@ -54,7 +55,7 @@ function start(hunted: Hunt, seed: number, step: number, seeds: number) {
   const options = { seed, step, seeds, words, run, "for-ms": hunted.limitMs };
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
   return Bun.spawn([process.execPath, ...preload, `${FOLDER}/hunt-child.ts`, ...flags], {
-    env: { ...process.env, BUN_BE_BUN: "1", HUTCH_PLANTED_BUG: bug },
+    env: { ...RUNTIME_SETTINGS, ...process.env, BUN_BE_BUN: "1", HUTCH_PLANTED_BUG: bug },
     stdio: ["ignore", "pipe", words > 0 ? "inherit" : "pipe"],
   });
 }
