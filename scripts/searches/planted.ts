@@ -1,6 +1,7 @@
 /**
  * `bun run planted`: shows that the simulations can fail. Each bug of `test/planted/bugs.ts` is planted in a process that runs
- * seeds until one is broken. Then the seeds that found the bugs run without a bug, and have to pass.
+ * seeds until one is broken. Then the seeds that found the bugs run without a bug, and have to pass. Without
+ * `--seed`, a bug of `hutch sim` is first tried on its saved plan, because a rare one can take a hundred seeds.
  *
  *   --only NAME,NAME   these bugs               --seed 1       where the seeds begin
  *   --minutes 10       for each bug             --jobs 2       processes
@@ -12,6 +13,7 @@ import { parseArgs } from "node:util";
 import { BUGS, type OwnRun, type PlantedBug } from "../../test/planted/bugs.ts";
 import { type Catch, hunt } from "../../test/planted/hunt.ts";
 import { bugOf } from "../../test/planted/planted-source.ts";
+import { brokenBySavedPlan, hasSavedPlan } from "../../test/planted/saved-plans.ts";
 import { inParallel } from "../in-parallel.ts";
 
 const MINUTE_MS = 60_000;
@@ -20,7 +22,7 @@ const WORDS = 40;
 const { values } = parseArgs({
   options: {
     only: { type: "string" },
-    seed: { type: "string", default: "1" },
+    seed: { type: "string" },
     seeds: { type: "string", default: "1000000" },
     minutes: { type: "string", default: "10" },
     jobs: { type: "string", default: "2" },
@@ -31,7 +33,7 @@ const bugs = values.only === undefined ? BUGS : values.only.split(",").map(bugOf
 const seeds = Number(values.seeds);
 const jobs = Number(values.jobs);
 const common = {
-  firstSeed: Number(values.seed),
+  firstSeed: Number(values.seed ?? 1),
   seeds,
   // Most bugs are found by their first seed, so processes go to different bugs before they share one.
   jobs: Math.ceil(jobs / bugs.length),
@@ -67,9 +69,21 @@ async function control(found: readonly Found[]): Promise<string[]> {
   return broken;
 }
 
+/** Prints the bug's row if its plan finds it, and then runs that plan without the bug. */
+async function isFoundByPlan({ name, what, foundBy }: PlantedBug): Promise<boolean> {
+  if (values.seed !== undefined || foundBy !== undefined || !hasSavedPlan(name)) return false;
+  const [invariant] = await brokenBySavedPlan(name);
+  if (invariant === undefined) return false;
+  if ((await brokenBySavedPlan(name, false)).length > 0) brokenPlans.push(`the plan of ${name}`);
+  console.log(`| \`${name}\` | ${what} | its plan | ${invariant} | | | |`);
+  return true;
+}
+
 console.log(HEAD.join("\n"));
+const brokenPlans: string[] = [];
 const caught: { bug: PlantedBug; result: Catch }[] = [];
 await inParallel(bugs, jobs, async (bug) => {
+  if (await isFoundByPlan(bug)) return;
   const result = await hunt({ ...common, bug: bug.name });
   caught.push({ bug, result });
   console.log(rowOf(bug, result));
@@ -84,9 +98,9 @@ const missed = caught.filter(({ result }) => result.found === undefined);
 const found = caught.flatMap(({ bug, result }) =>
   result.found ? [{ run: bug.foundBy, seed: result.found.seed }] : [],
 );
-const broken = await control(found);
+const broken = [...brokenPlans, ...(await control(found))];
 console.log(
-  `\n${found.length} of ${bugs.length} found. Of their seeds ${broken.length} are broken without a bug.`,
+  `\n${bugs.length - missed.length} of ${bugs.length} found. Of their seeds ${broken.length} are broken without a bug.`,
 );
 if (broken.length > 0) process.stderr.write(`broken without a bug: ${broken.join(", ")}\n`);
 process.exitCode = missed.length + broken.length > 0 ? 1 : 0;

@@ -1,0 +1,25 @@
+/** The minimal plans of `test/plans` that were shrunk from a run with a planted bug. Such a plan finds its bug in seconds. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+/** A plan is run again with other random choices at most this many times. */
+const CHANCES = 24;
+
+const pathOf = (bug: string): string => join(import.meta.dir, "..", "plans", `planted-${bug}.json`);
+
+export function hasSavedPlan(bug: string): boolean {
+  return existsSync(pathOf(bug));
+}
+
+/** Returns the invariants that the plan of `bug` breaks, with the bug or, as a control, without it. */
+export async function brokenBySavedPlan(bug: string, isPlanted = true): Promise<string[]> {
+  const preload = isPlanted ? ["--preload", join(import.meta.dir, "plant.ts")] : [];
+  const run = [join(import.meta.dir, "run-plan.ts"), pathOf(bug), `--chances=${CHANCES}`];
+  const child = Bun.spawn([process.execPath, ...preload, ...run], {
+    env: { ...process.env, BUN_BE_BUN: "1", HUTCH_PLANTED_BUG: isPlanted ? bug : "" },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const [text, errors] = await Promise.all([child.stdout.text(), child.stderr.text()]);
+  if ((await child.exited) !== 0) throw new Error(errors);
+  return JSON.parse(text) as string[];
+}
