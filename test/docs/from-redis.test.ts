@@ -1,5 +1,5 @@
 /** docs/from-redis.md: its settings and code in an application, its commands on what other stores export. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   chmodSync,
   cpSync,
@@ -15,9 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeProcess } from "../e2e/node-process.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+import { hutchInShell } from "../support/program.ts";
 
 const blocks = blocksOf(pageText("docs/from-redis.md"));
 const textsIn = (wanted) =>
@@ -78,7 +76,7 @@ beforeAll(async () => {
   writeFileSync(join(directory, "public", "index.html"), "<p>é");
   writeFileSync(join(directory, "public", "css", "a.bin"), new Uint8Array([0xff, 1]));
   mkdirSync(tools);
-  makeTool("hutch", `"${process.execPath}" "${join(ROOT, "src/cli/main.ts")}"`);
+  makeTool("hutch", hutchInShell());
 });
 /** What `code` prints in an application that has the settings of the page, and in which hutch and unstorage are installed. */
 async function printedBy(code, files = {}) {

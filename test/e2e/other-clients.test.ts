@@ -1,5 +1,5 @@
 /** Clients of other stores as they are installed, on three nodes of which one is killed; only the address is ours. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,14 +10,11 @@ import httpDriver from "unstorage/drivers/http";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { ClusterProcess } from "./node-process.ts";
 
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
-
 const directory = mkdtempSync(join(tmpdir(), "hutch-redis-"));
 let cluster: ClusterProcess;
 let clients: Redis[];
 beforeAll(async () => {
-  cluster = await ClusterProcess.start(3, directory);
+  cluster = await ClusterProcess.start(3, directory, { args: ["--partitions", "16"] });
   await untilAllUp(cluster);
   clients = cluster.urls.map((url) => new Redis({ url: `${url}/redis/app`, token: "local" }));
 });

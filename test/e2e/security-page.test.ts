@@ -1,10 +1,9 @@
 /** The commands of docs/security.md work as they stand there, one after the other, in an empty folder. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort, withDirectory } from "./node-process.ts";
-
-setDefaultTimeout(60_000);
+import { hutchInShell } from "../support/program.ts";
 
 const root = join(import.meta.dir, "../..");
 const page = readFileSync(join(root, "docs/security.md"), "utf8");
@@ -16,8 +15,7 @@ test("the page's set-up gives a node that lets in who has a token, and nobody el
   expect(blocks).toHaveLength(2);
   await withDirectory(async (directory) => {
     const shim = join(directory, "hutch");
-    const main = join(root, "src/cli/main.ts");
-    writeFileSync(shim, `#!/bin/sh\nexec "${process.execPath}" --no-orphans "${main}" "$@"\n`);
+    writeFileSync(shim, `#!/bin/sh\nexec ${hutchInShell()} "$@"\n`);
     chmodSync(shim, 0o755);
     const [written, use] = blocks as [string, string];
     const setUp = Bun.which("openssl") === null ? written.replace(/^openssl .*$/m, COPY) : written;

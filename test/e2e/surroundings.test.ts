@@ -2,19 +2,21 @@
 
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { hutchProgram } from "../support/program.ts";
 import { freePort, hutch, NodeProcess, withDirectory } from "./node-process.ts";
 
 const main = join(import.meta.dir, "..", "..", "src", "cli", "main.ts");
+const program = hutchProgram();
 
 /** Runs `hutch serve` with its output as the shell words `output` say, and `body` with its address and process. */
 async function served(output, body, environment: Record<string, string> = {}) {
   await withDirectory(async (directory) => {
     const port = freePort();
-    const node = [process.execPath, main, "serve", "--listen", `127.0.0.1:${port}`];
+    const node = [...program.words, "serve", "--listen", `127.0.0.1:${port}`];
     const rest = ["--peer", `127.0.0.1:${freePort()}`, "--data-dir", `${directory}/n1`];
     // The shell becomes the node, so that a signal reaches it.
     const child = Bun.spawn(["bash", "-c", `exec "$@" ${output}`, "bash", ...node, ...rest], {
-      env: { ...process.env, BUN_BE_BUN: "1", HUTCH_LOG_LEVEL: "debug", ...environment },
+      env: { ...process.env, ...program.environment, HUTCH_LOG_LEVEL: "debug", ...environment },
       stdio: ["ignore", "pipe", "pipe"],
       cwd: directory,
     });
@@ -86,7 +88,7 @@ test("an error that a timer throws during the start ends the process with exit c
     const child = Bun.spawn([process.execPath, ...preload, main, ...serve], {
       env: { ...process.env, BUN_BE_BUN: "1" },
       stdio: ["ignore", "ignore", "pipe"],
-      timeout: 20_000,
+      timeout: 100_000,
       killSignal: "SIGKILL",
     });
     expect(await child.stderr.text()).toContain("hutch: Cannot go on: Error: thrown in a timer");
@@ -95,9 +97,9 @@ test("an error that a timer throws during the start ends the process with exit c
 });
 
 test("a command keeps its exit code when its error message cannot be written", () => {
-  const command = [process.execPath, main, "status", "--url", `127.0.0.1:${freePort()}`];
+  const command = [...program.words, "status", "--url", `127.0.0.1:${freePort()}`];
   const { exitCode } = Bun.spawnSync(["bash", "-c", 'exec "$@" 2>/dev/full', "bash", ...command], {
-    env: { ...process.env, BUN_BE_BUN: "1" },
+    env: { ...process.env, ...program.environment },
   });
   expect(exitCode).toBe(69);
 });

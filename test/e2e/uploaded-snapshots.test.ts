@@ -1,5 +1,5 @@
 /** Node snapshots of real nodes are uploaded to a directory and to a real S3 server, and fetched again. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,9 +13,9 @@ import { until, untilAllUp } from "../support/cluster-eyes.ts";
 import { HAS_S3_SERVER, S3Server } from "../support/s3-server.ts";
 import { ClusterProcess, type Finished, freePort, hutch, startCommand } from "./node-process.ts";
 
-setDefaultTimeout(120_000);
-
 const NODES = ["n1", "n2", "n3"];
+/** Writes go on during an upload, but leave the processor to it. */
+const WRITE_PAUSE_MS = 20;
 const PIECE = /\/files\/[^/]+$/;
 
 interface Uploaded {
@@ -50,6 +50,14 @@ async function statesIn(place: string): Promise<readonly string[]> {
   type Listing = { snapshots: { name: string; state: string }[] };
   const { snapshots } = await jsonOf<Listing>(`ls --from ${place}`);
   return snapshots.map(({ name, state }) => `${name} ${state}`);
+}
+
+/** Makes a directory that holds the uploaded snapshot `old`. Only the first call uploads it. */
+async function placeWithOldSnapshot(name: string): Promise<string> {
+  const [original, place] = [join(directory, "original"), join(directory, name)];
+  if (!fs.existsSync(original)) await take(`old --to ${original}`);
+  fs.cpSync(original, place, { recursive: true });
+  return place;
 }
 
 const localSnapshots = (): readonly string[] =>
@@ -129,7 +137,6 @@ describe("in a directory", () => {
     await fetch(cluster.key(0, "plain", "few"), { method: "PUT", body: "writes" });
     const second = await take(`two --to ${place} --keep 1`);
     expect(second.uploadedBytes).toBeLessThan(first.uploadedBytes / 5);
-    console.log(`uploaded ${first.uploadedBytes} bytes, then ${second.uploadedBytes}`);
     expect([await statesIn(place), localSnapshots()]).toEqual([["two complete"], []]);
     await verify(place);
     expect((await run(`take two --to ${place}`)).exitCode).toBe(78);
@@ -158,8 +165,7 @@ describe("in a directory", () => {
   });
 
   test("a removal keeps the files that an upload in progress reuses", async () => {
-    const place = join(directory, "concurrent");
-    await take(`old --to ${place}`);
+    const place = await placeWithOldSnapshot("concurrent");
     using upload = await heldUpload(`new --to ${place}`, 0);
     expect((await run(`rm old --from ${place} --yes`)).exitCode).toBe(0);
     upload.release();
@@ -168,8 +174,7 @@ describe("in a directory", () => {
   });
 
   test("an upload whose files vanish writes no manifest", async () => {
-    const place = join(directory, "vanishing");
-    await take(`old --to ${place}`);
+    const place = await placeWithOldSnapshot("vanishing");
     using upload = await heldUpload(`new --to ${place}`, 0);
     fs.rmSync(join(place, "node-files"), { recursive: true });
     upload.release();
@@ -178,8 +183,7 @@ describe("in a directory", () => {
   });
 
   test("uploads per node make one snapshot, and only the last one removes older snapshots", async () => {
-    const place = join(directory, "per-node");
-    await take(`old --to ${place}`);
+    const place = await placeWithOldSnapshot("per-node");
     await take("new");
     expect((await take(`new --to ${place} --node n2 --keep 1`)).missing).toEqual(["n1", "n3"]);
     expect(await statesIn(place)).toEqual(["new partial", "old complete"]);
@@ -189,8 +193,7 @@ describe("in a directory", () => {
   });
 
   test("a damaged file fails verify and fetch, no node starts from the rest, and an upload heals it", async () => {
-    const place = join(directory, "damaged");
-    await take(`one --to ${place}`);
+    const place = await placeWithOldSnapshot("damaged");
     const files = join(place, "node-files", "n1");
     const table = join(
       files,
@@ -199,9 +202,9 @@ describe("in a directory", () => {
     const bytes = fs.readFileSync(table);
     bytes[10]! ^= 1;
     fs.writeFileSync(table, bytes);
-    await expect(verify(place)).rejects.toThrow("one is damaged");
+    await expect(verify(place)).rejects.toThrow("old is damaged");
     const dataDir = join(directory, "half");
-    const fetching = `fetch one --from ${place} --node n1 --data-dir ${dataDir}`;
+    const fetching = `fetch old --from ${place} --node n1 --data-dir ${dataDir}`;
     expect(await run(fetching)).toMatchObject({
       exitCode: 74,
       stderr: expect.stringContaining("SHA-256"),
@@ -242,7 +245,7 @@ describe("in a directory", () => {
 });
 
 test.skipIf(!HAS_S3_SERVER)(
-  "object storage that is full, vanishes or refuses the credentials gets no manifest and keeps older snapshots",
+  "object storage that is full, vanishes or refuses the credentials gets no manifest and keeps older snapshots (needs rclone)",
   async () => {
     const place = "s3://backups/faults";
     await take(`good --to ${place}`);
@@ -282,10 +285,17 @@ test("the worst day: upload under load, lose all disks, fetch, start at other ad
   let written = 0;
   let isLoading = true;
   const load = (async (): Promise<void> => {
-    for (; isLoading && written < 20_000; written++)
+    for (; isLoading && written < 20_000; written++) {
       await ask(`PUT /v1/kv/plain/load${written}`, { body: `value ${written}` });
+      await Bun.sleep(WRITE_PAUSE_MS);
+    }
   })();
   await take(`early --to ${place}`);
+  await until(
+    "writes are acknowledged",
+    async () => written,
+    (count) => count > 10,
+  );
   const writtenBefore = written;
   await take(`late --to ${place} --keep 1`);
   isLoading = false;
