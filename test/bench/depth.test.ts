@@ -20,4 +20,4 @@ test("a node serves every key of a built store, and loads its Merkle trees", asy
   expect((await node.fetch(`/v1/kv/${SESSION_BUCKET}/${keyOf(0).toString()}`)).status).toBe(404);
   expect(await node.metric("hutch_merkle_loaded_total")).toBe(SETTINGS.partitions.default);
   expect(await node.metric("hutch_store_compaction_written_bytes_total")).toBe(0);
-}, 30_000);
+});

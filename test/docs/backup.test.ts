@@ -1,11 +1,12 @@
 /** docs/backup.md: its commands in their order, against a real S3 server or, without one, a directory. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { withDirectory } from "../e2e/node-process.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
 import { HAS_S3_SERVER, S3Server } from "../support/s3-server.ts";
-import { CAN_WALK, Walk } from "../support/walk.ts";
+import { testUnless } from "../support/skips.ts";
+import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
-test.skipIf(!CAN_WALK)(
+testUnless(WHY_NO_WALK)(
   "docs/backup.md: save, verify, rehearse, recover a lost cluster, undo a mistake",
   async () => {
     await withDirectory(async (directory) => {
@@ -13,6 +14,7 @@ test.skipIf(!CAN_WALK)(
       const page = pageText("docs/backup.md");
       const variables = {
         HUTCH_PRESET: "local",
+        HUTCH_PARTITIONS: "16",
         XDG_STATE_HOME: `${directory}/state`,
         ...s3?.environment,
       };
@@ -26,5 +28,4 @@ test.skipIf(!CAN_WALK)(
       }
     });
   },
-  120_000,
 );

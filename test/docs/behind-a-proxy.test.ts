@@ -2,7 +2,7 @@
  * The configurations of docs/behind-a-proxy.md as they stand there, in front of three nodes: only ports, certificates and the addresses of the nodes are
  * others. A proxy that is not installed is named on standard error (`apt-get install nginx haproxy caddy`).
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, rmSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,9 +10,8 @@ import { HutchClient } from "../../src/client/hutch-client.ts";
 import { ClusterProcess, freePort } from "../e2e/node-process.ts";
 import { until, untilAllUp } from "../support/cluster-eyes.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
+import { lacking, testUnless } from "../support/skips.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
-
-setDefaultTimeout(60_000);
 
 const NAME = "hutch.example";
 const CERTIFICATE = readFileSync(join(ROOT, "test/fixtures/tls/cert-1.pem"), "utf8");
@@ -66,195 +65,212 @@ function siteOf(name: ProxyName, directory: string, cluster: ClusterProcess): st
     .replace(/\/etc\/\S+hutch\.example\.\w+/, files.key);
 }
 
-test("every proxy of the page is tried, or this says which is not", () => {
+test("the page has a block for every proxy", () => {
   expect([...blocks.keys()]).toEqual(["toml", ...names]);
-  for (const name of names.filter((each) => Bun.which(each) === null))
-    process.stderr.write(
-      `docs/behind-a-proxy.md was not tried with ${name}: it is not installed\n`,
-    );
 });
+
+// The tests below run with the proxies that are installed. Each missing one is listed as a skip.
+for (const name of names.filter((each) => Bun.which(each) === null))
+  testUnless(lacking(name))(`through ${name} as on the page`, () => undefined);
 
 type Send = (url: string, init?: RequestInit) => Promise<Response>;
 const installed = names.filter((name) => Bun.which(name) !== null);
 
-describe.skipIf(installed.length === 0)("through a proxy as on the page", () => {
-  let directory: string;
-  let cluster: ClusterProcess;
-  let proxies: Bun.Subprocess[] = [];
+describe.skipIf(installed.length === 0)(
+  "through a proxy as on the page (needs nginx, haproxy or caddy)",
+  () => {
+    let directory: string;
+    let cluster: ClusterProcess;
+    let proxies: Bun.Subprocess[] = [];
 
-  /** As a browser or `curl` asks: by name, which no name server knows. */
-  const sendTo =
-    (name: ProxyName): Send =>
-    (url, init = {}) => {
-      const headers = new Headers(init.headers);
-      const { host, pathname, search } = new URL(url, originOf(name));
-      headers.set("Host", host);
-      const path = url.startsWith("/") ? url : pathname + search;
-      const tls = { rejectUnauthorized: false, serverName: NAME };
-      return fetch(`https://127.0.0.1:${ports.get(name)}${path}`, { ...init, headers, tls });
-    };
+    /** As a browser or `curl` asks: by name, which no name server knows. */
+    const sendTo =
+      (name: ProxyName): Send =>
+      (url, init = {}) => {
+        const headers = new Headers(init.headers);
+        const { host, pathname, search } = new URL(url, originOf(name));
+        headers.set("Host", host);
+        const path = url.startsWith("/") ? url : pathname + search;
+        const tls = { rejectUnauthorized: false, serverName: NAME };
+        return fetch(`https://127.0.0.1:${ports.get(name)}${path}`, { ...init, headers, tls });
+      };
 
-  function startProxy(name: ProxyName): Bun.Subprocess {
-    const home = join(directory, name);
-    mkdirSync(home);
-    writeFileSync(join(home, "site"), siteOf(name, home, cluster));
-    return Bun.spawn([Bun.which(name)!, ...PROXIES[name](home)], {
-      env: { ...process.env, HOME: home },
-      stdio: ["ignore", "ignore", Bun.file(join(home, "log"))],
-    });
-  }
-
-  beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), "hutch-proxies-"));
-    const config = join(directory, "hutch.toml");
-    // The origins of the page, with the ports of this test.
-    const origins = names.map(originOf).join();
-    writeFileSync(config, blocks.get("toml")!.replace(`https://${NAME}`, origins));
-    const args = ["--config", config, "--partitions", "16"];
-    cluster = await ClusterProcess.start(3, directory, { args });
-    await untilAllUp(cluster);
-    proxies = installed.map(startProxy);
-    for (const name of installed)
-      await until(
-        `${name} is ready: ${join(directory, name, "log")}`,
-        () => sendTo(name)("/readyz").catch(() => undefined),
-        (answer) => answer?.status === 200,
-      );
-  });
-
-  afterAll(async () => {
-    for (const proxy of proxies) proxy.kill();
-    await Promise.all(proxies.map(({ exited }) => exited));
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-
-  /** All proxies at once, since most of it is to wait; what fails says whose it is. */
-  const throughEach = (work: (name: ProxyName, send: Send) => Promise<void>): Promise<unknown> =>
-    Promise.all(
-      installed.map((name) =>
-        work(name, sendTo(name)).catch((cause: unknown) => {
-          throw new Error(`through ${name}`, { cause });
-        }),
-      ),
-    );
-
-  test("keys, conditions and entity tags arrive as they were sent", async () => {
-    await throughEach(async (name, send) => {
-      for (const key of ["a%2Fb", "a//b", "a/./b", "%2e%2e%2fx", "a%20b%3F", "%C3%BC", "a+b;c=d"]) {
-        expect((await send(`/v1/kv/${name}/${key}`, { method: "PUT", body: key })).status).toBe(
-          204,
-        );
-        expect(await (await fetch(cluster.key(0, name, key))).text()).toBe(key);
-      }
-      const path = `/v1/kv/${name}/page`;
-      const page = { "Content-Type": "text/html" };
-      const body = "<p>".repeat(2000);
-      await send(path, { method: "PUT", body, headers: page });
-      const read = await send(path, { headers: { "Accept-Encoding": "gzip" } });
-      const tag = read.headers.get("etag")!;
-      expect([await read.text(), tag]).toEqual([body, expect.stringMatching(/^"/)]);
-      const again = await send(path, { headers: { "If-None-Match": tag } });
-      const write = { method: "PUT", body: "new", headers: { ...page, "If-Match": tag } };
-      expect([again.status, (await send(path, write)).status]).toEqual([304, 204]);
-    });
-  });
-
-  test("large bodies, slow ones and long lists pass whole", async () => {
-    await throughEach(async (name, send) => {
-      const value = "x".repeat(2 ** 20);
-      const path = `/v1/kv/${name}/large`;
-      const put = await send(path, { method: "PUT", body: value });
-      expect([put.status, await (await send(path)).text()]).toEqual([204, value]);
-      let line = 0;
-      const slowly = new ReadableStream({
-        async pull(controller) {
-          if (line === 8) return controller.close();
-          await Bun.sleep(900);
-          const row = { key: `slow-${line++}`, value: "x".repeat(8000) };
-          controller.enqueue(new TextEncoder().encode(`${JSON.stringify(row)}\n`));
-        },
+    function startProxy(name: ProxyName): Bun.Subprocess {
+      const home = join(directory, name);
+      mkdirSync(home);
+      writeFileSync(join(home, "site"), siteOf(name, home, cluster));
+      return Bun.spawn([Bun.which(name)!, ...PROXIES[name](home)], {
+        env: { ...process.env, HOME: home },
+        stdio: ["ignore", "ignore", Bun.file(join(home, "log"))],
       });
-      const fast = Array.from(
-        { length: 3000 },
-        (_, i) => `{"key":"k${i}","value":"${"v".repeat(1000)}"}`,
-      );
-      const headers = { "Content-Type": "application/x-ndjson", "X-Timeout": "30s" };
-      const imports = [slowly, fast.join("\n")].map(async (body) => {
-        const answer = await send(`/v1/import/list-${name}`, { method: "POST", headers, body });
-        return answer.json();
-      });
-      const whole = { failed: 0, errors: [] };
-      expect(await Promise.all(imports)).toEqual([
-        { imported: 8, ...whole },
-        { imported: 3000, ...whole },
-      ]);
-      const client = new HutchClient({ urls: [originOf(name)], fetch: send });
-      let count = 0;
-      for await (const _ of client.bucket(`list-${name}`).keys()) count++;
-      expect(count).toBe(3008);
-    });
-  });
-
-  test("what a node refuses before it has read it is told, and harms nobody else", async () => {
-    await throughEach(async (_, send) => {
-      for (const mib of [2, 5]) {
-        const body = new Uint8Array(mib * 2 ** 20);
-        const refused = await send("/v1/kv/demo/too-large", { method: "PUT", body });
-        const { code } = (await refused.json()) as { code: string };
-        expect([refused.status, code]).toEqual([413, "value-too-large"]);
-      }
-      const others = Array.from({ length: 9 }, () => send("/v1/buckets"));
-      for (const answer of await Promise.all(others)) expect(answer.status).toBe(200);
-    });
-  });
-
-  test("a session goes on while a node dies and comes back", async () => {
-    const sessions = new Map(
-      installed.map((name) => {
-        const options = { urls: [originOf(name)], fetch: sendTo(name), session: true };
-        return [name, new HutchClient(options).bucket<number>(`session-${name}`)];
-      }),
-    );
-    const steps = (from: number, to: number) =>
-      throughEach(async (name) => {
-        const bucket = sessions.get(name)!;
-        for (let i = from; i < to; i++) {
-          await bucket.put("n", i);
-          expect(await bucket.get("n")).toBe(i);
-        }
-      });
-    await steps(0, 10);
-    await cluster.kill(1);
-    await steps(10, 60);
-    await cluster.restart(1);
-    await steps(60, 90);
-  });
-
-  test.skipIf(browserPath === undefined)("the dashboard is live, and can write", async () => {
-    const rules = [`--host-resolver-rules=MAP ${NAME} 127.0.0.1`, "--ignore-certificate-errors"];
-    const browser = await startBrowser(rules);
-    try {
-      await throughEach(async (name, send) => {
-        const { page, troubles } = await watchedPage(browser, [originOf(name)]);
-        const events = page.waitForResponse(/\/v1\/admin\/live$/);
-        await page.goto(`${originOf(name)}/ui`);
-        expect((await events).status()).toBe(200);
-        for (const id of ["n1", "n2", "n3"])
-          await page.getByText(id, { exact: true }).first().waitFor();
-        const path = `/v1/kv/${name}/note`;
-        await send(path, { method: "PUT", body: "before" });
-        await page.goto(`${originOf(name)}/ui#/keys/${name}?key=note`);
-        const panel = page.getByRole("region", { name: "Key", exact: true });
-        await panel.getByRole("button", { name: "Edit" }).click();
-        await panel.getByLabel("Value", { exact: true }).last().fill(`by ${name}`);
-        await panel.getByRole("button", { name: "Save" }).click();
-        await panel.getByText("Saved: ").waitFor();
-        expect(await (await send(path)).text()).toBe(`by ${name}`);
-        expect(troubles).toEqual([]);
-      });
-    } finally {
-      await browser.close();
     }
-  });
-});
+
+    beforeAll(async () => {
+      directory = mkdtempSync(join(tmpdir(), "hutch-proxies-"));
+      const config = join(directory, "hutch.toml");
+      // The origins of the page, with the ports of this test.
+      const origins = names.map(originOf).join();
+      writeFileSync(config, blocks.get("toml")!.replace(`https://${NAME}`, origins));
+      const args = ["--config", config, "--partitions", "16"];
+      cluster = await ClusterProcess.start(3, directory, { args });
+      await untilAllUp(cluster);
+      proxies = installed.map(startProxy);
+      for (const name of installed)
+        await until(
+          `${name} is ready: ${join(directory, name, "log")}`,
+          () => sendTo(name)("/readyz").catch(() => undefined),
+          (answer) => answer?.status === 200,
+        );
+    });
+
+    afterAll(async () => {
+      for (const proxy of proxies) proxy.kill();
+      await Promise.all(proxies.map(({ exited }) => exited));
+      await cluster?.stop();
+      rmSync(directory, { recursive: true, force: true });
+    });
+
+    /** All proxies at once, since most of it is to wait; what fails says whose it is. */
+    const throughEach = (work: (name: ProxyName, send: Send) => Promise<void>): Promise<unknown> =>
+      Promise.all(
+        installed.map((name) =>
+          work(name, sendTo(name)).catch((cause: unknown) => {
+            throw new Error(`through ${name}`, { cause });
+          }),
+        ),
+      );
+
+    test("keys, conditions and entity tags arrive as they were sent", async () => {
+      await throughEach(async (name, send) => {
+        for (const key of [
+          "a%2Fb",
+          "a//b",
+          "a/./b",
+          "%2e%2e%2fx",
+          "a%20b%3F",
+          "%C3%BC",
+          "a+b;c=d",
+        ]) {
+          expect((await send(`/v1/kv/${name}/${key}`, { method: "PUT", body: key })).status).toBe(
+            204,
+          );
+          expect(await (await fetch(cluster.key(0, name, key))).text()).toBe(key);
+        }
+        const path = `/v1/kv/${name}/page`;
+        const page = { "Content-Type": "text/html" };
+        const body = "<p>".repeat(2000);
+        await send(path, { method: "PUT", body, headers: page });
+        const read = await send(path, { headers: { "Accept-Encoding": "gzip" } });
+        const tag = read.headers.get("etag")!;
+        expect([await read.text(), tag]).toEqual([body, expect.stringMatching(/^"/)]);
+        const again = await send(path, { headers: { "If-None-Match": tag } });
+        const write = { method: "PUT", body: "new", headers: { ...page, "If-Match": tag } };
+        expect([again.status, (await send(path, write)).status]).toEqual([304, 204]);
+      });
+    });
+
+    test("large bodies, slow ones and long lists pass whole", async () => {
+      await throughEach(async (name, send) => {
+        const value = "x".repeat(2 ** 20);
+        const path = `/v1/kv/${name}/large`;
+        const put = await send(path, { method: "PUT", body: value });
+        expect([put.status, await (await send(path)).text()]).toEqual([204, value]);
+        let line = 0;
+        const slowly = new ReadableStream({
+          async pull(controller) {
+            if (line === 8) return controller.close();
+            await Bun.sleep(900);
+            const row = { key: `slow-${line++}`, value: "x".repeat(8000) };
+            controller.enqueue(new TextEncoder().encode(`${JSON.stringify(row)}\n`));
+          },
+        });
+        const fast = Array.from(
+          { length: 3000 },
+          (_, i) => `{"key":"k${i}","value":"${"v".repeat(1000)}"}`,
+        );
+        const headers = { "Content-Type": "application/x-ndjson", "X-Timeout": "30s" };
+        const imports = [slowly, fast.join("\n")].map(async (body) => {
+          const answer = await send(`/v1/import/list-${name}`, { method: "POST", headers, body });
+          return answer.json();
+        });
+        const whole = { failed: 0, errors: [] };
+        expect(await Promise.all(imports)).toEqual([
+          { imported: 8, ...whole },
+          { imported: 3000, ...whole },
+        ]);
+        const client = new HutchClient({ urls: [originOf(name)], fetch: send });
+        let count = 0;
+        for await (const _ of client.bucket(`list-${name}`).keys()) count++;
+        expect(count).toBe(3008);
+      });
+    });
+
+    test("what a node refuses before it has read it is told, and harms nobody else", async () => {
+      await throughEach(async (_, send) => {
+        for (const mib of [2, 5]) {
+          const body = new Uint8Array(mib * 2 ** 20);
+          const refused = await send("/v1/kv/demo/too-large", { method: "PUT", body });
+          const { code } = (await refused.json()) as { code: string };
+          expect([refused.status, code]).toEqual([413, "value-too-large"]);
+        }
+        const others = Array.from({ length: 9 }, () => send("/v1/buckets"));
+        for (const answer of await Promise.all(others)) expect(answer.status).toBe(200);
+      });
+    });
+
+    test("a session goes on while a node dies and comes back", async () => {
+      const sessions = new Map(
+        installed.map((name) => {
+          const options = { urls: [originOf(name)], fetch: sendTo(name), session: true };
+          return [name, new HutchClient(options).bucket<number>(`session-${name}`)];
+        }),
+      );
+      const steps = (from: number, to: number) =>
+        throughEach(async (name) => {
+          const bucket = sessions.get(name)!;
+          for (let i = from; i < to; i++) {
+            await bucket.put("n", i);
+            expect(await bucket.get("n")).toBe(i);
+          }
+        });
+      await steps(0, 10);
+      await cluster.kill(1);
+      await steps(10, 60);
+      await cluster.restart(1);
+      await steps(60, 90);
+    });
+
+    test.skipIf(browserPath === undefined)(
+      "the dashboard is live, and can write (needs Chromium)",
+      async () => {
+        const rules = [
+          `--host-resolver-rules=MAP ${NAME} 127.0.0.1`,
+          "--ignore-certificate-errors",
+        ];
+        const browser = await startBrowser(rules);
+        try {
+          await throughEach(async (name, send) => {
+            const { page, troubles } = await watchedPage(browser, [originOf(name)]);
+            const events = page.waitForResponse(/\/v1\/admin\/live$/);
+            await page.goto(`${originOf(name)}/ui`);
+            expect((await events).status()).toBe(200);
+            for (const id of ["n1", "n2", "n3"])
+              await page.getByText(id, { exact: true }).first().waitFor();
+            const path = `/v1/kv/${name}/note`;
+            await send(path, { method: "PUT", body: "before" });
+            await page.goto(`${originOf(name)}/ui#/keys/${name}?key=note`);
+            const panel = page.getByRole("region", { name: "Key", exact: true });
+            await panel.getByRole("button", { name: "Edit" }).click();
+            await panel.getByLabel("Value", { exact: true }).last().fill(`by ${name}`);
+            await panel.getByRole("button", { name: "Save" }).click();
+            await panel.getByText("Saved: ").waitFor();
+            expect(await (await send(path)).text()).toBe(`by ${name}`);
+            expect(troubles).toEqual([]);
+          });
+        } finally {
+          await browser.close();
+        }
+      },
+    );
+  },
+);

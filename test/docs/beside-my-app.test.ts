@@ -1,5 +1,5 @@
 /** docs/beside-my-app.md as its reader follows it, in an application of its own. `npm install` of a git URL is tried by e2e/install.test.ts. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,9 +8,7 @@ import { loadConfig } from "../../src/config/load-config.ts";
 import { freePort, NodeProcess } from "../e2e/node-process.ts";
 import { until } from "../support/cluster-eyes.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+import { lacking, testUnless } from "../support/skips.ts";
 
 const blocks = blocksOf(pageText("docs/beside-my-app.md"));
 const textsIn = (language) =>
@@ -47,7 +45,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test.skipIf(Bun.which("npm") === null)("a node, its address in .env, the program", async () => {
+testUnless(lacking("npm"))("a node, its address in .env, the program", async () => {
   const [install, env] = textsIn("sh");
   expect(pageText("docs/install.md")).toContain(`\n${install}\n`);
   const peer = `127.0.0.1:${freePort()}`;

@@ -1,10 +1,9 @@
 /** docs/caches.md, on a cluster of three: its commands in their order. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect } from "bun:test";
 import { withDirectory } from "../e2e/node-process.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
-import { CAN_WALK, Walk } from "../support/walk.ts";
-
-setDefaultTimeout(120_000);
+import { testUnless } from "../support/skips.ts";
+import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 const CLUSTER = `
 \`\`\`console stays
@@ -14,7 +13,7 @@ hutch: a cluster of 3 nodes is running
 \`\`\`
 `;
 
-test.skipIf(!CAN_WALK)("docs/caches.md", async () => {
+testUnless(WHY_NO_WALK)("docs/caches.md", async () => {
   await withDirectory(async (directory) => {
     const walk = new Walk(directory);
     try {

@@ -1,5 +1,5 @@
 /** The commands of docs/deploy.md, in their order, on four network namespaces or else on loopback addresses. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { attempt as orNothing } from "../../src/base/errors.ts";
@@ -11,8 +11,7 @@ import { directoryOf, makeDirectory, removeRun, runNameOf } from "../nemesis/scr
 import { deployCommands } from "../support/deploy-page.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
 import { makeMachines } from "../support/fakes/stand-in-machines.ts";
-
-setDefaultTimeout(90_000);
+import { testUnless } from "../support/skips.ts";
 
 const WAIT_MS = 45_000;
 const install = deployCommands("Install");
@@ -55,12 +54,13 @@ async function logged(index: number, words: string, times = 1): Promise<void> {
   }
 }
 
+/** Without network namespaces the machines are loopback addresses. */
+const whyNot = await whyNoRoutedNamespaces();
+
 beforeAll(async () => {
   makeDirectory(name);
-  const whyNot = await whyNoRoutedNamespaces();
   if (whyNot === undefined) await makeRoutedNamespaces(name, 4);
   else {
-    console.log(`no namespaces here (${whyNot}): the machines are loopback addresses`);
     port = freePort();
     portOptions = ` --port ${port} --peer-port ${freePort()}`;
   }
@@ -95,6 +95,11 @@ test("seven commands start three secured nodes, each at its first attempt", asyn
     for (const file of readdirSync(on(index, "etc/hutch")))
       expect([file, statSync(on(index, `etc/hutch/${file}`)).mode & 0o777]).toEqual([file, 0o600]);
   }
+});
+
+testUnless(whyNot)("each machine has an address outside the loopback network", async () => {
+  const printed = await run(check);
+  for (const index of [0, 1, 2]) expect(printed).toContain(`${addressOf(index)}:`);
 });
 
 test("the application's token reads keys, and a client without a token is refused", async () => {

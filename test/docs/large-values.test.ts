@@ -1,13 +1,11 @@
 /** docs/large-values.md, on a cluster of three: its commands in their order, with a film of some MB. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withDirectory } from "../e2e/node-process.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
-import { CAN_WALK, Walk } from "../support/walk.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
+import { testUnless } from "../support/skips.ts";
+import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 const CLUSTER = `
 \`\`\`console stays
@@ -17,11 +15,11 @@ hutch: a cluster of 3 nodes is running
 \`\`\`
 `;
 
-test.skipIf(!CAN_WALK)("docs/large-values.md", async () => {
+testUnless(WHY_NO_WALK)("docs/large-values.md", async () => {
   await withDirectory(async (directory) => {
     const film = Buffer.alloc(3_000_000, "The film. ");
     writeFileSync(join(directory, "film.mp4"), film);
-    const walk = new Walk(directory);
+    const walk = new Walk(directory, { HUTCH_PARTITIONS: "16" });
     try {
       await walk.run([...blocksOf(CLUSTER), ...blocksOf(pageText("docs/large-values.md"))]);
     } finally {

@@ -2,7 +2,8 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { withDirectory } from "../e2e/node-process.ts";
 import { anchorsOf, blocksOf, pageText } from "../support/pages.ts";
-import { CAN_WALK, Walk } from "../support/walk.ts";
+import { testUnless } from "../support/skips.ts";
+import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(180_000);
@@ -10,7 +11,7 @@ setDefaultTimeout(180_000);
 const page = pageText("docs/operations.md");
 
 describe("docs/operations.md", () => {
-  test.skipIf(!CAN_WALK)(
+  testUnless(WHY_NO_WALK)(
     "every command in its order: add, weigh, leave, replace, lost disk, scrub, repair",
     async () => {
       await withDirectory(async (directory) => {

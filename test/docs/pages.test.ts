@@ -1,11 +1,9 @@
 /** All pages: every block with commands or code is run by a test, what is not says why, and every link leads somewhere. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { hutch } from "../e2e/node-process.ts";
 import { anchorsOf, blocksOf, pageText, proseOf, ROOT } from "../support/pages.ts";
-
-setDefaultTimeout(60_000);
 
 /** Which tests run the blocks of which page. */
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {

@@ -1,11 +1,11 @@
 /** docs/python.md, run by real Python on a cluster of three. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { freePort, withCluster } from "../e2e/node-process.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
+import { testUnless } from "../support/skips.ts";
 
 const python = Bun.which(process.env["HUTCH_PYTHON"] ?? "python3");
 const canRun = python !== null && Bun.spawnSync([python, "-c", "import requests"]).success;
-if (!canRun) console.log("skipped: the test of docs/python.md needs python3 with requests");
 
 /** Forwards each request to a node, and closes the connection instead of returning the response. */
 function losingProxy(nodeUrl: string) {
@@ -40,7 +40,7 @@ function losingProxy(nodeUrl: string) {
   };
 }
 
-test.skipIf(!canRun)(
+testUnless(canRun ? undefined : "needs python3 with requests")(
   "docs/python.md prints what it says, although one node is down and another loses its responses",
   async () => {
     await withCluster(3, async (cluster) => {
@@ -64,5 +64,4 @@ test.skipIf(!canRun)(
       expect(proxy.lost[0]).toBe("HTTP/1.1 200");
     });
   },
-  60_000,
 );

@@ -1,13 +1,11 @@
 /** The README and the tour are walked here as a new user does: start, put, get, conflict, kill, heal, add a node, stop. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withDirectory } from "../e2e/node-process.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-import { CAN_WALK, Walk } from "../support/walk.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
+import { testUnless } from "../support/skips.ts";
+import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 async function walked(body) {
   await withDirectory(async (directory) => {
@@ -20,7 +18,7 @@ async function walked(body) {
   });
 }
 
-test.skipIf(!CAN_WALK)("README.md, on the cluster that it starts", async () => {
+testUnless(WHY_NO_WALK)("README.md, on the cluster that it starts", async () => {
   const blocks = blocksOf(pageText("README.md"));
   const [start, ...rest] = blocks;
   const cluster = start.lines
@@ -63,7 +61,7 @@ tea, honey, sugar
 \`\`\`
 `;
 
-test.skipIf(!CAN_WALK)("docs/tour.md, every step in its order, and the next start", async () => {
+testUnless(WHY_NO_WALK)("docs/tour.md, every step in its order, and the next start", async () => {
   await walked(async (walk) => {
     await walk.run(blocksOf(pageText("docs/tour.md")));
     expect(walk.count).toBeGreaterThan(20);

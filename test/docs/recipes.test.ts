@@ -1,5 +1,5 @@
 /** docs/recipes.md as its reader follows it: its files in an empty folder, and the shop in a real browser. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,8 +10,6 @@ import { HutchClient, SiblingsError } from "../../src/client/index.ts";
 import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
-
-setDefaultTimeout(60_000);
 
 const text = pageText("docs/recipes.md");
 /** The paragraph above a block begins with the name of its file. */
@@ -125,7 +123,7 @@ describe("the four mistakes happen, and their remedies work", () => {
   });
 });
 
-describe.skipIf(browserPath === undefined)("in a browser", () => {
+describe.skipIf(browserPath === undefined)("in a browser (needs Chromium)", () => {
   let browser: Browser;
   beforeAll(async () => void (browser = await startBrowser()));
   afterAll(() => browser?.close());

@@ -1,14 +1,12 @@
 /** docs/scaling.md: its commands in their order. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect } from "bun:test";
 import { SPAN_COUNT } from "../../src/cluster/scale/adviser.ts";
 import { withDirectory } from "../e2e/node-process.ts";
 import { blocksOf, pageText } from "../support/pages.ts";
-import { CAN_WALK, Walk } from "../support/walk.ts";
+import { testUnless } from "../support/skips.ts";
+import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
-
-test.skipIf(!CAN_WALK)("docs/scaling.md", async () => {
+testUnless(WHY_NO_WALK)("docs/scaling.md", async () => {
   const page = pageText("docs/scaling.md");
   expect(page).toContain(`for ${SPAN_COUNT} minutes`);
   await withDirectory(async (directory) => {

@@ -1,13 +1,11 @@
 /** docs/strong.md, on a cluster of three: its commands in their order, and its programs. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withDirectory } from "../e2e/node-process.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-import { CAN_WALK, Walk } from "../support/walk.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
+import { testUnless } from "../support/skips.ts";
+import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 const CLUSTER = `
 \`\`\`console stays
@@ -17,9 +15,9 @@ hutch: a cluster of 3 nodes is running
 \`\`\`
 `;
 
-test.skipIf(!CAN_WALK)("docs/strong.md", async () => {
+testUnless(WHY_NO_WALK)("docs/strong.md", async () => {
   await withDirectory(async (directory) => {
-    const walk = new Walk(directory);
+    const walk = new Walk(directory, { HUTCH_PARTITIONS: "16" });
     try {
       const blocks = blocksOf(pageText("docs/strong.md"));
       await walk.run([...blocksOf(CLUSTER), ...blocks]);

@@ -1,5 +1,5 @@
 /** People who have one address for all nodes, such as that of a load balancer, and reach none by itself: what is about one node. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,8 +7,6 @@ import { startBalancer } from "../support/drills/balancer.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { ClusterProcess, type Finished, hutch } from "./node-process.ts";
-
-setDefaultTimeout(60_000);
 
 const NAMES = ["n1", "n2", "n3"];
 let directory: string;
@@ -51,7 +49,7 @@ test("every node compares its copies, keeps a snapshot and tells its figures", a
 });
 
 test.skipIf(browserPath === undefined)(
-  "a page of the dashboard that is about one node stays with it",
+  "a page of the dashboard that is about one node stays with it (needs Chromium)",
   async () => {
     const url = `http://127.0.0.1:${balancer.port}`;
     const browser = await startBrowser();

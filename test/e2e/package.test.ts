@@ -1,5 +1,5 @@
 /** The packed npm package: installed in an empty directory, started as people start it, by Node without Bun, with Bun beside it, and by Bun alone. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   cpSync,
   existsSync,
@@ -17,9 +17,6 @@ import { buildPackage, packPackage } from "../../scripts/builds/build-package.ts
 import { ROOT } from "../support/pages.ts";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { OtherMachine, useAll } from "./other-machine.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 const withNode = new OtherMachine("node", "npm", "npx");
 const withBun = new OtherMachine("bun");

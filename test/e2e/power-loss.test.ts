@@ -1,19 +1,18 @@
 /**
  * A slice of `bun run power-loss`: the real program on real file systems whose power is cut under load, or that are copied at some instant.
- * On a machine that cannot do that, what is held is that it says so; the same rows are held there by the simulated disk (`torture`).
+ * Where that is impossible these tests are skipped, and the simulated disk covers the same faults (`torture`).
  */
 import { afterAll, expect, test } from "bun:test";
 import { PowerLossDisk, sweepPowerLossDisks } from "../nemesis/power-loss-disk.ts";
 import { powerLossClusterRun } from "../support/scenarios/power-loss-cluster-run.ts";
 import { powerLossRun } from "../support/scenarios/power-loss-run.ts";
+import { describeUnless } from "../support/skips.ts";
 
-const whyNot = PowerLossDisk.available();
-
-if (whyNot === undefined) {
+describeUnless(PowerLossDisk.available())("a real file system", () => {
   afterAll(() => void sweepPowerLossDisks());
 
   test("power lost under load and while starting, and images of the disk at any instant: start below 10 s, no acknowledged write lost", async () => {
-    const result = await powerLossRun({ seed: 1, recoveries: 8 });
+    const result = await powerLossRun({ seed: 1, recoveries: 8, acknowledgedMin: 101 });
     expect(result.acknowledged).toBeGreaterThan(100);
     expect(result.recoveries.get("cut")).toBeGreaterThan(0);
     expect(result.recoveries.get("image")).toBeGreaterThan(0);
@@ -33,7 +32,4 @@ if (whyNot === undefined) {
     expect(result).toMatchObject({ single: 1, total: 1 });
     expect(result.acknowledged).toBeGreaterThan(79);
   }, 300_000);
-} else
-  test(`kills and power losses on a real file system cannot be run here: ${whyNot}`, () => {
-    expect(() => PowerLossDisk.make()).toThrow(whyNot);
-  });
+});

@@ -1,5 +1,5 @@
 /** An application on Node and on Bun reaches a node of `hutch init`, started as `beside-my-app.md` says. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,8 +8,7 @@ import { makeAuthority } from "../../src/cli/cluster/certificates.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import { testAuthority } from "../support/test-certificates.ts";
 import { NodeProcess, freePort, hutch } from "./node-process.ts";
-
-setDefaultTimeout(60_000);
+import { testUnless } from "../support/skips.ts";
 
 const APPLICATION = join(import.meta.dir, "../fixtures/tls-application.mjs");
 const directory = mkdtempSync(join(tmpdir(), "hutch-authority-"));
@@ -38,7 +37,7 @@ afterAll(async () => {
 
 describe.each(["node", "bun"])("an application on %s", (name) => {
   const runtime = name === "bun" ? process.execPath : Bun.which("node");
-  const onRuntime = test.skipIf(runtime === null);
+  const onRuntime = testUnless(runtime === null ? "needs node" : undefined);
 
   /** @param variables take precedence over those of `app.env` */
   async function run(scenes: string[], variables = {}): Promise<string> {

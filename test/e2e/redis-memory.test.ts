@@ -17,7 +17,7 @@ const SET_COUNT = 20;
 const LIMIT_KIB = 512 * 1024;
 
 test.if(process.platform === "linux")(
-  "no heavy input takes a node above its memory limit, and a refused one stores nothing",
+  "no heavy input takes a node above its memory limit, and a refused one stores nothing (needs Linux)",
   async () => {
     const [directory, port] = [mkdtempSync(join(tmpdir(), "hutch-redis-memory-")), freePort()];
     const args = ["--redis-port", `${port}`, "--memory-limit", MEMORY_LIMIT];
@@ -46,5 +46,4 @@ test.if(process.platform === "linux")(
       rmSync(directory, { recursive: true, force: true });
     }
   },
-  120_000,
 );

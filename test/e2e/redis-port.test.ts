@@ -1,6 +1,6 @@
 /** Clients that speak the protocol of Redis, as they are installed, on one node with tokens. */
 import { RedisClient } from "bun";
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -17,9 +17,6 @@ import { createClient } from "redis";
 import { NodeProcess, freePort, hutch } from "./node-process.ts";
 import { Redis as Upstash } from "@upstash/redis";
 import { until } from "../support/cluster-eyes.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-redis-port-"));
 const port = freePort();

@@ -1,5 +1,5 @@
 /** What was cut short goes on only into what it was meant for: a saved position names all that it depends on. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,
   existsSync,
@@ -18,9 +18,6 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { NodeProcess, hutch, startCommand } from "./node-process.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const RECORD_COUNT = 4000;
 let directory = "";

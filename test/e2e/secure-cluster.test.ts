@@ -21,12 +21,12 @@ beforeAll(async () => {
   const ports = ["--base-port", String(base), "--peer-base-port", String(peerBase)];
   cluster = startCommand(["cluster", "--secure", "--data-dir", directory, ...ports]);
   screen = await cluster.until("Ctrl-C stops it");
-}, 40_000);
+});
 
 afterAll(async () => {
   await cluster.end("SIGTERM");
   rmSync(directory, { recursive: true });
-}, 20_000);
+});
 
 /** Runs one line in a shell that has the variables of the printed line. */
 const environment = (): Record<string, string> => ({
@@ -64,7 +64,7 @@ test("what --secure prints works, and secrets are their owner's alone", async ()
 });
 
 test.skipIf(process.platform !== "linux")(
-  "no command line of the cluster shows a secret, nor does the one that it prints for curl",
+  "no command line of the cluster shows a secret, nor does the one that it prints for curl (needs Linux)",
   () => {
     const pids = [...screen.matchAll(/pid (\d+)/g)].map(([, pid]) => Number(pid));
     const lines = [cluster.pid, ...pids].map((pid) => readFileSync(`/proc/${pid}/cmdline`, "utf8"));
@@ -108,7 +108,7 @@ test("a stranger without a certificate of the authority, or without the key, ope
     await Bun.sleep(20);
   expect(answers).toBe(0);
   await Promise.all([...worlds, insider].map((world) => world.closeAll()));
-}, 20_000);
+});
 
 test("keys are changed under load, and no member is lost meanwhile", async () => {
   const file = join(security, "cluster.keys");
@@ -155,7 +155,7 @@ test("keys are changed under load, and no member is lost meanwhile", async () =>
   expect([...states]).toEqual(["up"]);
   expect(failed).toEqual([]);
   expect(await metric(unknown)).toBe(unknownBefore);
-}, 30_000);
+});
 
 test("a node does not start with the certificate of another, and says whose it is", async () => {
   const files = (id: string): string[] => [

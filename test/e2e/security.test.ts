@@ -1,11 +1,9 @@
 /** A node that is closed: tokens, roles, TLS, the audit log, and that all of it is read again without a restart. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { chmodSync, copyFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { NodeProcess, freePort, hutch, withDirectory } from "./node-process.ts";
-
-setDefaultTimeout(60_000);
 
 /** Self-signed, for localhost and 127.0.0.1, until 2126. */
 const fixtures = join(import.meta.dir, "../fixtures/tls");

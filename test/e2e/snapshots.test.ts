@@ -1,13 +1,11 @@
 /** Snapshots of real nodes under load, and what comes of them: one node among others that live, and a whole cluster. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodesSeenBy, until, untilAllUp } from "../support/cluster-eyes.ts";
 import { ClusterLoad } from "../support/drills/cluster-load.ts";
 import { ClusterProcess, hutch } from "./node-process.ts";
-
-setDefaultTimeout(60_000);
 
 const ALL = [0, 1, 2];
 let directory = "";

@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -9,9 +9,6 @@ import {
   withDirectory,
   withNode,
 } from "./node-process.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 /** `hutch serve` with data in `directory`, where it is not expected to stay up. */
 function serve(directory: string, ...args: readonly string[]) {

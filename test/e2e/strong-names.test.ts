@@ -1,5 +1,5 @@
 /** A strong bucket on real nodes: names that many want while nodes die, and the holder of a lease that sleeps through its end. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,9 +9,6 @@ import { untilAllUp } from "../support/cluster-eyes.ts";
 import { sliced } from "../support/long-run.ts";
 import { ROOT } from "../support/pages.ts";
 import { ClusterProcess } from "./node-process.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const CLIENTS = 100;
 const NAMES = sliced(12, 6);

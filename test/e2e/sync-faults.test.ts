@@ -1,13 +1,12 @@
 /**
  * The real program on files whose syncs, writes and reads fail, wait or fall short.
- * On a machine where calls cannot be caught, what is held is that this is said; the same rows are held there by the simulated disk.
+ * Where calls cannot be intercepted these tests are skipped, and the simulated disk covers the same faults.
  */
 import { expect, test } from "bun:test";
 import { SyncFaults } from "../nemesis/sync-faults.ts";
 import { syncFaultRun } from "../support/scenarios/sync-fault-run.ts";
+import { describeUnless } from "../support/skips.ts";
 import { NodeProcess, withDirectory } from "./node-process.ts";
-
-const whyNot = SyncFaults.available();
 
 interface Patient {
   readonly node: NodeProcess;
@@ -80,7 +79,7 @@ function testFaults(): void {
     expect(result.failedStarts).toBeGreaterThan(0);
     expect(result.failedUnderLoad).toBeGreaterThan(0);
     expect(result.acknowledged).toBeGreaterThan(0);
-  }, 120_000);
+  });
 
   test("no space for the n-th sync of a flush: exit 74, and every key is there at the next start", async () => {
     for (let nth = 1; nth <= 6; nth++)
@@ -97,13 +96,13 @@ function testFaults(): void {
           expect(await get({ ...patient, node: next }, key)).toEqual({ status: 200, text: key });
         await next.end("SIGKILL");
       });
-  }, 120_000);
+  });
 
   test("the n-th write fails: the same", async () => {
     const result = await syncFaultRun({ seed: 2, what: "write", numbers: [14, 60] });
     expect(result.failedStarts + result.failedUnderLoad).toBe(2);
     expect(result.acknowledged).toBeGreaterThan(0);
-  }, 120_000);
+  });
 
   test("a sync takes longer than the request may: 504, reads go on, and so does the node when the disk is fast again", async () => {
     const body = async (patient: Patient): Promise<void> => {
@@ -122,7 +121,7 @@ function testFaults(): void {
       expect(await node.end("SIGTERM")).toBe(0);
     };
     await withPatient(body, ["--request-timeout", "500ms"]);
-  }, 60_000);
+  });
 
   test("a sync that never returns: 504, reads go on, then exit 75; what was acknowledged is there", async () => {
     const body = async (patient: Patient): Promise<void> => {
@@ -138,7 +137,7 @@ function testFaults(): void {
       expect(await afterRestart(patient, "kept")).toEqual({ status: 200, text: "1" });
     };
     await withPatient(body, ["--sync-stuck", "1500ms", "--request-timeout", "500ms"]);
-  }, 60_000);
+  });
 
   test("a read of a table fails: data-corrupt and not 404, and the node stays up", async () => {
     const body = async (patient: Patient): Promise<void> => {
@@ -159,7 +158,7 @@ function testFaults(): void {
       expect(node.child.exitCode).toBeNull();
     };
     await withPatient(body, ["--read-mode", "read", "--block-cache-bytes", "0"]);
-  }, 60_000);
+  });
 
   test("no space for a write of the log: 507, nothing written, and the next one is fine", async () => {
     await withPatient(async (patient) => {
@@ -176,7 +175,7 @@ function testFaults(): void {
       expect(await storageOf(patient)).toBe("ok");
       expect(await get(patient, "kept")).toEqual({ status: 200, text: "1" });
     });
-  }, 60_000);
+  });
 
   test("writes that fall short are completed", async () => {
     await withPatient(async (patient) => {
@@ -188,7 +187,7 @@ function testFaults(): void {
       await node.end("SIGKILL");
       expect(await afterRestart(patient, "k19")).toEqual({ status: 200, text: value });
     });
-  }, 60_000);
+  });
 }
 
 /** Reads come from memory until the table is there. Not all reads of files are of a table, and a key that is asked for often has its answer kept. */
@@ -210,8 +209,4 @@ async function untilStatus(patient: Patient, key: string, wanted: number): Promi
     if (performance.now() > deadlineMs) throw new Error(`"${key}" was never ${wanted}`);
 }
 
-if (whyNot === undefined) testFaults();
-else
-  test(`faults of the disk cannot be run here: ${whyNot}`, () => {
-    expect(() => SyncFaults.make()).toThrow(whyNot);
-  });
+describeUnless(SyncFaults.available())("faults of the disk", testFaults);

@@ -158,7 +158,7 @@ test("a traced request is one tree over three nodes, and a slow one is logged wi
   } finally {
     await collector.stop();
   }
-}, 30_000);
+});
 
 test("a collector that is away costs nobody anything, and the log says so", async () => {
   await withDirectory(async (directory) => {
@@ -168,7 +168,7 @@ test("a collector that is away costs nobody anything, and the log says so", asyn
     expect(await node.end("SIGTERM")).toBe(0);
     expect(await node.log()).toContain("traces_not_taken");
   });
-}, 15_000);
+});
 
 test("a node that ends sends its last spans, with the headers that its collector wants", async () => {
   const collector = startCollector();
@@ -183,7 +183,7 @@ test("a node that ends sends its last spans, with the headers that its collector
     expect(collector.headers.get("authorization")).toBe("Bearer abc=");
   });
   await collector.stop();
-}, 15_000);
+});
 
 test("headers that are none stop the start, and are not shown", async () => {
   await withDirectory(async (directory) => {
@@ -204,4 +204,4 @@ test("headers that are none stop the start, and are not shown", async () => {
       expect(stderr).not.toContain("secret-key");
     }
   });
-}, 15_000);
+});

@@ -1,9 +1,6 @@
 /** What a person meets who types: the line with what to type instead, and the exit code. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { freePort, hutch, withNode } from "./node-process.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 test("a slip is one sentence and one line to copy, and ends with 64", async () => {
   expect(await hutch(["ls", "demo"])).toEqual({

@@ -1,14 +1,11 @@
 /** `hutch put` and `hutch get` with files of some MB, over connections that break. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hutchInShell } from "../support/program.ts";
 import { NodeProcess, hutch, runInTerminal, startCommand } from "./node-process.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 const FILM_BYTES = 6 * 1024 * 1024;
 const film = Buffer.alloc(FILM_BYTES);

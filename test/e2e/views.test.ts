@@ -1,5 +1,5 @@
 /** `hutch status ring nodes explain` against real nodes: on a pipe, on a terminal, and when nobody answers. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import {
   NodeProcess,
@@ -10,9 +10,6 @@ import {
   withDirectory,
   withNode,
 } from "./node-process.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 const VIEWS = [["status"], ["ring"], ["ring", "--key", "demo/k"], ["nodes"], ["explain", "demo/k"]];
 

@@ -1,5 +1,5 @@
 /** A watcher of a bucket is told of every change, whichever node dies meanwhile. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
@@ -10,9 +10,6 @@ import {
   withDirectory,
   withNode,
 } from "./node-process.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 test("a watch goes on when the node that tells it is killed, and so does one with the marker of a change", async () => {
   await withCluster(3, async (cluster) => {
@@ -63,7 +60,7 @@ test("a person at a terminal sees that somebody listens, though nothing changes"
 });
 
 test.skipIf(browserPath === undefined)(
-  "a browser's EventSource is told what changed while its node was away",
+  "a browser's EventSource is told what changed while its node was away (needs Chromium)",
   async () => {
     await withDirectory(async (directory) => {
       let node = await NodeProcess.start(`${directory}/data`);

@@ -1,8 +1,9 @@
 /**
  * Loaded into a node before its program. At its first SIGUSR2 it collects everything, which makes old what is left, as minutes under load would; at the
- * next one young objects, and it tells how many requests are left.
+ * next one young objects, and it writes the number of requests that are left to the file `REQUESTS_LEFT_FILE`.
  */
 import { edenGC, fullGC, heapStats } from "bun:jsc";
+import { writeFileSync } from "node:fs";
 
 let isOld = false;
 process.on("SIGUSR2", () => {
@@ -12,5 +13,5 @@ process.on("SIGUSR2", () => {
   }
   edenGC();
   const { Request = 0 } = heapStats().objectTypeCounts;
-  process.stderr.write(`requests left: ${Request}\n`);
+  writeFileSync(process.env["REQUESTS_LEFT_FILE"]!, `${Request}\n`);
 });

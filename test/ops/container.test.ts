@@ -1,5 +1,5 @@
 /** The files for Docker and systemd, as far as they can be checked without either: what they say of hutch is held against hutch. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,8 +9,7 @@ import { instructions } from "../../scripts/drills/image/dockerfile.ts";
 import { EXIT } from "../../src/cli/console/exit-codes.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { settingValues } from "../support/serve-arguments.ts";
-
-setDefaultTimeout(30_000);
+import { lacking, testUnless } from "../support/skips.ts";
 
 const repository = join(import.meta.dir, "..", "..");
 const ops = join(repository, "ops");
@@ -115,9 +114,12 @@ describe("the systemd unit", () => {
     );
   });
 
-  test("systemd takes it, and finds it little exposed, where systemd is installed", () => {
-    const analyze = Bun.which("systemd-analyze");
-    if (analyze === null) return expect(settings.get("NoNewPrivileges")).toBe("yes");
+  test("the service gains no privileges", () => {
+    expect(settings.get("NoNewPrivileges")).toBe("yes");
+  });
+
+  const analyze = "systemd-analyze";
+  testUnless(lacking(analyze))("systemd takes it, and finds it little exposed", () => {
     const directory = mkdtempSync(join(tmpdir(), "hutch-unit-"));
     try {
       // The program need not be installed where this is tested.

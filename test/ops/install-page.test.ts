@@ -2,7 +2,7 @@
  * The commands of docs/install.md, in their order. hutch is the real one; what would change the machine or needs an engine (sudo, docker, kubectl), and
  * what has an end-to-end test of its own (bun, npm, npx, the executable), only notes how it was called.
  */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,
   existsSync,
@@ -16,8 +16,6 @@ import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { withDirectory } from "../e2e/node-process.ts";
 import { pageText } from "../support/pages.ts";
-
-setDefaultTimeout(30_000);
 
 const root = join(import.meta.dir, "..", "..");
 const page = readFileSync(join(root, "docs", "install.md"), "utf8");

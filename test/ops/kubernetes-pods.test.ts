@@ -1,13 +1,11 @@
 /** What the pods of the manifests run, against real nodes. `bun run drill:kubernetes` has the real API server. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { YAML } from "bun";
 import { hutch, NodeProcess, withCluster, withDirectory } from "../e2e/node-process.ts";
 import { pageText } from "../support/pages.ts";
 import { testTls } from "../support/test-certificates.ts";
-
-setDefaultTimeout(120_000);
 
 const read = (path: string): any => YAML.parse(pageText(`ops/kubernetes/${path}`));
 const PODS = [

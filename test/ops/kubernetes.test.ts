@@ -1,5 +1,5 @@
 /** The manifests, as `kubectl apply -k` would send them: their fields by the types of the API, and what they say of hutch by hutch itself. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import {
   mkdirSync,
   mkdtempSync,
@@ -15,9 +15,7 @@ import { join } from "node:path";
 import { YAML } from "bun";
 import { buildProgram } from "../../src/cli/program.ts";
 import { settingValues } from "../support/serve-arguments.ts";
-
-/** The type checker and a child process run here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+import { lacking, testUnless } from "../support/skips.ts";
 
 const repository = join(import.meta.dir, "..", "..");
 const folder = join(repository, "ops", "kubernetes");
@@ -275,14 +273,9 @@ describe("the Kubernetes manifests", () => {
     }
   });
 
-  test("kubectl builds the same, where it is installed", () => {
-    const kubectl = Bun.which("kubectl");
-    const built =
-      kubectl === null
-        ? manifests
-        : (YAML.parse(
-            Bun.spawnSync([kubectl, "kustomize", folder]).stdout.toString(),
-          ) as Manifest[]);
+  testUnless(lacking("kubectl"))("kubectl builds the same", () => {
+    const { stdout } = Bun.spawnSync(["kubectl", "kustomize", folder]);
+    const built = YAML.parse(stdout.toString()) as Manifest[];
     const kinds = (list: readonly Manifest[]) =>
       list
         .map(({ kind }) => kind)

@@ -6,6 +6,7 @@ import { Metrics } from "../../src/base/metrics.ts";
 import { fixture } from "../http/fixture.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { parseOpenMetrics } from "../support/models/openmetrics-parser.ts";
+import { lacking, testUnless } from "../support/skips.ts";
 import { metricsText } from "../../src/base/exposition.ts";
 
 const root = join(import.meta.dir, "..", "..");
@@ -103,7 +104,7 @@ describe("metrics of a node", () => {
     expect(links).toHaveLength(alerts.length);
   });
 
-  test.skipIf(Bun.which("promtool") === null)("promtool takes rules and metrics", async () => {
+  testUnless(lacking("promtool"))("promtool takes rules and metrics", async () => {
     const check = async (args: string[], input: string): Promise<string> => {
       const stdin = new TextEncoder().encode(input);
       const child = Bun.spawn(["promtool", ...args], { stdin, stdout: "pipe", stderr: "pipe" });
@@ -136,5 +137,5 @@ describe("the page of metrics does not grow with what clients do", () => {
     await send("PATCH /v1/kv/other/first");
     expect(seriesOf(metrics)).toBe(before);
     expect(metricsText(metrics)).not.toContain("item-");
-  }, 60_000);
+  });
 });

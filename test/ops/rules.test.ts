@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { withDirectory } from "../e2e/node-process.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { ROOT } from "../support/pages.ts";
+import { lacking, testUnless } from "../support/skips.ts";
 import { metricsText } from "../../src/base/exposition.ts";
 
 const RULES = join(ROOT, "ops/prometheus/rules.yml");
@@ -177,7 +178,7 @@ test("every alert has a cause here", () => {
   expect([...Object.keys(CAUSES), ...ofBackups]).toEqual(alerts);
 });
 
-test.skipIf(Bun.which("promtool") === null)(
+testUnless(lacking("promtool"))(
   "promtool: each alert fires for its cause and for no other, the first time too, whatever labels targets have",
   async () => {
     await withDirectory(async (directory) => {

@@ -2,16 +2,13 @@
  * A released program beside this one in a cluster, as in an upgrade node by node: the program itself, out of the repository's history. It would take what it does not know
  * for damage, and "heal" it; so it is never shown any.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { basename, join } from "node:path";
 import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { ROOT } from "../support/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { RELEASES } from "./releases.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 const OLD = 2;
 const MARKED_KEYS = 16;

@@ -1,12 +1,10 @@
 /** Release 1f0a7ed beside this program in one cluster: the two exchange their bucket tables. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { ROOT } from "../support/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
-
-setDefaultTimeout(120_000);
 
 const RELEASE = "1f0a7ed";
 const [NEW, OLD] = [0, 1];

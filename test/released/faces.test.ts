@@ -1,9 +1,10 @@
 /** Programs, scripts and people who use what a release has taught them go on with this version: it may answer more, and never less. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { ROOT } from "../support/pages.ts";
-import { CAN_WALK } from "../support/walk.ts";
+import { testUnless } from "../support/skips.ts";
+import { WHY_NO_WALK } from "../support/walk.ts";
 import { type Answer, answersOf, lossesOf, type Printed, printedBy, shapeOf } from "./answers.ts";
 import { ReleasedCluster } from "./cluster.ts";
 import { type BucketContents, contentsOf, lossesIn } from "./contents.ts";
@@ -11,15 +12,12 @@ import { type Names, namesIn } from "./names.ts";
 import { RELEASES } from "./releases.ts";
 import { withRestoredBackup } from "./restored.ts";
 
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
-
 const releases = RELEASES.map((release) => ({ name: basename(release), release }));
 
 describe.each(releases)("release $name", ({ release }) => {
   const textOf = (name: string): string => readFileSync(join(release, name), "utf8");
 
-  test.skipIf(!CAN_WALK)("its program and its requests get what they got", async () => {
+  testUnless(WHY_NO_WALK)("its program and its requests get what they got", async () => {
     const printed = JSON.parse(textOf("printed.json")) as Printed;
     const answers = JSON.parse(textOf("answers.json")) as Answer[];
     await ReleasedCluster.onCopyOf(release, ROOT, async (cluster) => {

@@ -1,5 +1,5 @@
 /** Every kind of bucket and value that a release has stored keeps its contents and its behaviour in this version. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { askWith, jsonBody, NODES } from "./cluster.ts";
@@ -9,9 +9,6 @@ import { isWhole, OpenedCluster } from "./opened.ts";
 import { type KeyRead, readsOf, type Send, sendTo, unexpiredReads } from "./reads.ts";
 import { RELEASES } from "./releases.ts";
 import { withRestoredBackup } from "./restored.ts";
-
-/** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(120_000);
 
 /** The first release had none of these kinds. */
 const releases = RELEASES.map((release) => ({ name: basename(release), release })).filter(

@@ -33,5 +33,4 @@ for (const release of BEFORE_FORMAT_5)
         });
         expect(disk.list("")).toEqual(files);
       }),
-    30_000,
   );

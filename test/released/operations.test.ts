@@ -1,5 +1,5 @@
 /** The operations that a release has left unfinished, or has recorded, go on in this version (`operations.ts`). */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { BunDisk } from "../../src/bun/disk.ts";
@@ -9,8 +9,6 @@ import { hutch, withDirectory } from "../e2e/node-process.ts";
 import { OpenedCluster } from "./opened.ts";
 import { KEPT_KEYS, MEMBERS, type Operations } from "./operations.ts";
 import { RELEASES } from "./releases.ts";
-
-setDefaultTimeout(60_000);
 
 const releases = RELEASES.filter((release) => existsSync(join(release, "operations.json"))).map(
   (release) => ({ name: basename(release), release }),

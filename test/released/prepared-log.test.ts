@@ -38,5 +38,4 @@ for (const release of RELEASES.map((path) => basename(path)))
           await cluster.stop();
         }
       }),
-    60_000,
   );

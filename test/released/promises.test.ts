@@ -1,11 +1,9 @@
 /** Inputs that `1f0a7ed` took and `27fe801` refused. The released program gives the expected results. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { hutch, NodeProcess, withDirectory, withNode } from "../e2e/node-process.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
-
-setDefaultTimeout(120_000);
 
 const RELEASE = "1f0a7ed";
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -1,5 +1,5 @@
 /** A rolling upgrade from each release, with the released programs themselves and SSTables that they wrote. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
@@ -8,8 +8,6 @@ import { untilAllUp } from "../support/cluster-eyes.ts";
 import { ROOT } from "../support/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { BEFORE_FORMAT_5, RELEASES } from "./releases.ts";
-
-setDefaultTimeout(120_000);
 
 const KEYS = 40;
 const VERSION_AT = 8;

@@ -2,7 +2,7 @@
  * Programs that import hutch pass their own type check. Several exports are TypeScript source, so they are checked with the settings of the importing
  * program. Each program has a run of its own, because in a shared run the types that one file loads can hide an error in another.
  */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
@@ -10,8 +10,6 @@ import { withDirectory } from "../e2e/node-process.ts";
 import { sliced } from "../support/long-run.ts";
 import { ROOT } from "../support/pages.ts";
 import { RELEASES } from "./releases.ts";
-
-setDefaultTimeout(120_000);
 
 const BASE_OPTIONS = {
   strict: true,

@@ -15,6 +15,7 @@ import { freePort } from "../e2e/node-process.ts";
 import { compare } from "./page-words.ts";
 import { type Block, ROOT, stepsOf } from "./pages.ts";
 import { hutchInShell } from "./program.ts";
+import { lacking } from "./skips.ts";
 
 const PORTS = 9;
 /** In an answer that a page leaves out, a refusal would be left out too. */
@@ -29,7 +30,7 @@ const ONLY_LOOKS =
   /^(curl(?!.* -X )|hutch (status|hints|explain|layout|list|get|ring|nodes|repair|health|buckets|links)\b(?! (stage|apply|revert)))/;
 
 /** A reader of the pages has these; a machine that only runs the tests may not. */
-export const CAN_WALK = Bun.which("curl") !== null && Bun.which("bash") !== null;
+export const WHY_NO_WALK = lacking("curl", "bash");
 
 export class Walk {
   readonly #directory: string;

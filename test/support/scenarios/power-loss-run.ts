@@ -17,6 +17,8 @@ export interface PowerLossRunOptions {
   readonly seed: number | string;
   /** How many starts on what a loss has left, at least. */
   readonly recoveries: number;
+  /** The run also goes on until so many writes are acknowledged, however slow the machine is. */
+  readonly acknowledgedMin?: number;
   /** Default: `group` for some disks, `always` for others, of which neither may lose anything. */
   readonly fsync?: "group" | "always" | "os";
   /** The data of a node that has lost something are copied there. */
@@ -79,7 +81,7 @@ class PowerLossRun {
   }
 
   async run(): Promise<PowerLossRunResult> {
-    while (this.recovered < this.options.recoveries) await this.wearOut();
+    while (!this.isOver(0)) await this.wearOut();
     const { recoveries, disks, acknowledged, unanswered } = this;
     const { refused, checkedReads, slowestStartMs } = this;
     return {
@@ -95,6 +97,14 @@ class PowerLossRun {
 
   get recovered(): number {
     return [...this.recoveries.values()].reduce((sum, count) => sum + count, 0);
+  }
+
+  /** @param acknowledgedOnDisk of the disk in use, which the total does not include yet */
+  private isOver(acknowledgedOnDisk: number): boolean {
+    const { recoveries, acknowledgedMin = 0 } = this.options;
+    return (
+      this.recovered >= recoveries && this.acknowledged + acknowledgedOnDisk >= acknowledgedMin
+    );
   }
 
   count(kind: LossKind): void {
@@ -115,7 +125,7 @@ class PowerLossRun {
 
   /** All lives of one disk. */
   private async wearOut(): Promise<void> {
-    const { seed, recoveries, fsync, log } = this.options;
+    const { seed, fsync, log } = this.options;
     const number = ++this.disks;
     const prng = this.prng.fork(`disk/${number}`);
     const disk = PowerLossDisk.make({
@@ -126,7 +136,7 @@ class PowerLossRun {
     const args = [...SMALL_SIZES, "--fsync", fsync ?? prng.pick(["group", "always"])];
     const lives = new Lives(this, disk, new WriterKeys(`${seed}/${number}`), args, prng);
     try {
-      for (let life = 0; life < LIVES_PER_DISK && this.recovered < recoveries; life++)
+      for (let life = 0; life < LIVES_PER_DISK && !this.isOver(lives.keys.acknowledged); life++)
         await lives.live();
     } catch (error) {
       if (this.options.evidence !== undefined) await lives.keep(this.options.evidence);
