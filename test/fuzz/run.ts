@@ -54,14 +54,14 @@ export class Finding extends Error {
 export type Watch = (input: Uint8Array) => void;
 const nobody: Watch = () => {};
 
-/** Tries one input. */
+/** Tries one input, and returns its value or `REFUSED`. */
 export function tryInput(
   decoder: Decoder,
   input: Uint8Array,
   origins: Origins,
   totals: FuzzTotals,
   watch: Watch = nobody,
-): void {
+): unknown {
   watch(input);
   const fail = (what: string): never => {
     throw new Finding(what, decoder, input, origins);
@@ -88,11 +88,12 @@ export function tryInput(
     fail(`asks for ${allocatedBytes} bytes of arrays for ${input.length} bytes of input`);
   if (value === REFUSED) {
     totals.refused++;
-    return;
+    return REFUSED;
   }
   totals.accepted++;
   const complaint = complaintOn(decoder, value);
   if (complaint !== undefined) fail(complaint);
+  return value;
 }
 
 function timeOf(decoder: Decoder, input: Uint8Array): number {
@@ -134,10 +135,8 @@ export function trySealed(
   totals: FuzzTotals,
   watch: Watch = nobody,
 ): void {
-  tryInput(decoder, input, origins, totals, watch);
-  if (decoder.sealed === undefined) return;
-  const value = valueOf(decoder, input);
-  if (value === REFUSED) return;
+  const value = tryInput(decoder, input, origins, totals, watch);
+  if (decoder.sealed === undefined || value === REFUSED) return;
   const isSaid = origins.some((origin) => mayComeOf(decoder, origin, value));
   if (!isSaid) throw new Finding("lets changed bytes through", decoder, input, origins);
 }

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
+import "../../src/bun/native-kernels.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import {
@@ -146,7 +147,7 @@ describe("a value in chunks", () => {
 
 test("a node that has missed how many chunks there are deletes them all", () => {
   expect(missedTicket(1)).toBe("");
-}, 60_000);
+});
 
 test("the room of an old value comes back, though deletions that came after it are long forgotten", () => {
   const delays = { requestTimeoutMaxMs: "2s", hintTtlMs: "3s", driftMaxMs: "1s", gcDelayMs: "7s" };
@@ -162,15 +163,15 @@ test("the room of an old value comes back, though deletions that came after it a
   send(0, "old", { method: "DELETE" });
   cluster.world.run(40_000);
   expect(chunksIn(cluster).size).toBe(0);
-}, 60_000);
+});
 
 test("a value is acknowledged when its last chunks are stored, and not before", () => {
   expect(lastChunks(1)).toBe("");
-}, 60_000);
+});
 
 test("chunks stay while an owner that may have the only key is cut off", () => {
   expect(onlyCopyOfKeys(1)).toBe("");
-}, 60_000);
+});
 
 test("a node whose disk hangs gives a new value from the others' copies", () => {
   const { cluster, send, put } = filmCluster("hanging");
@@ -194,7 +195,7 @@ test("a disk that fills in the middle: 507, nothing is there, and the room comes
   cluster.world.run(5000);
   expect(chunksIn(cluster).size).toBe(0);
   expect(send(0, "before").text).toBe("x");
-}, 60_000);
+});
 
 describe("every reader who reads to the end has one value as it was sent, and what nobody needs goes", () => {
   /**

@@ -4,6 +4,7 @@
  */
 import { spyOn } from "bun:test";
 import { Duplex } from "node:stream";
+import "../../../src/bun/native-kernels.ts";
 import { RespConnection } from "../../../src/redis/resp-connection.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
