@@ -23,6 +23,12 @@ export const LARGE = { valueBytesMax: "64MiB" };
 
 const WAIT_MS_MAX = 60_000;
 const POLL_MS = 100;
+/** An export costs far more than other polls, and collection takes ten seconds. */
+export const EXPORT_POLL_MS = 1000;
+/** Every listing, export and restore does work for each partition. */
+const FEW_PARTITIONS = ["--partitions", "16"];
+/** The longest timeout that `COLLECTING` allows. A new cluster on a busy machine misses the default one. */
+const PATIENT = { "X-Timeout": "8s" };
 const IMPORTED_LINES_MAX = 1000;
 const READS_AT_ONCE = 16;
 const SHOWN_BYTES_MAX = 80;
@@ -77,14 +83,18 @@ export function shown(value: string | Uint8Array): string {
 /** The arguments of a node that collects tombstones after the shortest delay that strong buckets allow. */
 export const COLLECTING: readonly string[] = [
   ...["--request-timeout-max", "8s", "--hint-ttl", "1s", "--drift-max", "500ms"],
-  ...["--gc-delay", "10s", "--partitions", "16"],
+  ...["--gc-delay", "10s"],
 ];
 
-export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+export async function until(
+  what: string,
+  holds: () => boolean | Promise<boolean>,
+  pollMs = POLL_MS,
+): Promise<void> {
   const deadline = Date.now() + WAIT_MS_MAX;
   while (!(await holds())) {
     if (Date.now() > deadline) throw new Error(`gave up waiting until ${what}`);
-    await Bun.sleep(POLL_MS);
+    await Bun.sleep(pollMs);
   }
 }
 
@@ -128,7 +138,9 @@ export class Store {
 
   constructor(url: string, environment: Environment) {
     this.url = url;
-    this.ask = askWith((path, init) => fetch(url + path, init));
+    this.ask = askWith((path, init) =>
+      fetch(url + path, { ...init, headers: { ...PATIENT, ...init.headers } }),
+    );
     this.#environment = environment;
   }
 
@@ -218,7 +230,7 @@ export class Store {
   /** Waits until garbage collection has left only `remaining` records in the bucket. */
   untilCollected(bucket: string, remaining = 0): Promise<void> {
     const isCollected = async () => (await this.exported(bucket)).length === remaining;
-    return until(`the tombstones of ${bucket} are collected`, isCollected);
+    return until(`the tombstones of ${bucket} are collected`, isCollected, EXPORT_POLL_MS);
   }
 
   /** The value of each key from a listing, which is much faster than `contents` for many small keys. */
@@ -263,7 +275,7 @@ export class Store {
   }
 
   async #read(path: string): Promise<Value[]> {
-    const answer = await fetch(this.url + path, { decompress: false });
+    const answer = await fetch(this.url + path, { decompress: false, headers: PATIENT });
     if (answer.status === 404) return [];
     if (answer.status === 300) {
       const { siblings } = (await answer.json()) as { siblings: { dot: string; deleted?: true }[] };
@@ -298,7 +310,7 @@ export class Site {
   /** Starts a lone node, which is a new cluster. */
   async node(args: readonly string[] = []): Promise<Store> {
     const node = await NodeProcess.start(this.path(`node-${++this.#nodeCount}`), {
-      args,
+      args: [...FEW_PARTITIONS, ...args],
       onSpawn: (spawned) => this.defer(() => spawned.end("SIGKILL")),
     });
     return this.storeAt(node.url);
@@ -307,7 +319,9 @@ export class Site {
   /** Starts three nodes with their data in the folder `name`. */
   async cluster(name: string, args: readonly string[] = []): Promise<ClusterProcess> {
     mkdirSync(this.path(name));
-    const cluster = await ClusterProcess.start(3, this.path(name), { args });
+    const cluster = await ClusterProcess.start(3, this.path(name), {
+      args: [...FEW_PARTITIONS, ...args],
+    });
     this.defer(() => cluster.stop());
     return cluster;
   }

@@ -1,9 +1,9 @@
 /** A backup is whole, or `save`, `verify` and `restore` say that it is not. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { sliced } from "../support/long-run.ts";
-import { HAS_S3_SERVER } from "../support/s3-server.ts";
+import { HAS_S3_SERVER, WHY_NO_S3 } from "../support/s3-server.ts";
 import {
   counts,
   expectExit,
@@ -18,8 +18,7 @@ import {
   verify,
 } from "./fixture.ts";
 import { midway } from "./gate.ts";
-
-setDefaultTimeout(90_000);
+import { testUnless } from "../support/skips.ts";
 
 const PAUSE_MS = 4000;
 const PROGRESS = "snapshot.hutch-progress";
@@ -130,7 +129,7 @@ describe("a finished backup", () => {
 
   test("a place without a backup is refused", () => expectRefused(site.path("nothing"), "nothing"));
 
-  test.skipIf(!HAS_S3_SERVER)("it is refused when a compressed part in S3 is damaged", async () => {
+  testUnless(WHY_NO_S3)("it is refused when a compressed part in S3 is damaged", async () => {
     const { environment, objects } = await site.s3();
     await source.with(environment).save("s3://backups/one");
     expectExit(await verify("s3://backups/one", environment), 0);
@@ -156,7 +155,7 @@ test("an empty cluster can be saved, verified and restored", async () => {
 const INTERRUPTED = [
   // The save with --keep also goes to a directory.
   ...sliced([{ title: "to a directory", isS3: false, args: [] }], []),
-  { title: "to S3", isS3: true, args: [] },
+  { title: "to S3 (needs rclone)", isS3: true, args: [] },
   { title: "with --keep", isS3: false, args: ["--keep", "2"] },
 ];
 

@@ -1,5 +1,5 @@
 /** Restores of values at the edge of what a cluster holds, and of backups in unusual orders. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, setSystemTime, test } from "bun:test";
+import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { writeFileSync, readFileSync } from "node:fs";
 import { planRestore } from "../../src/causality/restore-plan.ts";
 import { plainValue, tombstone } from "../../src/causality/payload.ts";
@@ -14,8 +14,6 @@ import {
   Site,
   type Store,
 } from "./fixture.ts";
-
-setDefaultTimeout(90_000);
 
 const site = new Site();
 let store: Store;

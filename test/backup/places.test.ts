@@ -1,5 +1,5 @@
 /** One suite for both kinds of place. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,8 @@ import {
   storedNamesOf,
   writeSavedFile,
 } from "../../src/cli/backup/saved-file.ts";
-import { HAS_S3_SERVER, S3Server } from "../support/s3-server.ts";
+import { HAS_S3_SERVER, S3Server, WHY_NO_S3 } from "../support/s3-server.ts";
+import { describeUnless } from "../support/skips.ts";
 
 const directory = fs.mkdtempSync(join(tmpdir(), "hutch-places-"));
 let s3;
@@ -33,16 +34,16 @@ const namesIn = async (place) =>
   (await Array.fromAsync(place.list())).map((one) => one.name + (one.isFolder ? "/" : "")).sort();
 
 const KINDS = [
-  ["directory", true, (name) => [openPlace(join(directory, name)), join(directory, name)]],
+  ["directory", undefined, (name) => [openPlace(join(directory, name)), join(directory, name)]],
   [
     "s3",
-    HAS_S3_SERVER,
+    WHY_NO_S3,
     (name) => [S3Place.open(`s3://backups/${name}/`, s3.environment), join(s3.objects, name)],
   ],
 ];
 
-for (const [kind, isThere, open] of KINDS)
-  describe.skipIf(!isThere)(`a place (${kind})`, () => {
+for (const [kind, whyNot, open] of KINDS)
+  describeUnless(whyNot)(`a place (${kind})`, () => {
     test("stores, lists and removes files, also under a name with odd characters", async () => {
       const [place] = open("a b+é");
       expect(await namesIn(place)).toEqual([]);
@@ -112,7 +113,7 @@ for (const [kind, isThere, open] of KINDS)
     });
   });
 
-describe.skipIf(!HAS_S3_SERVER)("object storage", () => {
+describeUnless(WHY_NO_S3)("object storage", () => {
   test("lists more than one page of objects", async () => {
     fs.mkdirSync(join(s3.objects, "many"));
     for (let i = 0; i < 1010; i++) fs.writeFileSync(join(s3.objects, "many", `f${i}`), "");

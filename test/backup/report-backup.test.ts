@@ -1,5 +1,5 @@
 /** The time of the last good backup, from `reportBackup()` to the metric of real nodes. */
-import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import {
   chooseNodes,
@@ -11,8 +11,6 @@ import type { BackupKind } from "../../src/quorum/administration.ts";
 import { freePort, hutch, NodeProcess, withCluster, withDirectory } from "../e2e/node-process.ts";
 import { checkOut, hasHistoryOf } from "../released/program.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
-
-setDefaultTimeout(120_000);
 
 /** A release that does not record backups. */
 const RELEASE = "1f0a7ed";
@@ -37,23 +35,27 @@ async function lastSuccessSeconds(url: string, kind: BackupKind): Promise<number
 
 describe("reportBackup()", () => {
   test("reaches every node through one address, and the time survives a kill", () =>
-    withCluster(3, async (cluster) => {
-      await untilAllUp(cluster);
-      const timesOf = (kind: BackupKind): Promise<number[]> =>
-        Promise.all(cluster.urls.map((url) => lastSuccessSeconds(url, kind)));
-      expect(await timesOf("export")).toEqual([0, 0, 0]);
-      const beforeSeconds = Date.now() / 1000;
-      expect(await warningsOf("export", { url: cluster.url(0) })).toBe("");
-      const times = await timesOf("export");
-      expect(Math.min(...times)).toBeGreaterThan(beforeSeconds - 1);
-      expect(Math.max(...times)).toBeLessThan(Date.now() / 1000 + 1);
+    withCluster(
+      3,
+      async (cluster) => {
+        await untilAllUp(cluster);
+        const timesOf = (kind: BackupKind): Promise<number[]> =>
+          Promise.all(cluster.urls.map((url) => lastSuccessSeconds(url, kind)));
+        expect(await timesOf("export")).toEqual([0, 0, 0]);
+        const beforeSeconds = Date.now() / 1000;
+        expect(await warningsOf("export", { url: cluster.url(0) })).toBe("");
+        const times = await timesOf("export");
+        expect(Math.min(...times)).toBeGreaterThan(beforeSeconds - 1);
+        expect(Math.max(...times)).toBeLessThan(Date.now() / 1000 + 1);
 
-      await cluster.kill(2);
-      expect(await warningsOf("snapshot", { url: cluster.url(0) })).not.toContain("no node");
-      await cluster.restart(2);
-      expect(await timesOf("export")).toEqual(times);
-      expect((await timesOf("snapshot")).map((time) => time > 0)).toEqual([true, true, false]);
-    }));
+        await cluster.kill(2);
+        expect(await warningsOf("snapshot", { url: cluster.url(0) })).not.toContain("no node");
+        await cluster.restart(2);
+        expect(await timesOf("export")).toEqual(times);
+        expect((await timesOf("snapshot")).map((time) => time > 0)).toEqual([true, true, false]);
+      },
+      { args: ["--partitions", "16"] },
+    ));
 
   test("warns when the token is not an administrator's", () =>
     withDirectory(async (directory) => {

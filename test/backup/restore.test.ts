@@ -1,8 +1,9 @@
 /** What a restore without `--overwrite` brings back, what it leaves, and how it counts both. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   COLLECTING,
   counts,
+  EXPORT_POLL_MS,
   expectExit,
   expectFailure,
   filesIn,
@@ -14,8 +15,6 @@ import {
   until,
 } from "./fixture.ts";
 import { midway } from "./gate.ts";
-
-setDefaultTimeout(90_000);
 
 /** The properties of each kind of bucket, and the form that a value has in it. */
 const KINDS: readonly (readonly [name: string, properties: object, value: typeof large])[] = [
@@ -148,7 +147,8 @@ describe("the backups of two days", () => {
   }
 
   test("Monday's and then Tuesday's give the state of Tuesday, and a repetition changes nothing", async () => {
-    const target = await site.node();
+    await using own = new Site();
+    const target = await own.node();
     expectInEveryKind(await target.restore(monday), { restored: 3 });
     const second = await target.restore(tuesday);
     expect(await contentsOf(target, buckets)).toEqual(tuesdayState);
@@ -158,9 +158,14 @@ describe("the backups of two days", () => {
     expect(await contentsOf(target, buckets)).toEqual(tuesdayState);
   });
 
-  test("Monday's changes nothing after Tuesday's", async () => {
-    const target = await site.node();
-    expectInEveryKind(await target.restore(tuesday), { restored: 3, expired: 1 });
+  test("--dry-run counts Tuesday's and writes nothing, and Monday's changes nothing after Tuesday's", async () => {
+    await using own = new Site();
+    const target = await own.node();
+    const dry = await target.run("snapshot", "restore", tuesday, "--dry-run", "--json");
+    expect(await target.bucketNames()).toEqual([]);
+    const first = await target.restore(tuesday);
+    expect(JSON.parse(expectExit(dry, 0).stdout).counts).toEqual(first.counts);
+    expectInEveryKind(first, { restored: 3, expired: 1 });
     const second = await target.restore(monday);
     expect(await contentsOf(target, buckets)).toEqual(tuesdayState);
     expectInEveryKind(second, { unchanged: 1, newer: 1, deleted: 1 });
@@ -176,16 +181,9 @@ describe("the backups of two days", () => {
     expect(stdout + stderr).toContain("--overwrite");
   });
 
-  test("--dry-run counts what a restore would do and writes nothing", async () => {
-    const target = await site.node();
-    const dry = await target.run("snapshot", "restore", tuesday, "--dry-run", "--json");
-    expect(await target.bucketNames()).toEqual([]);
-    const { counts } = await target.restore(tuesday);
-    expect(JSON.parse(expectExit(dry, 0).stdout).counts).toEqual(counts);
-  });
-
   test("--bucket, --prefix and --as select keys and give them another bucket of the same kind", async () => {
-    const target = await site.node();
+    await using own = new Site();
+    const target = await own.node();
     for (const [bucket, , value] of KINDS) {
       const copy = `${bucket}-copy`;
       const args = ["--bucket", bucket, "--prefix", "ch", "--as", copy];
@@ -197,7 +195,8 @@ describe("the backups of two days", () => {
   });
 
   test("a value that was written independently stays beside the saved one, or wins as the later one", async () => {
-    const target = await site.node();
+    await using own = new Site();
+    const target = await own.node();
     await createKinds(target);
     await inEveryKind(target, (put) => put("same", "written here"));
     const { buckets } = await target.restore(monday);
@@ -207,20 +206,16 @@ describe("the backups of two days", () => {
       expect((await target.bodies(bucket))["same"], bucket).toContain(shown(value("written here")));
   });
 
-  test("a bucket of another kind is refused, and the others are restored", async () => {
-    const target = await site.node();
-    await target.put("strong/key", "written before the bucket could become strong");
-    expectFailure(await target.run("snapshot", "restore", monday, "--yes"), "--as");
-    expect(Object.keys(await target.contents("strong"))).toEqual(["key"]);
-    expect(Object.keys(await target.contents("strong-large"))).toHaveLength(3);
-  });
-
-  test("a dry run does not promise the keys of a bucket of another kind", async () => {
-    const target = await site.node();
+  test("a bucket of another kind is refused, also by a dry run, and the others are restored", async () => {
+    await using own = new Site();
+    const target = await own.node();
     await target.put("strong/key", "written before the bucket could become strong");
     const dry = await target.run("snapshot", "restore", monday, "--dry-run");
     expect(dry.stderr).toContain("bucket plain: would restore");
     expect(dry.stderr).not.toContain("bucket strong: would restore");
+    expectFailure(await target.run("snapshot", "restore", monday, "--yes"), "--as");
+    expect(Object.keys(await target.contents("strong"))).toEqual(["key"]);
+    expect(Object.keys(await target.contents("strong-large"))).toHaveLength(3);
   });
 
   test("wrong selections are refused", async () => {
@@ -304,9 +299,9 @@ describe("after tombstones were collected", () => {
     gate.reset();
     expect(Object.keys(await target.listed("users")).length).toBeWithin(1, USERS);
     expect(filesIn(site.stateHome)).not.toEqual({});
-    await until("no dead key is left", async () =>
-      (await target.exported("users")).every((line) => !line.startsWith('{"key":"a')),
-    );
+    const isCollected = async () =>
+      (await target.exported("users")).every((line) => !line.startsWith('{"key":"a'));
+    await until("no dead key is left", isCollected, EXPORT_POLL_MS);
     expect((await gated.restore(place, args)).counts).toMatchObject({
       maybeDeleted: 0,
       deleted: 0,

@@ -1,10 +1,10 @@
 /** Where backups go, which ones `--keep` removes, and what a failing target leaves behind. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hutch } from "../e2e/node-process.ts";
-import { HAS_S3_SERVER } from "../support/s3-server.ts";
+import { WHY_NO_S3 } from "../support/s3-server.ts";
 import {
   backupsIn,
   expectExit,
@@ -16,8 +16,7 @@ import {
   verify,
 } from "./fixture.ts";
 import { midway } from "./gate.ts";
-
-setDefaultTimeout(90_000);
+import { testUnless } from "../support/skips.ts";
 
 const succeeds = (...words: string[]): boolean =>
   Bun.which(words[0]!) !== null && Bun.spawnSync(words).success;
@@ -31,8 +30,7 @@ function canMount(): boolean {
   return isPossible;
 }
 
-const CAN_MOUNT = canMount();
-if (!CAN_MOUNT) console.warn("skipped: the test of a full target needs the right to mount a tmpfs");
+const WHY_NO_MOUNT = canMount() ? undefined : "needs the right to mount a tmpfs";
 
 /** A file system of 512 KiB that is unmounted with the site. */
 function smallPlaceIn(own: Site): string {
@@ -90,7 +88,7 @@ test("--keep takes only a positive whole number", async () => {
 });
 
 for (const kind of ["a directory", "S3"])
-  test.skipIf(kind === "S3" && !HAS_S3_SERVER)(
+  testUnless(kind === "S3" ? WHY_NO_S3 : undefined)(
     `--keep in ${kind} removes only the older backups of the same cluster`,
     async () => {
       await using own = new Site();
@@ -133,7 +131,7 @@ for (const kind of ["a directory", "S3"])
   );
 
 describe.concurrent("a failing target leaves no manifest and keeps the older backups", () => {
-  test.skipIf(!CAN_MOUNT)("the file system is full", async () => {
+  testUnless(WHY_NO_MOUNT)("the file system is full", async () => {
     await using own = new Site();
     const place = smallPlaceIn(own);
     const store = await own.node();
@@ -148,7 +146,7 @@ describe.concurrent("a failing target leaves no manifest and keeps the older bac
     expectExit(await verify(place), 0);
   });
 
-  test.skipIf(!CAN_MOUNT)("a backup that fits succeeds after one that did not", async () => {
+  testUnless(WHY_NO_MOUNT)("a backup that fits succeeds after one that did not", async () => {
     await using own = new Site();
     const place = smallPlaceIn(own);
     const store = await own.node();
@@ -181,7 +179,7 @@ describe.concurrent("a failing target leaves no manifest and keeps the older bac
     expectFailure(await small.run("snapshot", "save", site.path("file")), site.path("file"));
   });
 
-  test.skipIf(!HAS_S3_SERVER)("the S3 server dies during the save", async () => {
+  testUnless(WHY_NO_S3)("the S3 server dies during the save", async () => {
     const s3 = await site.s3();
     const place = "s3://backups/nightly";
     await big.with(s3.environment).save(place, "--keep", "1");
@@ -202,28 +200,22 @@ describe.concurrent("a failing target leaves no manifest and keeps the older bac
     expectExit(await verify(place, s3.environment), 0);
   });
 
-  test.skipIf(!HAS_S3_SERVER)(
-    "the S3 server refuses the credentials or lacks the bucket",
-    async () => {
-      const { environment, objects } = await site.s3();
-      const place = "s3://backups/nightly";
-      await small.with(environment).save(place, "--keep", "1");
-      const files = filesIn(objects);
-      const wrong = { ...environment, AWS_SECRET_ACCESS_KEY: "not-the-secret" };
-      const runs = await Promise.all([
-        small.with(wrong).run("snapshot", "save", place, "--keep", "1"),
-        small.with(wrong).run("snapshot", "restore", place, "--yes"),
-        verify(place, wrong),
-      ]);
-      for (const run of runs) {
-        expectFailure(run, /credentials|AWS_SECRET_ACCESS_KEY/);
-        expect(run.stderr).not.toContain("not-the-secret");
-      }
-      expectFailure(
-        await small.with(environment).run("snapshot", "save", "s3://absent/x"),
-        "absent",
-      );
-      expect(filesIn(objects)).toEqual(files);
-    },
-  );
+  testUnless(WHY_NO_S3)("the S3 server refuses the credentials or lacks the bucket", async () => {
+    const { environment, objects } = await site.s3();
+    const place = "s3://backups/nightly";
+    await small.with(environment).save(place, "--keep", "1");
+    const files = filesIn(objects);
+    const wrong = { ...environment, AWS_SECRET_ACCESS_KEY: "not-the-secret" };
+    const runs = await Promise.all([
+      small.with(wrong).run("snapshot", "save", place, "--keep", "1"),
+      small.with(wrong).run("snapshot", "restore", place, "--yes"),
+      verify(place, wrong),
+    ]);
+    for (const run of runs) {
+      expectFailure(run, /credentials|AWS_SECRET_ACCESS_KEY/);
+      expect(run.stderr).not.toContain("not-the-secret");
+    }
+    expectFailure(await small.with(environment).run("snapshot", "save", "s3://absent/x"), "absent");
+    expect(filesIn(objects)).toEqual(files);
+  });
 });

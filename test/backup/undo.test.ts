@@ -1,10 +1,8 @@
 /** The ways back after a mistake: `--overwrite`, `--undelete` and `hutch import --mode write`. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { jsonBody } from "../released/cluster.ts";
 import { hutchProgram } from "../support/program.ts";
 import { type Contents, counts, expectExit, LARGE, large, Site, type Store } from "./fixture.ts";
-
-setDefaultTimeout(90_000);
 
 const DESCRIBED = { "Content-Type": "text/html", "Content-Encoding": "br", "X-Meta-Author": "Ann" };
 const KINDS: readonly (readonly [name: string, properties: object, value: typeof large])[] = [

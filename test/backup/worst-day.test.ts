@@ -132,7 +132,9 @@ async function expectUsable(store: Store): Promise<void> {
   await expect(store.ask("GET /v1/kv/cache/key")).rejects.toThrow("key-not-found");
 }
 
-test("every kind of bucket and value survives the loss of all disks", async () => {
+const MEDIUM = HAS_S3_SERVER ? "S3" : "a directory, since S3 needs rclone";
+
+test(`every kind of bucket and value survives the loss of all disks in ${MEDIUM}`, async () => {
   await using site = new Site();
   const [lost, partner, s3] = await Promise.all([
     site.cluster("lost", COLLECTING),

@@ -1,5 +1,5 @@
 /** The OpenAPI document against the responses of a real cluster, and a client that is generated from it. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,8 +11,6 @@ import { fixture } from "../http/fixture.ts";
 import { OpenApiChecker } from "../support/models/openapi-checker.ts";
 import { blocksOf, pageText, ROOT } from "../support/pages.ts";
 
-setDefaultTimeout(90_000);
-
 const SIBLINGS = { accept: "application/vnd.hutch.siblings+json" };
 const LINES = { accept: "application/x-ndjson" };
 const SHOWN = { prefer: "return=representation" };
@@ -23,7 +21,7 @@ const directory = mkdtempSync(join(tmpdir(), "hutch-openapi-"));
 let cluster: ClusterProcess;
 
 beforeAll(async () => {
-  cluster = await ClusterProcess.start(3, directory);
+  cluster = await ClusterProcess.start(3, directory, { args: ["--partitions", "16"] });
 });
 afterAll(async () => {
   await cluster.stop();

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../e2e/node-process.ts";
+import type { WhyNot } from "./skips.ts";
 
 const RCLONE = Bun.which(process.env["HUTCH_RCLONE"] ?? "rclone");
 const START_MS_MAX = 20_000;
@@ -10,8 +11,7 @@ const START_MS_MAX = 20_000;
 /** Versions before 1.65 lack the server. */
 export const HAS_S3_SERVER =
   RCLONE !== null && Bun.spawnSync([RCLONE, "serve", "s3", "--help"]).stdout.includes("--auth-key");
-if (!HAS_S3_SERVER)
-  console.log("skipped: the tests of s3:// need rclone 1.65 or later on the PATH");
+export const WHY_NO_S3: WhyNot = HAS_S3_SERVER ? undefined : "needs rclone 1.65 or later";
 
 export class S3Server {
   /** The directory that holds the objects of the bucket `backups`. */
