@@ -1,7 +1,8 @@
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { DescriptorCounts, INLINE_DESCRIPTORS_MAX } from "../../src/bun/descriptor-counts.ts";
+import { testUnless } from "../support/skips.ts";
 
-test.skipIf(process.platform !== "linux")(
+testUnless(process.platform === "linux" ? undefined : "needs Linux")(
   "few connections are counted at once, many in the background",
   async () => {
     let accepted = 0;

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { diskErrorOf } from "../../src/bun/disk-errors.ts";
 import { syncCallsOf } from "../../src/bun/durable-sync.ts";
+import { testUnless } from "../support/skips.ts";
 
 /** Every other call is interrupted. */
 const SUBSTITUTE = `
@@ -22,6 +23,7 @@ const NOT_OPEN = 999_999;
 const folder = fs.mkdtempSync(join(tmpdir(), "hutch-full-sync-"));
 afterAll(() => fs.rmSync(folder, { recursive: true }));
 const compiler = ["cc", "gcc", "clang"].find((name) => Bun.which(name) !== null);
+const testWithCompiler = testUnless(compiler === undefined ? "needs a C compiler" : undefined);
 
 function callsOfMacOs() {
   const library = join(folder, "substitute.so");
@@ -36,7 +38,7 @@ test("Linux uses the calls of the runtime", () => {
   expect(syncCallsOf("linux").fdatasync).toBe(fs.fdatasync);
 });
 
-test.if(compiler !== undefined)("on macOS each sync is an F_FULLFSYNC", async () => {
+testWithCompiler("on macOS each sync is an F_FULLFSYNC", async () => {
   const calls = callsOfMacOs();
   const path = join(folder, "commands");
   const descriptor = fs.openSync(path, "a");
@@ -48,7 +50,7 @@ test.if(compiler !== undefined)("on macOS each sync is an F_FULLFSYNC", async ()
   expect(fs.readFileSync(path, "utf8")).toBe("51 51 51 51 ");
 });
 
-test.if(compiler !== undefined)("a failed F_FULLFSYNC fails its own caller only", async () => {
+testWithCompiler("a failed F_FULLFSYNC fails its own caller only", async () => {
   const calls = callsOfMacOs();
   const descriptor = fs.openSync(join(folder, "other"), "a");
   expect(() => calls.fsyncSync(NOT_OPEN)).toThrow("F_FULLFSYNC failed with EBADF");

@@ -1,12 +1,13 @@
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { BunDisk } from "../../src/bun/disk.ts";
+import { testUnless } from "../support/skips.ts";
 
 const BYTES = 1 << 20;
 
 /** Beside the source: the temporary directory may lie in memory, where nothing is ever cold. */
-test.if(process.platform === "linux")(
+testUnless(process.platform === "linux" ? undefined : "needs Linux")(
   "a real file is cold after an eviction, and warm after a prefetch",
   async () => {
     const root = mkdtempSync(join(import.meta.dir, ".page-cache-"));

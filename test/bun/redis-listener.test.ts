@@ -29,4 +29,4 @@ test("a client that takes none of its answers is cut off", async () => {
   expect(listener.clientCount).toBe(0);
   client.destroy();
   listener.stop();
-}, 15_000);
+});

@@ -1,5 +1,5 @@
 /** `client.ensure` on three nodes with tokens, and `start({ buckets })`. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,8 +7,6 @@ import { start } from "../../src/cli/dev/start.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
 import { ClusterProcess, hutch } from "../e2e/node-process.ts";
 import { ROOT } from "../support/pages.ts";
-
-setDefaultTimeout(60_000);
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-ensure-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

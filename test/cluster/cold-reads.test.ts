@@ -2,18 +2,13 @@ import { expect, test } from "bun:test";
 import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 
-test.each([1, 4] as const)(
-  "no request to %d nodes blocks on a cold disk",
-  (nodes) => {
-    expect(runColdPaths(1, nodes)).toBe("");
-  },
-  60_000,
-);
+test.each([1, 4] as const)("no request to %d nodes blocks on a cold disk", (nodes) => {
+  expect(runColdPaths(1, nodes)).toBe("");
+});
 
 test.each([1, freshSeed()])(
   "no write is lost or reordered while others wait for the disk, seed %d",
   (seed) => {
     expect(runColdRaces(seed)).toBe("");
   },
-  60_000,
 );

@@ -27,7 +27,7 @@ test("siblings that outgrow a record are 409, nothing is written, and what was a
     Array.from({ length: FITTING }, (_, i) => `${LARGE_BYTES} x ${i + 1}`),
   );
   await again.close();
-}, 60_000);
+});
 
 test("a value of the largest size, 16 MiB, is stored, flushed and read back", async () => {
   const node = await OneNode.start();
@@ -39,4 +39,4 @@ test("a value of the largest size, 16 MiB, is stored, flushed and read back", as
   expect(Buffer.compare(state.siblings[0]!.value, value)).toBe(0);
   expect(node.opened.store.get(utf8("none"))).toBeUndefined();
   await node.close();
-}, 60_000);
+});

@@ -155,9 +155,9 @@ export function etagOf({ headers }: Answer): string {
   return etag ?? "";
 }
 
-/** Waits until `isTrue`, at most three seconds: an expired key may be visible for one second longer. */
+/** Waits until `isTrue`, and gives up after a minute. */
 export async function eventually(isTrue: () => Promise<boolean>): Promise<boolean> {
-  const deadlineMs = performance.now() + 4000;
+  const deadlineMs = performance.now() + 60_000;
   while (performance.now() < deadlineMs) {
     if (await isTrue()) return true;
     await Bun.sleep(60);

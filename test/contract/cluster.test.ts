@@ -1,9 +1,7 @@
 /** Section 4 of the contract: bucket properties, views of the cluster, administration, on one node. */
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { contextOf, contractNode, eventually, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 const put = (path: string, body: string, headers: Record<string, string> = {}) =>

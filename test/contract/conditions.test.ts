@@ -1,9 +1,7 @@
 /** If-Match, If-None-Match and Idempotency-Key, as the contract has them. */
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { type Answer, contextOf, contractNode, etagOf, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 const put = (path: string, body: string, headers: Record<string, string> = {}) =>

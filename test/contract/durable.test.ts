@@ -1,10 +1,8 @@
 /** What the contract promises across a kill: values, tokens, properties and idempotency keys. */
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { NodeProcess, withDirectory } from "../e2e/node-process.ts";
-
-setDefaultTimeout(20_000);
 
 test("after kill -9 and a restart values, contexts, sessions, properties and idempotency keys hold", async () => {
   await withDirectory(async (directory) => {

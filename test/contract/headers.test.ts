@@ -1,9 +1,7 @@
 /** Section 2 of the contract: the request headers of one key, and their query twins. */
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { contractNode, eventually, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call } = contractNode();
 
 describe("request headers", () => {

@@ -1,9 +1,7 @@
 /** Section 3 of the contract: listing, batch, export and import, on one node. */
 
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import { type Answer, contextOf, contractNode, etagOf, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 const put = (path: string, body: string, headers: Record<string, string> = {}) =>

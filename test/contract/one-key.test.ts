@@ -1,9 +1,7 @@
 /** Sections 1 and 2 of the contract: one key, its headers and their query twins, on one node. */
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { contextOf, contractNode, etagOf, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 describe("one key", () => {

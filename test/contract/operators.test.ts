@@ -1,9 +1,7 @@
 /** What operators ask of a node: its live events, its pages, and its snapshots. */
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { type Answer, contractNode, eventually, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 describe("GET /v1/admin/live", () => {

@@ -1,9 +1,7 @@
 /** Values that merge by themselves, over HTTP: `PATCH`, and `patch` in batches and imports. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { type Answer, contextOf, contractNode, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 let keyCount = 0;

@@ -1,6 +1,6 @@
 /** Contexts, siblings and `lww` on one node: what a token covers, and the ways to read more than one value. */
 
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import {
   type Answer,
   contextOf,
@@ -9,8 +9,6 @@ import {
   eventually,
   expectProblem,
 } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 beforeAll(async () => {

@@ -1,9 +1,7 @@
 /** A key that is read again and again: every answer is as true as the first one, whatever changed in between. */
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { type Answer, contextOf, contractNode, eventually, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json } = contractNode();
 
 let keyCount = 0;

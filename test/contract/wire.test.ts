@@ -1,9 +1,7 @@
 /** Section 5 and the rows on HTTP itself: routes, methods, framing, limits; and that a refused request writes nothing. */
 
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { contractNode, expectProblem } from "./client.ts";
-
-setDefaultTimeout(20_000);
 const { call, json, raw } = contractNode();
 
 const host = "Host: 127.0.0.1\r\n";

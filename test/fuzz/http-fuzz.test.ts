@@ -9,7 +9,6 @@ const SEED = freshSeed();
 const NODES = 3;
 const REQUESTS = 300;
 const CONNECTIONS = 400;
-const TIMEOUT_MS = 60_000;
 
 beforeAll(unpackPages);
 
@@ -25,21 +24,16 @@ describe("damaged requests", () => {
       expect(statuses).toContain(400);
       expect(run.requests).toBeGreaterThan(REQUESTS / 2);
     },
-    TIMEOUT_MS,
   );
 
-  test(
-    `on real connections they end, and the server still serves (seed ${SEED})`,
-    async () => {
-      const run = new SocketRun(SEED);
-      try {
-        await run.send(CONNECTIONS);
-      } finally {
-        await run.stop();
-      }
-      expect(run.refused).toBeGreaterThan(0);
-      expect(run.answered).toBeGreaterThan(0);
-    },
-    TIMEOUT_MS,
-  );
+  test(`on real connections they end, and the server still serves (seed ${SEED})`, async () => {
+    const run = new SocketRun(SEED);
+    try {
+      await run.send(CONNECTIONS);
+    } finally {
+      await run.stop();
+    }
+    expect(run.refused).toBeGreaterThan(0);
+    expect(run.answered).toBeGreaterThan(0);
+  });
 });

@@ -1,5 +1,5 @@
 /** Clients that send a whole body before they read hear why it was refused: over real connections, in the programs that people use. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,9 +9,7 @@ import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
-
-/** Other programs start here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+import { lacking, testUnless } from "../support/skips.ts";
 
 const clock = new BunClock();
 const kv = new FakeKv(clock);
@@ -91,7 +89,7 @@ for line in sys.stdin:
 
 describe("an early refusal", () => {
   for (const [name, command] of Object.entries(PROGRAMS))
-    test.skipIf(Bun.which(command[0]) === null)(`reaches ${name}`, async () => {
+    testUnless(lacking(command[0]))(`reaches ${name}`, async () => {
       const cases = SIZES.flatMap((size) => REFUSED.map((refused) => [...refused, size] as const));
       const lines = cases.map(([line, type, , size]) => {
         const [method, path] = line.split(" ");

@@ -252,7 +252,7 @@ describe("malformed requests", () => {
     const chunk = `10000\r\n${"a".repeat(65_536)}\r\n`;
     const fits = `${PUT}Transfer-Encoding: chunked\r\n\r\n${chunk.repeat(16)}0\r\n\r\n`;
     expect(statusOf(await raw(fits, 2000))).toBe(204);
-  }, 15_000);
+  });
 
   test("Expect: 100-continue with too large a length ends in 413, otherwise in the write", async () => {
     const expecting = (length: number): string =>
@@ -302,7 +302,7 @@ describe("malformed requests", () => {
     const reply = await raw(`${TOO_MANY_CHUNKS}${chunk.repeat(80)}0\r\n\r\n${health}`, 3000);
     expect(answersIn(reply)).toEqual([413, 200]);
     expect(kv.writeCount).toBe(before);
-  }, 15_000);
+  });
 
   test("what is left of a body after an error is no request", async () => {
     const before = kv.writeCount;
@@ -440,7 +440,7 @@ describe("slow requests", () => {
     expect(statusOf(reply)).toBe(408);
     expect(reply.closed).toBe(true);
     expect(reply.ms).toBeLessThan(10_500);
-  }, 25_000);
+  });
 
   test("of too many slow bodies of one address the younger are cut, and others are served meanwhile", async () => {
     const guarded = startHttpServer({
@@ -480,11 +480,11 @@ describe("slow requests", () => {
       for (const socket of sockets) socket.destroy();
       await guarded.stop(0);
     }
-  }, 25_000);
+  });
 
   test("a header that never ends is closed within 15 s", async () => {
     const reply = await slowHeader;
     expect(reply.closed).toBe(true);
     expect(reply.ms).toBeLessThan(15_500);
-  }, 25_000);
+  });
 });

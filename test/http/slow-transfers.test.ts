@@ -1,5 +1,5 @@
 /** A connection that moves is not silent, in either direction: what is sent or taken at twice the least rate arrives, what stands still does not. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { BunClock } from "../../src/bun/clock.ts";
 import { type HttpServer, startHttpServer } from "../../src/bun/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
@@ -7,8 +7,6 @@ import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
 import { fixture } from "./fixture.ts";
-
-setDefaultTimeout(60_000);
 
 /** The runtime counts in steps of four seconds. */
 const IDLE_SECONDS = 4;

@@ -4,7 +4,7 @@ import { bindPeerPorts, type BoundPeerPorts } from "../../src/bun/transport.ts";
 import type { PeerTls } from "../../src/bun/peer-tls.ts";
 import type { PeerWorld } from "./peer-world.ts";
 
-const PATIENCE_MS = 10_000;
+const PATIENCE_MS = 60_000;
 const silent = (_event: string, _fields?: LogFields): void => undefined;
 export const quietLogger: Logger = { debug: silent, info: silent, warn: silent, error: silent };
 

@@ -6,6 +6,7 @@ import { DiskError, type Disk, type DiskFile } from "../../src/ports/disk.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { diskSuite } from "./disk.suite.ts";
 import { utf8 } from "./support.ts";
+import { testUnless } from "../support/skips.ts";
 
 const base = fs.mkdtempSync(`${os.tmpdir()}/hutch-disk-`);
 let made = 0;
@@ -93,22 +94,28 @@ describe("BunDisk alone", () => {
     expect(child()).toBe("got it");
   });
 
-  test.if(process.platform === "linux")("no descriptor is inherited by a child process", () => {
-    const disk = fresh();
-    const file = disk.create("a");
-    const lock = disk.lock("LOCK", "");
-    const child = Bun.spawnSync(["ls", "-l", "/proc/self/fd"]).stdout.toString();
-    expect(child).not.toContain(disk.root);
-    file.close();
-    lock.release();
-  });
+  testUnless(process.platform === "linux" ? undefined : "needs Linux")(
+    "no descriptor is inherited by a child process",
+    () => {
+      const disk = fresh();
+      const file = disk.create("a");
+      const lock = disk.lock("LOCK", "");
+      const child = Bun.spawnSync(["ls", "-l", "/proc/self/fd"]).stdout.toString();
+      expect(child).not.toContain(disk.root);
+      file.close();
+      lock.release();
+    },
+  );
 
-  test.if(fs.existsSync("/dev/full"))("a full disk is `no-space`", () => {
-    // `/dev/full` fails each write the way a full file system does.
-    const full = new BunDisk("/dev").open("full", "read-write");
-    expect(() => full.append(utf8("x"))).toThrow(expect.objectContaining({ kind: "no-space" }));
-    full.close();
-  });
+  testUnless(fs.existsSync("/dev/full") ? undefined : "needs /dev/full")(
+    "a full disk is `no-space`",
+    () => {
+      // `/dev/full` fails each write the way a full file system does.
+      const full = new BunDisk("/dev").open("full", "read-write");
+      expect(() => full.append(utf8("x"))).toThrow(expect.objectContaining({ kind: "no-space" }));
+      full.close();
+    },
+  );
 
   test("a sync that the system refuses is `sync-failed`, and ends the trust in the disk", async () => {
     const failing: ((file: DiskFile) => unknown)[] = [

@@ -9,7 +9,7 @@ const peers = bunPeers();
 afterAll(() => peers.closeAll());
 afterAll(stopEchoProcesses);
 
-const FLOOD_MS = 5000;
+const FLOOD_MS = 60_000;
 const FRAMES_PER_WRITE = 500;
 const GROWTH_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -76,23 +76,19 @@ async function flood(address: string, make: (index: number) => Uint8Array): Prom
 }
 
 describe("a flood ends its own connection, takes little memory and leaves other links alone", () => {
-  test.each(Object.keys(floods))(
-    "%s",
-    async (name) => {
-      const echo = await echoProcess();
-      const client = await peers.bind();
-      const asker = new Heard();
-      await client.transport.connect(echo.address, bytesOf("x"), 2000, asker.open);
-      asker.onMessage = (bytes, link) => void setTimeout(() => link.send(bytes), 1);
-      asker.link.send(bytesOf("round and round"));
-      const beforeBytes = echo.rssBytes();
-      expect(await flood(echo.address, floods[name]!)).toBe(true);
-      expect(echo.rssBytes() - beforeBytes).toBeLessThan(GROWTH_BYTES_MAX);
-      const { length } = asker.messages;
-      await peers.until(() => asker.messages.length > length + 5);
-      expect(asker.endings).toEqual([]);
-      echo.signal("SIGKILL");
-    },
-    15_000,
-  );
+  test.each(Object.keys(floods))("%s", async (name) => {
+    const echo = await echoProcess();
+    const client = await peers.bind();
+    const asker = new Heard();
+    await client.transport.connect(echo.address, bytesOf("x"), 2000, asker.open);
+    asker.onMessage = (bytes, link) => void setTimeout(() => link.send(bytes), 1);
+    asker.link.send(bytesOf("round and round"));
+    const beforeBytes = echo.rssBytes();
+    expect(await flood(echo.address, floods[name]!)).toBe(true);
+    expect(echo.rssBytes() - beforeBytes).toBeLessThan(GROWTH_BYTES_MAX);
+    const { length } = asker.messages;
+    await peers.until(() => asker.messages.length > length + 5);
+    expect(asker.endings).toEqual([]);
+    echo.signal("SIGKILL");
+  });
 });

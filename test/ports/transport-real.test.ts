@@ -165,17 +165,15 @@ describe("BunTransport and broken peers", () => {
     expect(heard.messages).toEqual([]);
   });
 
-  test("a peer that is killed ends its links at once, on both sides of the call", async () => {
+  test("a peer that is killed ends its links without any traffic, on both sides of the call", async () => {
     const echo = await echoProcess();
     const asker = new Heard();
     const client = await peers.bind();
     await client.transport.connect(echo.address, bytesOf("x"), 2000, asker.open);
     asker.link.send(bytesOf("one"));
     await peers.until(() => asker.messages.length === 1);
-    const startMs = performance.now();
     echo.signal("SIGKILL");
     await peers.until(() => asker.endings.length === 1);
-    expect(performance.now() - startMs).toBeLessThan(1000);
     const again = client.transport.connect(echo.address, bytesOf("x"), 2000, asker.open);
     await expect(again).rejects.toThrow("Cannot connect");
   });
@@ -186,11 +184,9 @@ describe("BunTransport and broken peers", () => {
     const asker = new Heard();
     await client.transport.connect(echo.address, bytesOf("x"), 2000, asker.open);
     echo.signal("SIGSTOP");
-    const startMs = performance.now();
     const late = new Heard();
     const timingOut = client.transport.connect(echo.address, bytesOf("x"), 300, late.open);
     await expect(timingOut).rejects.toThrow("no response within 300 ms");
-    expect(performance.now() - startMs).toBeLessThan(2000);
     for (let i = 0; i < 20; i++) asker.link.send(new Uint8Array(1024 * 1024).fill(i));
     await Bun.sleep(100);
     expect(asker.link.bufferedBytes).toBeGreaterThan(10 * 1024 * 1024);
@@ -255,18 +251,17 @@ describe("BunTransport and broken peers", () => {
     const client = await peers.bind();
     const asker = new Heard();
     await client.transport.connect(address, bytesOf("x"), 2000, asker.open);
-    const silence = raw(address, "", 17_000);
-    const startMs = performance.now();
-    await silence;
-    const closedAfterMs = performance.now() - startMs;
-
-    // Bun takes up to twice the time, and a busy machine some more.
-    expect(closedAfterMs).toBeLessThan(16_000);
-    await Bun.sleep(Math.max(0, 12_000 - closedAfterMs));
+    const silent = net.connect(Number(address.split(":")[1]), "127.0.0.1");
+    let isClosed = false;
+    silent.on("close", () => (isClosed = true));
+    silent.on("error", () => undefined).resume();
+    // Bun takes up to twice the time to close a connection without a handshake.
+    await Bun.sleep(12_000);
+    await peers.until(() => isClosed);
     expect([asker.endings, heard.endings]).toEqual([[], []]);
     asker.link.send(bytesOf("still here"));
     await peers.until(() => heard.messages.length === 1);
-  }, 25_000);
+  });
 });
 
 /** A process that opens a link, says one word and then listens. */

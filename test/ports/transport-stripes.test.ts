@@ -12,6 +12,7 @@ import {
 } from "../../src/bun/transport-stripes.ts";
 import { bunPeers } from "./bun-peers.ts";
 import { bytesOf, Heard } from "./peer-world.ts";
+import { testUnless } from "../support/skips.ts";
 
 const MIB = 2 ** 20;
 const OFFER = { "hutch-stripes": "1" };
@@ -112,7 +113,7 @@ describe("a striped link", () => {
     expect(hashesOf(answerer.messages)).toEqual(hashesOf(messages));
   });
 
-  test.if(CAN_SEND_STRIPES)(
+  testUnless(CAN_SEND_STRIPES ? undefined : "needs Bun 1.5.0")(
     "flow control stops streams that run ahead, and they block no other stream",
     async () => {
       const { answerer, first, further } = await rawClient(OFFER);

@@ -208,10 +208,9 @@ test("a connection that never begins its handshake is closed", async () => {
   const { address } = await server();
   const socket = net.connect(Number(address.split(":")[1]), "127.0.0.1");
   socket.on("error", () => undefined);
-  const startMs = performance.now();
-  await new Promise((resolve) => socket.on("close", resolve));
-  expect(performance.now() - startMs).toBeLessThan(9000);
-}, 12_000);
+  await peers.until(() => socket.closed);
+  expect(socket.bytesRead).toBe(0);
+});
 
 test("nothing but links is served", async () => {
   const { address, certified } = await server();

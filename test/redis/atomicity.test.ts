@@ -1,9 +1,7 @@
 /** Each claim of docs/from-redis.md about atomicity, with concurrent clients on three nodes, in each kind of bucket. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
-
-setDefaultTimeout(60_000);
 
 const KINDS = { ordinary: {}, strong: { strong: true }, cache: { cache: { bytesMax: "16MiB" } } };
 const times = (count: number) => Array.from({ length: count }, (_, at) => at);

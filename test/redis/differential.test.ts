@@ -2,13 +2,14 @@
  * The same seeded commands, pipelines, transactions and scripts go to a real redis-server and to the port of three
  * simulated nodes, in both protocols. Every reply must be the same, with its RESP types.
  */
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 import { randomCommand } from "./random-command.ts";
 import { RedisServer } from "./redis-server.ts";
+import { describeUnless, lacking } from "../support/skips.ts";
 
 type Words = readonly string[];
 
@@ -76,9 +77,8 @@ function comparable(reply: string, isOrdered: boolean): string {
 
 const server = await RedisServer.start();
 afterAll(() => server?.stop());
-const missing = server === undefined ? " (skipped: apt-get install redis-server)" : "";
 
-describe.skipIf(server === undefined)(`beside redis-server${missing}`, () => {
+describeUnless(lacking("redis-server"))("beside redis-server", () => {
   const BUCKETS = [{}, { strong: true }, { cache: { bytesMax: "4MiB" } }];
   const cases = freshSeeds(6).map((seed, at) => [2 + (at % 2), BUCKETS[at % 3]!, seed] as const);
 

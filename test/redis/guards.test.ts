@@ -1,6 +1,6 @@
 /** Rights, rate limit, memory guard, audit log, metrics, databases and long keys, on the port and over HTTP. */
 import { createHash } from "node:crypto";
-import { beforeEach, describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Access } from "../../src/http/gate/access.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";
@@ -8,8 +8,6 @@ import type { LogFields } from "../../src/ports/logger.ts";
 import { SimCluster, type SimClusterOptions } from "../../src/simulator/cluster.ts";
 import { bearer, entry, tokenOf } from "../attacks/closed-node.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
-
-setDefaultTimeout(60_000);
 
 const MIB = 1024 * 1024;
 const digest = (text: string): Uint8Array => createHash("sha256").update(text).digest();

@@ -1,5 +1,5 @@
 /** No script or command works without paying the meter, and one that the meter ends stores nothing. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { byteText, byteTextOfJson, bytesOfText, jsonTextOf } from "../../src/redis/byte-text.ts";
 import { BASE_LIBRARY } from "../../src/redis/lua/base-library.ts";
@@ -9,8 +9,6 @@ import { Abandoned, Meter, USUAL_WORK_MAX } from "../../src/redis/meter.ts";
 import { Failure, OK, type Reply } from "../../src/redis/reply.ts";
 import { HEAVY_COMMANDS, HEAVY_SCRIPTS, HEAVY_SETUP } from "./heavy-scripts.ts";
 import { TestKeys } from "./test-keys.ts";
-
-setDefaultTimeout(60_000);
 
 const messageOf = (reply: Reply) => (reply instanceof Failure ? reply.text : "no failure");
 const TOO_MUCH = /^ERR .*nothing of it is stored/;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "../support/resp-text.ts";
 
-const DEADLINE_MS = 5000;
+const DEADLINE_MS = 60_000;
 
 export class RedisServer {
   #answers = [];

@@ -1,10 +1,8 @@
 /** Scripts through the port of a cluster: those that list keys, those that are refused, and many heavy ones at once. */
-import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { TurnWork } from "../../src/redis/turn-work.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
-
-setDefaultTimeout(60_000);
 
 const KINDS = { ordinary: {}, strong: { strong: true }, cache: { cache: { bytesMax: "16MiB" } } };
 const messageOf = (reply: Parsed | undefined) => (reply as Error).message;

@@ -1,13 +1,10 @@
 /** `hutch layout|leave|remove|replace|repair|hints` as processes, against the REST face over a node that only writes down what it is asked. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import type { Finished } from "../../e2e/node-process.ts";
 import { hutch, runInTerminal } from "../../e2e/node-process.ts";
 import type { Fixture } from "../../http/fixture.ts";
 import { fixture } from "../../http/fixture.ts";
 import { layoutSummary } from "../../support/fakes/fake-layout.ts";
-
-/** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 interface World extends Fixture {
   readonly url: string;

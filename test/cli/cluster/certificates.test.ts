@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makeAuthority, makeCertificate } from "../../../src/cli/cluster/certificates.ts";
+import { lacking, testUnless } from "../../support/skips.ts";
 
 const nowMs = Date.now();
 const authority = makeAuthority("hutch test authority", nowMs);
@@ -28,7 +29,7 @@ test("a certificate names its node and its addresses, and holds from now on for 
   expect(Date.parse(certificate.validTo)).toBeGreaterThan(nowMs + 396 * 24 * 3600 * 1000);
 });
 
-test.if(Bun.which("openssl") !== null)("openssl finds nothing wrong with them", () => {
+testUnless(lacking("openssl"))("openssl finds nothing wrong with them", () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-certificates-"));
   try {
     writeFileSync(join(directory, "ca.pem"), authority.certificatePem);

@@ -1,9 +1,7 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { order, serveControl } from "../../../src/cli/cluster/cluster-control.ts";
 import { errorOf } from "../../support/one-node.ts";
 import { withDirectory } from "../../e2e/node-process.ts";
-
-setDefaultTimeout(60_000);
 
 /** The server closes a connection on which nothing is said for 10 s, unless it is told not to. */
 const SILENCE_MS = 14_000;

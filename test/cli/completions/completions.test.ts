@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { commandNodes, shortly } from "../../../src/cli/completions/command-tree.ts";
 import { completionScript } from "../../../src/cli/completions/completions.ts";
 import { buildProgram } from "../../../src/cli/program.ts";
+import { lacking, testUnless } from "../../support/skips.ts";
 
 const SHELLS = ["bash", "zsh", "fish"];
 const nodes = commandNodes(buildProgram());
@@ -44,7 +45,7 @@ describe("completion scripts", () => {
   });
 
   for (const shell of SHELLS)
-    test.skipIf(Bun.which(shell) === null)(`${shell} takes its script`, () => {
+    testUnless(lacking(shell))(`${shell} takes its script`, () => {
       expect(run([shell, "-n"], completionScript(buildProgram(), shell))).toEqual({
         exitCode: 0,
         stdout: "",
@@ -86,7 +87,7 @@ describe("completion scripts", () => {
     expect(bashOffers("bench", "--distribution", "z")).toEqual(["zipfian"]);
   });
 
-  test.skipIf(Bun.which("fish") === null)("fish completes", () => {
+  testUnless(lacking("fish"))("fish completes", () => {
     const script = `${completionScript(buildProgram(), "fish")}
 complete -C "hutch layout sta"
 complete -C "hutch layout stage --action rep"

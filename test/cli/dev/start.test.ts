@@ -1,5 +1,5 @@
 /** `hutch/dev` within this process, and within programs that are loaded anew or killed. */
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,9 +7,6 @@ import { start } from "../../../src/cli/dev/start.ts";
 import { HutchClient, text } from "../../../src/client/index.ts";
 import { withDirectory } from "../../e2e/node-process.ts";
 import { ROOT } from "../../support/pages.ts";
-
-/** Programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(30_000);
 
 const bucketOf = ({ url }) => new HutchClient({ urls: [url] }).bucket("demo", { codec: text() });
 

@@ -1,11 +1,10 @@
 /** `hutch lease`, with a node that is gone by the end, and on a terminal. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { hutch, runInTerminal, withDirectory } from "../../e2e/node-process.ts";
 import { hutchProgram } from "../../support/program.ts";
-
-setDefaultTimeout(30_000);
+import { testUnless } from "../../support/skips.ts";
 
 const HEADERS = { "X-Node": "n1", ETag: `"1"`, "X-Fencing-Token": "7" };
 const GONE = JSON.stringify({ code: "unavailable", retry: "safe", detail: "nobody is there" });
@@ -34,7 +33,7 @@ test("hutch lease exits as its command did, also where the key cannot be given b
     });
     expect((await lease("exit 3")).exitCode).toBe(3);
   });
-}, 30_000);
+});
 
 test("on a terminal, which tells the command of Ctrl-C itself, hutch lease does not tell it again", async () => {
   await using node = giver();
@@ -43,7 +42,7 @@ test("on a terminal, which tells the command of Ctrl-C itself, hutch lease does 
   const line = ["lease", "locks/job", "--url", url, "--", "sh", "-c", command];
   const { output } = await runInTerminal(line, 120);
   expect(output).toStartWith("end");
-}, 30_000);
+});
 
 /** A shell that starts a worker, which notes its id and takes a moment to stop. */
 const WORKER = `trap 'sleep 0.3; echo stopped >> log; exit' TERM INT; echo $$ > pid; while :; do sleep 0.05; done`;
@@ -96,7 +95,9 @@ describe.each([
   ["on a terminal", true],
 ])("%s, hutch lease", (_, isOnTerminal) => {
   // On a terminal it finds the processes in /proc.
-  const covered = test.skipIf(isOnTerminal && process.platform !== "linux");
+  const covered = testUnless(
+    isOnTerminal && process.platform !== "linux" ? "needs Linux" : undefined,
+  );
 
   covered("passes SIGTERM to all processes, and releases the lease after the last", () =>
     withDirectory(async (directory) => {

@@ -23,4 +23,4 @@ test("hutch patch prints the value after the change, nothing where none is left,
       await node.end("SIGKILL");
     }
   });
-}, 30_000);
+});

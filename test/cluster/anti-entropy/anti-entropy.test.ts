@@ -250,7 +250,7 @@ describe("anti-entropy: an exchange", () => {
       expect(new Set(roots).size).toBe(1);
       await cluster.close();
     }
-  }, 60_000);
+  });
 });
 
 describe("anti-entropy: faults", () => {
@@ -581,7 +581,7 @@ describe("anti-entropy: the service", () => {
     await cluster.pass(60_000);
     expect(partOf(a).antiEntropy.report().totals.roundsSkipped).toBeGreaterThan(0);
     await cluster.close();
-  }, 20_000);
+  });
 
   test("a round on request tells how far it is", async () => {
     const cluster = await started(3);

@@ -15,4 +15,4 @@ test("no tree that a crash leaves is taken for right and is not", async () => {
   expect(total.rebuilt).toBeGreaterThan(100);
   expect(total.crashes).toBeGreaterThan(20);
   expect(total.refused).toBeGreaterThan(20);
-}, 60_000);
+});

@@ -1,5 +1,5 @@
 /** Either a change of kind is refused and nothing changes, or no acknowledged write is hidden. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import type { HutchError } from "../../../src/base/errors.ts";
 import { emptyWrite } from "../../../src/quorum/operation.ts";
@@ -8,8 +8,6 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { CHANGES, KindChangeRun, runKindChanges } from "../../support/scenarios/kind-change-run.ts";
 import { setBucket } from "../../support/scenarios/many-buckets-run.ts";
 import { codeOf, get, put } from "../../support/sim-requests.ts";
-
-setDefaultTimeout(60_000);
 
 const STRONG = { strong: true };
 const CACHE = { cache: { bytesMax: 64 * 1024 } };

@@ -1,5 +1,5 @@
 /** The limits of the bucket table apply where an entry is made; no merge drops an entry. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import {
@@ -16,8 +16,6 @@ import {
   setBucket,
 } from "../../support/scenarios/many-buckets-run.ts";
 import { codeOf } from "../../support/sim-requests.ts";
-
-setDefaultTimeout(60_000);
 
 const DELETE = { method: "DELETE" };
 

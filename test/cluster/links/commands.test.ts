@@ -53,11 +53,7 @@ test("a command that would drop a sibling string unseen is refused; SET and INCR
   }
   heal();
   const [eu] = sides as [SimCluster];
-  eu.waitFor(
-    "siblings",
-    () => ["text", "count"].every((key) => all.get(eu, key).status === 300),
-    60_000,
-  );
+  eu.waitFor("siblings", () => ["text", "count"].every((key) => all.get(eu, key).status === 300));
   for (const words of ["EXPIRE text 60", "APPEND text x", "GETEX text EX 60", "EXPIRE count 60"])
     expect(run(eu, ...words.split(" ")).error).toContain("drop the siblings");
   expect(all.get(eu, "text").status).toBe(300);

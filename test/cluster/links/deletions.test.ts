@@ -1,10 +1,7 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
 import { runLinked } from "../../support/scenarios/linked-run.ts";
-
-/** Six nodes, and minutes of their time. */
-setDefaultTimeout(60_000);
 
 /** The least that the relation of gc-delay allows. */
 const FLAGS = {

@@ -3,4 +3,4 @@ import { runLargeLink } from "../../support/scenarios/large-link-run.ts";
 
 test("links: a large value refuses a new link, and makes an existing one incomplete until it is deleted", () => {
   expect(runLargeLink("large")).toBe("");
-}, 60_000);
+});

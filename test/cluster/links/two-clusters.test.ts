@@ -1,8 +1,5 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { LinkedClusters } from "../../support/linked-clusters.ts";
-
-/** Six nodes each time, on a machine that may be busy. */
-setDefaultTimeout(60_000);
 
 describe("two clusters with a bucket in common", () => {
   test("what is written at one side is read at the other, a round trip later", () => {

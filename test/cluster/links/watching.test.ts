@@ -43,4 +43,4 @@ test("what comes over a link that was down for longer than gc-delay is told", ()
   heal();
   both.world.run(20_000);
   expect([...told].sort()).toEqual(["-old", "new"]);
-}, 60_000);
+});

@@ -53,7 +53,7 @@ describe.each(Object.entries(KINDS))("above the quota of a %s bucket", (kind, pr
     expect(cluster.json<unknown>(2, `/v1/kv/${kind}/set`)).toEqual([5]);
     expect(cluster.json<unknown>(2, `/v1/kv/${kind}/map`)).toEqual({ tea: 1 });
     expect(freshSize(cluster, kind).keys).toBe(2);
-  }, 30_000);
+  });
 });
 
 test.each(["plain", "strong"] as const)(
@@ -86,5 +86,4 @@ test.each(["plain", "strong"] as const)(
     expect(post(cluster, restore, "octet-stream", saved)).toMatchObject({ errors: [] });
     expect(cluster.request(0, `/v1/kv/${bucket}/${kind}`).text).toBe("saved");
   },
-  30_000,
 );

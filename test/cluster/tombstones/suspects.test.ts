@@ -470,5 +470,4 @@ test.each([1, 2, 3, 4, 5, 6])(
     }
     await cluster.close();
   },
-  20_000,
 );

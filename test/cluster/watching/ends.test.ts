@@ -35,12 +35,12 @@ function watchedBefore(properties: object) {
 test("a bucket that gets one copy while it is watched is told as a whole", () => {
   const { told, hasEnded } = watchedBefore({ n: 1 });
   expect([told.size, hasEnded]).toEqual([KEYS, false]);
-}, 30_000);
+});
 
 test("the watch of a bucket that becomes a cache ends", () => {
   const { hasEnded } = watchedBefore({ cache: { bytesMax: "1MiB", policy: "lru" } });
   expect(hasEnded).toBe(true);
-}, 30_000);
+});
 
 test.each([
   [DAY_MS / 2, false],

@@ -43,4 +43,4 @@ test("a value is told with all that a listing says of it", () => {
   const { keys } = JSON.parse(send("/v1/kv/b?values=1").text);
   expect(keys[0].siblings).toContainEqual(expect.objectContaining({ merged: true }));
   expect(JSON.parse(told)).toEqual(keys[0]);
-}, 30_000);
+});

@@ -1,5 +1,5 @@
 /** The life of a bucket of each kind: new properties under load, deletion and reuse, a full disk, and a restore. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { HutchClient, type Sibling, text } from "../../../src/client/index.ts";
 import type { RestoreMode } from "../../../src/quorum/restore.ts";
 import { ROOMY_BYTES } from "../../../src/simulator/disks.ts";
@@ -10,8 +10,6 @@ import { INTERFACES } from "./interfaces.ts";
 import { OPERATIONS } from "./operations.ts";
 import { type Place, Site } from "./site.ts";
 import { VALUES, VALUE_NAMES, type ValueKind } from "./values.ts";
-
-setDefaultTimeout(120_000);
 
 const outcomeOf = (work: Promise<unknown>): Promise<string> =>
   work.then(

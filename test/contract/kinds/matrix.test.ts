@@ -1,11 +1,9 @@
 /** Every kind of bucket and of value through every interface, on one node and on three. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { BUCKET_NAMES } from "./buckets.ts";
 import { CELLS, outcomeAt } from "./cells.ts";
 import { expectedAt } from "./differences.ts";
 import { Site } from "./site.ts";
-
-setDefaultTimeout(120_000);
 
 describe.each([1, 3])("%d nodes", (nodes) => {
   test.each(BUCKET_NAMES)("%s: each cell works, or differs as the table says", async (bucket) => {
