@@ -87,7 +87,7 @@ export async function clientWorksIn(
   ...runtimes: readonly (readonly string[])[]
 ): Promise<void> {
   const data = join(machine.home, "data");
-  const node = await NodeProcess.start(data);
+  const node = await NodeProcess.start(data, { args: ["--partitions", "16"] });
   try {
     const application = join(machine.home, "application.mjs");
     writeFileSync(application, APPLICATION.replace("URL_OF_NODE", JSON.stringify(node.url)));
@@ -110,7 +110,7 @@ export async function clientWorksIn(
 /** `hutch/workers`, `hutch/next` and `hutch/unstorage`, with the client's own classes. */
 export async function adaptersWorkIn(machine: OtherMachine, runtime: string): Promise<void> {
   const data = join(machine.home, "data");
-  const node = await NodeProcess.start(data);
+  const node = await NodeProcess.start(data, { args: ["--partitions", "16"] });
   try {
     const application = join(machine.home, "adapted.mjs");
     writeFileSync(application, ADAPTED);

@@ -6,7 +6,7 @@ import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./app
 import { cloneAsItStands, OtherMachine, useAll, whyMissing } from "./other-machine.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const repository = cloneAsItStands();
 const withNode = new OtherMachine("node", "npm", "npx", "git");

@@ -135,18 +135,25 @@ export async function useAll(url: string): Promise<void> {
   expect(await (await fetch(`${url}/v1/kv/demo/hello`)).text()).toBe("world");
 }
 
-/** A clone of this checkout whose last commit has all that would be committed here now. */
+/**
+ * A repository whose only commit has all that would be committed here now. It has no history, because a package manager packs and indexes all of
+ * that for each of its clones.
+ */
 export function cloneAsItStands(): string {
   const clone = mkdtempSync(join(tmpdir(), "hutch-clone-"));
-  const git = (...args: readonly string[]): void => {
-    const { exitCode, stderr } = Bun.spawnSync(["git", ...args]);
+  const git = (...args: readonly string[]): string => {
+    const { exitCode, stdout, stderr } = Bun.spawnSync(["git", ...args]);
     if (exitCode !== 0) throw new Error(`git ${args.join(" ")}: ${stderr}`);
+    return stdout.toString();
   };
-  git("clone", "--quiet", "--no-checkout", ROOT, clone);
+  git("init", "--quiet", clone);
+  // The objects of unchanged files are borrowed, which saves compressing them again.
+  const objects = git("-C", ROOT, "rev-parse", "--path-format=absolute", "--git-path", "objects");
+  writeFileSync(join(clone, ".git", "objects", "info", "alternates"), objects);
   const inside = [`--git-dir=${clone}/.git`, `--work-tree=${ROOT}`];
   git(...inside, "add", "--all");
   const who = ["-c", "user.name=test", "-c", "user.email=test@example.org"];
-  git(...inside, ...who, "commit", "--quiet", "--allow-empty", "--message=as it stands");
+  git(...inside, ...who, "commit", "--quiet", "--message=as it stands");
   git("-C", clone, "reset", "--quiet", "--hard");
   return clone;
 }
