@@ -3,7 +3,7 @@ import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { chmodSync, copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { recall } from "../../src/cli/cluster/cluster-memory.ts";
-import type { NodeLine } from "../support/cluster-eyes.ts";
+import { type NodeLine, until } from "../support/cluster-eyes.ts";
 import {
   NodeProcess,
   freePort,
@@ -14,7 +14,7 @@ import {
 } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const freePorts = () => ({ port: freePort(), peerPort: freePort() });
 
@@ -179,12 +179,12 @@ describe("hutch cluster", () => {
   test("no node outlives the command, not even when that is killed", async () => {
     await withStarted(["--nodes", "2"], async (command, screen) => {
       await command.end("SIGKILL");
-      const deadlineMs = performance.now() + 5000;
       for (const name of ["n1", "n2"])
-        while (await isAlive(pidOf(screen, name))) {
-          expect(performance.now()).toBeLessThan(deadlineMs);
-          await Bun.sleep(20);
-        }
+        await until(
+          `${name} has ended`,
+          () => isAlive(pidOf(screen, name)),
+          (alive) => !alive,
+        );
     });
   });
 

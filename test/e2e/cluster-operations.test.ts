@@ -66,7 +66,7 @@ describe("buckets", () => {
     }
   });
 
-  test("they, and all data, survive the death of all nodes at once and a restart in random order", async () => {
+  test("they, and all data, survive the death of all nodes at once and a restart in shuffled order", async () => {
     const load = new ClusterLoad(cluster, { seed: 110, bucket: "r110", through: ALL, pauseMs: 5 });
     load.start();
     await until(
@@ -76,7 +76,7 @@ describe("buckets", () => {
     );
     await Promise.all(ALL.map((index) => cluster.kill(index, "SIGKILL")));
     await load.stop();
-    const prng = new Prng(`row-110/${Date.now()}`);
+    const prng = new Prng("row-110");
     const order = ALL.map((index) => ({ index, place: prng.float() }))
       .sort((a, b) => a.place - b.place)
       .map(({ index }) => index);

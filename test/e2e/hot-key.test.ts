@@ -1,7 +1,7 @@
 /** One key that everybody reads through all nodes at once, which share their reads of it, while it is written and nodes are killed and cut off: nobody is shown less than was acknowledged when he asked. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { RealWorld } from "../nemesis/real-world.ts";
-import { nameOf, untilAllUp } from "../support/cluster-eyes.ts";
+import { nameOf, until, untilAllUp } from "../support/cluster-eyes.ts";
 import { PeerRelay } from "../support/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "./node-process.ts";
 
@@ -54,14 +54,24 @@ test("a key that everybody reads is never shown older than what was acknowledged
     await Bun.sleep(1000);
     relay.heal("reset");
     await Bun.sleep(500);
-    isOver = true;
-    await Promise.all(clients);
+    try {
+      await until(
+        "more than 20 writes and 500 reads have succeeded",
+        async () => ({ acknowledged, reads }),
+        (counts) => counts.acknowledged > 20 && counts.reads > 500,
+        60_000,
+      );
+    } finally {
+      isOver = true;
+      await Promise.all(clients);
+    }
     expect(old).toEqual([]);
-    expect(acknowledged).toBeGreaterThan(20);
-    expect(reads).toBeGreaterThan(500);
   };
   try {
-    await withCluster(NODES, body, { argsOf: (index) => relay.argsOf(index) });
+    await withCluster(NODES, body, {
+      args: ["--partitions", "16"],
+      argsOf: (index) => relay.argsOf(index),
+    });
   } finally {
     relay.stop();
   }

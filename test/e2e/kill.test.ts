@@ -18,5 +18,5 @@ test.each(sliced<("group" | "always")[]>(["group", "always"], ["group"]))(
       rmSync(root, { recursive: true, force: true });
     }
   },
-  60_000,
+  120_000,
 );

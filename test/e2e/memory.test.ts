@@ -3,11 +3,13 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { withNode } from "./node-process.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const LIMIT_MIB = 256;
 const WRITERS = 32;
 const FOR_MS = 2000;
+/** A slow machine goes on until enough writes were accepted. */
+const OVERTIME_MS_MAX = 90_000;
 const VALUE = Buffer.alloc(675_000, 7).toString("base64"); // 0.9 MB
 
 /** What the kernel cannot take back, in MiB. */
@@ -50,20 +52,23 @@ test.each(Object.keys(DOORS))(
         let heldMax = 0;
         const look = setInterval(() => (heldMax = Math.max(heldMax, heldBy(child.pid))), 5);
         const endMs = performance.now() + FOR_MS;
+        const accepted = (): number => (statuses.get(200) ?? 0) + (statuses.get(204) ?? 0);
+        const isOver = (): boolean =>
+          performance.now() >= endMs + (accepted() > WRITERS / 4 ? 0 : OVERTIME_MS_MAX);
         const write = async (writer: number): Promise<void> => {
-          for (let turn = 0; performance.now() < endMs; turn++) {
+          for (let turn = 0; !isOver(); turn++) {
             const [path, init] = DOORS[door]!(writer, turn);
             const { status } = await fetch(url + path, init);
             statuses.set(status, (statuses.get(status) ?? 0) + 1);
             if (status === 503) await Bun.sleep(100);
           }
         };
-        await Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(writer)));
-        clearInterval(look);
+        const writers = Array.from({ length: WRITERS }, (_, writer) => write(writer));
+        await Promise.all(writers).finally(() => clearInterval(look));
         expect(heldMax).toBeLessThan(LIMIT_MIB);
         expect([...statuses.keys()].filter((each) => ![200, 204, 503].includes(each))).toEqual([]);
         // It goes on taking what fits.
-        expect((statuses.get(200) ?? 0) + (statuses.get(204) ?? 0)).toBeGreaterThan(WRITERS / 4);
+        expect(accepted()).toBeGreaterThan(WRITERS / 4);
       },
       ["--memory-limit", `${LIMIT_MIB}MiB`],
     );

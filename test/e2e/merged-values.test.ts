@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { RealWorld } from "../nemesis/real-world.ts";
-import { nameOf, untilAllUp, untilNoHints } from "../support/cluster-eyes.ts";
+import { nameOf, until, untilAllUp, untilNoHints } from "../support/cluster-eyes.ts";
 import { MergingClients } from "../support/merging-clients.ts";
 import { PeerRelay } from "../support/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "./node-process.ts";
@@ -41,15 +41,26 @@ test("carts that many fill while nodes are killed and cut off have what they sho
       await Promise.all([clients.meet(alone), Bun.sleep(1000)]);
       relay.heal("reset");
     }
-    clients.stop();
-    await running;
+    try {
+      await until(
+        "more than 100 changes are acknowledged",
+        async () => clients.known,
+        (known) => known > 100,
+        60_000,
+      );
+    } finally {
+      clients.stop();
+      await running;
+    }
     await untilAllUp(cluster);
     await untilNoHints(cluster, 0);
     expect(await clients.check()).toBe("");
-    expect(clients.known).toBeGreaterThan(100);
   };
   try {
-    await withCluster(NODES, body, { argsOf: (index) => relay.argsOf(index) });
+    await withCluster(NODES, body, {
+      args: ["--partitions", "16"],
+      argsOf: (index) => relay.argsOf(index),
+    });
   } finally {
     relay.stop();
   }

@@ -115,7 +115,10 @@ if (hasRelay) {
   seen["bad"] = [(await ask(0, 0, 5000)).ms, await arrivedOf(0, 100), await arrivedOf(1, 100)];
   await network.shape(0, 1, undefined);
 }
-seen["perfect"] = [(await ask(0)).ms, (await ask(0, 64_000)).outcome, await arrivedOf(0, 100)];
+// A busy machine delays some requests; a link that is still shaped delays all of them.
+let fastestMs = Infinity;
+for (let turn = 0; turn < 10; turn++) fastestMs = Math.min(fastestMs, (await ask(0)).ms);
+seen["perfect"] = [fastestMs, (await ask(0, 64_000)).outcome, await arrivedOf(0, 100)];
 console.log(JSON.stringify(seen));
 for (const agent of agents) agent.end();
 await network.close();

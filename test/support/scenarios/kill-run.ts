@@ -29,6 +29,12 @@ export const SMALL_SIZES: readonly string[] = [
   "1s",
 ];
 
+/**
+ * Every second life of the node acknowledges this many writes before the delay of its kill begins, however slow the machine is. The other lives
+ * may end during their first writes.
+ */
+const WRITES_BEFORE_DELAY = 32;
+
 class KillRun {
   private readonly prng: Prng;
   private readonly options: KillRunOptions;
@@ -47,6 +53,7 @@ class KillRun {
       const node = await this.start();
       await this.keys.check(node);
       const load = this.keys.write(node);
+      if (kill % 2 === 0) await this.untilAcknowledged(WRITES_BEFORE_DELAY, load);
       await Bun.sleep(this.prng.between(10, 180));
       await node.end("SIGKILL");
       await load;
@@ -58,6 +65,13 @@ class KillRun {
     await node.end("SIGTERM");
     const { acknowledged, unanswered, checkedReads } = this.keys;
     return { kills, acknowledged, unanswered, slowestStartMs: this.slowestStartMs, checkedReads };
+  }
+
+  /** Waits for `count` further acknowledgements, or for the end of `load`. */
+  private async untilAcknowledged(count: number, load: Promise<void>): Promise<void> {
+    const wanted = this.keys.acknowledged + count;
+    const ended = load.then(() => true);
+    while (this.keys.acknowledged < wanted) if (await Promise.race([ended, Bun.sleep(5)])) return;
   }
 
   private async start(): Promise<NodeProcess> {
