@@ -83,11 +83,12 @@ test("hutch cluster --autoscale grows under load, shrinks after it, and fails no
       const advice = async () =>
         (await (await fetch(`${urls[0]}/v1/cluster/scale?${limits}`)).json()) as ScaleSummary;
       load = new Load(urls);
-      await until("4 nodes", advice, ({ nodes }) => nodes === 4, 90_000);
-      await command.untilNoted("n4 has joined");
+      // Each request for advice asks every node, so the command's own words are awaited first.
+      expect(await command.untilNoted("n4 has joined")).toContain("n4 has joined");
+      await until("4 nodes", advice, ({ nodes }) => nodes === 4);
       load.rate = LOW;
-      await until("3 nodes", advice, ({ nodes }) => nodes === 3, 120_000);
-      await command.untilNoted("n4 has left");
+      expect(await command.untilNoted("n4 has left")).toContain("n4 has left");
+      await until("3 nodes", advice, ({ nodes }) => nodes === 3);
       await load.stop();
       expect(load.failures).toEqual([]);
       expect(load.answered).toBeGreaterThan(HIGH);

@@ -49,7 +49,7 @@ test("every city is stored byte for byte after a kill in the middle of the impor
     const dataDir = join(directory, "n1");
     const port = freePort();
     // A small memtable, so that flushes and compactions are under way when the plug is pulled.
-    const args = ["--memtable-bytes", "1MiB", "--wal-segment-bytes", "2MiB"];
+    const args = ["--memtable-bytes", "1MiB", "--wal-segment-bytes", "2MiB", "--partitions", "16"];
     const first = await NodeProcess.start(dataDir, { port, args });
     const loading = startExample(first.url);
     const acknowledged = await followProgress(loading.stderr, (done) => {

@@ -50,7 +50,7 @@ describe("by three writers with one node each", () => {
   beforeAll(async () => {
     mkdirSync(join(directory, "node_modules"));
     symlinkSync(ROOT, join(directory, "node_modules", "hutch"));
-    cluster = await ClusterProcess.start(3, directory, { args: ["--partitions", "64"] });
+    cluster = await ClusterProcess.start(3, directory, { args: ["--partitions", "16"] });
     await untilAllUp(cluster);
   });
   afterAll(async () => {

@@ -63,7 +63,7 @@ testUnless(namespaces)(
 
 test("a run that is killed in the middle leaves nothing, whichever process is killed and how", async () => {
   const leave = async (signal: NodeJS.Signals): Promise<void> => {
-    const child = begin("--minutes", "5", "--out", join(out, signal));
+    const child = begin("--minutes", "5", "--args=--partitions 16", "--out", join(out, signal));
     await untilSaid(child.stdout, "clients and faults begin");
     const name = runNameOf(child.pid);
     expect(leftoversOf(name).length).toBeGreaterThan(1);

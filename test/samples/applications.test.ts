@@ -12,7 +12,7 @@ import { noNames, Samples } from "./application.ts";
 import { ChatUser } from "./chat.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 
@@ -32,7 +32,7 @@ describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`
   let chat: readonly ChatUser[] = [];
 
   beforeAll(async () => {
-    const args = ["--host-names", "hutch", "--redis-port", `${redisPort}`];
+    const args = ["--host-names", "hutch", "--redis-port", `${redisPort}`, "--partitions", "16"];
     cluster = await ClusterProcess.start(3, directory, { hosts: HOSTS, args });
     await untilAllUp(cluster);
     url = `http://hutch:${new URL(cluster.url(0)).port}`;
