@@ -1,14 +1,15 @@
 /** A browser asks the node each time: what has been there for years may have changed a moment ago. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
-import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
+import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
+import { describeUnless } from "../support/skips.ts";
 import { NodeProcess } from "./node-process.ts";
 
 /** A whole program and a browser start here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 /** Written in the first second that a node can tell: by its age alone a browser would keep it for months. */
 const OLD = {
@@ -21,7 +22,7 @@ const OLD = {
   },
 };
 
-describe.skipIf(browserPath === undefined)("a page that reads a key twice", () => {
+describeUnless(noBrowser)("a page that reads a key twice", () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-browser-cache-"));
   let node: NodeProcess;
   let browser: Browser;

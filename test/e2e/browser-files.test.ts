@@ -1,14 +1,15 @@
 /** `hutch/client` on a page: files that somebody picks go up with their progress, and come back as streams. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../support/pages.ts";
-import { browserPath, startBrowser } from "../ui/browser.ts";
+import { noBrowser, startBrowser } from "../ui/browser.ts";
+import { describeUnless } from "../support/skips.ts";
 import { freePort, hutch, NodeProcess } from "./node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const FILE_BYTES = 20_000_000;
 /** Browsers tell of progress every 50 ms or so; over loopback the whole file may be gone by then. */
@@ -23,7 +24,7 @@ const PAGE = `<input type="file"><script type="module">
   };
 </script>`;
 
-describe.skipIf(browserPath === undefined)("a page with hutch/client", () => {
+describeUnless(noBrowser)("a page with hutch/client", () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-browser-files-"));
   const film = join(directory, "film.webm");
   const origin = `http://127.0.0.1:${freePort()}`;

@@ -8,16 +8,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { ROOT } from "../support/pages.ts";
-import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
+import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
+import { describeUnless } from "../support/skips.ts";
 import { freePort, NodeProcess } from "./node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 /** Of the first second that a node can tell. */
 const counter = 9;
 
-describe.skipIf(browserPath === undefined)("in a browser nothing is older than the node", () => {
+describeUnless(noBrowser)("in a browser nothing is older than the node", () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-browser-reads-"));
   const elsewhere = `http://127.0.0.1:${freePort()}`;
   let node: NodeProcess;

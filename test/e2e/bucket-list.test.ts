@@ -9,7 +9,7 @@ import { put, until, untilAllUp, untilSeen } from "../support/cluster-eyes.ts";
 import { ROOT } from "../support/pages.ts";
 import { NodeProcess, hutch, withCluster, withDirectory } from "./node-process.ts";
 
-setDefaultTimeout(90_000);
+setDefaultTimeout(120_000);
 
 const RELEASE = "1f0a7ed";
 const args = ["--partitions", "16"];

@@ -101,4 +101,4 @@ test("a renewal cuts nothing, and ends the warning about the old authority", asy
       await node.end("SIGKILL");
     }
   });
-}, 60_000);
+}, 120_000);

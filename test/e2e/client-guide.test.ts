@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { NodeProcess } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const root = join(import.meta.dir, "..", "..");
 const page = readFileSync(join(root, "docs", "client.md"), "utf8");

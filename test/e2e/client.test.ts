@@ -6,7 +6,7 @@ import { HutchClient } from "../../src/client/index.ts";
 import { type ClusterProcess, withCluster } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const ENTRY = new URL("../../src/client/index.ts", import.meta.url).pathname;
 const KEYS = 40;

@@ -210,7 +210,7 @@ test("a snapshot has values that no line has room for, with all that belongs to 
     await other.end("SIGKILL");
     await run("buckets", "delete", "films", "--yes");
   }
-}, 60_000);
+});
 
 test("a command that is named in a message can be typed as it stands", async () => {
   const environment = { HUTCH_URL: url, _HUTCH: "./hutch" };

@@ -26,7 +26,11 @@ function serve(
   return hutch(["serve", "--node-id", node, "--data-dir", dataDir, ...addresses, ...more]);
 }
 
-test("copies end beside their originals, and run as a separate cluster with --fork-cluster", () =>
+const without = hasHistoryOf(RELEASE)
+  ? ""
+  : " (without a released node, which needs the repository's history)";
+
+test(`copies end beside their originals, and run as a separate cluster with --fork-cluster${without}`, () =>
   withDirectory(async (directory) => {
     const released = hasHistoryOf(RELEASE)
       ? await checkOut(RELEASE, join(directory, "released"))

@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { type NodeLine, put } from "../support/cluster-eyes.ts";
 import { NodeProcess, freePort, startCommand, withDirectory } from "./node-process.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 /** For the shared address and those behind it, and for as many peers. */
 function freePorts(): { port: number; peer: number } {

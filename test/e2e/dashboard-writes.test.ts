@@ -4,11 +4,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import { browserPath, startBrowser, type WatchedPage, watchedPage } from "../ui/browser.ts";
+import { noBrowser, startBrowser, type WatchedPage, watchedPage } from "../ui/browser.ts";
+import { describeUnless } from "../support/skips.ts";
 import { NodeProcess } from "./node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 interface Stored {
   readonly value: string;
@@ -20,7 +21,7 @@ interface Stored {
 
 const inHours = (hours: number): string => new Date(Date.now() + hours * 3_600_000).toISOString();
 
-describe.skipIf(browserPath === undefined)("what the dashboard writes", () => {
+describeUnless(noBrowser)("what the dashboard writes", () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-dashboard-writes-"));
   let node: NodeProcess;
   let browser: Browser;

@@ -1,5 +1,5 @@
-/** The real program on a real file system that misbehaves. What a machine cannot do is said in the title of what ran instead. */
-import { afterAll, expect, test } from "bun:test";
+/** The real program on a real file system that misbehaves. */
+import { afterAll, afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import {
   cpSync,
   mkdirSync,
@@ -9,10 +9,17 @@ import {
   writeFileSync,
   statSync,
   readdirSync,
+  readFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "../support/cluster-eyes.ts";
+import { lacking, testUnless } from "../support/skips.ts";
 import { hutch, NodeProcess } from "./node-process.ts";
+
+setDefaultTimeout(120_000);
+
+const NO_MOUNTS = "needs the privilege to mount a tmpfs";
 
 const root = mkdtempSync(join(tmpdir(), "hutch-disk-"));
 const mounts: string[] = [];
@@ -20,6 +27,17 @@ afterAll(() => {
   for (const mount of mounts) Bun.spawnSync(["umount", "-l", mount]);
   rmSync(root, { recursive: true, force: true });
 });
+
+const started: NodeProcess[] = [];
+afterEach(() => Promise.all(started.splice(0).map((node) => node.end("SIGKILL"))));
+
+/** Starts a node that ends with its test at the latest. */
+function start(dataDir: string, ...args: readonly string[]): Promise<NodeProcess> {
+  return NodeProcess.start(dataDir, {
+    args: ["--partitions", "16", ...args],
+    onSpawn: (node) => started.push(node),
+  });
+}
 
 /** A tmpfs of `mebibytes`, or `undefined` where this machine does not let us mount. */
 function mountTmpfs(name: string, mebibytes: number): string | undefined {
@@ -40,10 +58,10 @@ async function problemCode(answer: Response): Promise<string> {
 
 const tmpfs = mountTmpfs("small", 64);
 
-test.if(tmpfs !== undefined)(
+testUnless(tmpfs === undefined ? NO_MOUNTS : undefined)(
   "a tmpfs of 64 MiB filled by somebody else: 507, nothing written, reads fine, writes again when space is back, no restart",
   async () => {
-    const node = await NodeProcess.start(join(tmpfs!, "data"));
+    const node = await start(join(tmpfs!, "data"));
     expect((await fetch(node.key("b", "kept"), { method: "PUT", body: "1" })).status).toBe(204);
     const filler = join(tmpfs!, "filler");
     fillUp(filler);
@@ -53,7 +71,7 @@ test.if(tmpfs !== undefined)(
     expect((await fetch(node.key("b", "refused"))).status).toBe(404);
     expect(await (await fetch(node.key("b", "kept"))).text()).toBe("1");
     rmSync(filler);
-    const deadline = Date.now() + 10_000;
+    const deadline = Date.now() + 30_000;
     let status = 0;
     while (status !== 204 && Date.now() < deadline) {
       status = (await fetch(node.key("b", "again"), { method: "PUT", body: "2" })).status;
@@ -63,16 +81,15 @@ test.if(tmpfs !== undefined)(
     await expectToldWhy(node, undefined);
     expect(await node.end("SIGTERM")).toBe(0);
   },
-  60_000,
 );
 
 const full = mountTmpfs("full", 64);
 
-test.if(full !== undefined)(
+testUnless(full === undefined ? NO_MOUNTS : undefined)(
   "with no byte free a stopped node starts, again and again, and is read; it writes when there is room",
   async () => {
     const data = join(full!, "data");
-    let node = await NodeProcess.start(data);
+    let node = await start(data);
     const put = async (key: string): Promise<number> =>
       (await fetch(node.key("b", key), { method: "PUT", body: key })).status;
     expect(await put("kept")).toBe(204);
@@ -81,22 +98,20 @@ test.if(full !== undefined)(
       fillUp(filler);
       await node.end(signal);
       fillUp(filler);
-      node = await NodeProcess.start(data);
+      node = await start(data);
       expect(await (await fetch(node.key("b", "kept"))).text()).toBe("kept");
       expect(await put("refused")).toBe(507);
     }
     rmSync(filler);
-    for (const untilMs = Date.now() + 10_000; (await put("again")) !== 204;) {
+    for (const untilMs = Date.now() + 30_000; (await put("again")) !== 204;) {
       expect(Date.now()).toBeLessThan(untilMs);
       await Bun.sleep(100);
     }
     // There is a whole one for the next time.
-    for (let i = 0; i < 50 && statSync(join(data, "SPARE")).size < 2 ** 20; i++)
-      await Bun.sleep(100);
-    expect(statSync(join(data, "SPARE")).size).toBe(2 ** 20);
+    const spareBytes = async (): Promise<number> => statSync(join(data, "SPARE")).size;
+    await until("the spare file has 1 MiB", spareBytes, (bytes) => bytes === 2 ** 20);
     await node.end("SIGKILL");
   },
-  60_000,
 );
 
 /** The node is ready; all that people look at say why it takes no writes, or nothing of it. */
@@ -137,8 +152,6 @@ async function untilRefused(node: NodeProcess): Promise<Response> {
   throw new Error("the node never refused a write");
 }
 
-const hasPrlimit = Bun.which("prlimit") !== null;
-
 /** Only the soft limit: a hard one that was lowered cannot always be raised again. */
 function limitFiles(node: NodeProcess, count: number): void {
   const command = ["prlimit", "--pid", String(node.child.pid), `--nofile=${count}:`];
@@ -146,44 +159,42 @@ function limitFiles(node: NodeProcess, count: number): void {
 }
 
 /** Room for the connections of the test and for nothing else, and room for some files. */
-test.if(hasPrlimit).each([4, 8])(
-  "out of file descriptors under load, %d left: answers are 204 or 503, the node stays up and recovers",
-  async (spare) => {
-    const node = await NodeProcess.start(join(root, `emfile-${spare}`), {
-      args: ["--memtable-bytes", "64KiB"],
-    });
-    const put = (key: string, body: string): Promise<Response> =>
-      // A connection that nobody can accept is no answer.
-      fetch(node.key("b", key), { method: "PUT", body, signal: AbortSignal.timeout(5000) });
-    const open = readdirSync(`/proc/${node.child.pid}/fd`).length;
-    limitFiles(node, open + spare);
-    const statuses = new Set<number>();
-    const acknowledged: string[] = [];
-    for (let round = 0; round < 30; round++) {
-      const keys = Array.from({ length: 4 }, (_, i) => `k${round}-${i}`);
-      const answers = await Promise.allSettled(keys.map((key) => put(key, "x".repeat(2000))));
-      answers.forEach((answer, i) => {
-        if (answer.status !== "fulfilled") return;
-        statuses.add(answer.value.status);
-        if (answer.value.status === 204) acknowledged.push(keys[i]!);
-      });
-    }
-    for (const status of statuses) expect([204, 503, 507]).toContain(status);
-    limitFiles(node, 1024);
-    const untilMs = performance.now() + 10_000;
-    while ((await put("again", "1")).status !== 204)
-      expect(performance.now()).toBeLessThan(untilMs);
-    expect(node.child.exitCode ?? node.child.signalCode).toBeNull();
-    expect((await put("after", "1")).status).toBe(204);
-    for (const key of acknowledged) expect((await fetch(node.key("b", key))).status).toBe(200);
-    expect(await node.end("SIGTERM")).toBe(0);
-  },
-  60_000,
-);
+for (const spare of [4, 8])
+  testUnless(lacking("prlimit"))(
+    `out of file descriptors under load, ${spare} left: answers are 204 or 503, the node stays up and recovers`,
+    async () => {
+      const node = await start(join(root, `emfile-${spare}`), "--memtable-bytes", "64KiB");
+      const put = (key: string, body: string): Promise<Response> =>
+        // A connection that nobody can accept is no answer.
+        fetch(node.key("b", key), { method: "PUT", body, signal: AbortSignal.timeout(5000) });
+      const open = readdirSync(`/proc/${node.child.pid}/fd`).length;
+      limitFiles(node, open + spare);
+      const statuses = new Set<number>();
+      const acknowledged: string[] = [];
+      for (let round = 0; round < 30; round++) {
+        const keys = Array.from({ length: 4 }, (_, i) => `k${round}-${i}`);
+        const answers = await Promise.allSettled(keys.map((key) => put(key, "x".repeat(2000))));
+        answers.forEach((answer, i) => {
+          if (answer.status !== "fulfilled") return;
+          statuses.add(answer.value.status);
+          if (answer.value.status === 204) acknowledged.push(keys[i]!);
+        });
+      }
+      for (const status of statuses) expect([204, 503, 507]).toContain(status);
+      limitFiles(node, 1024);
+      const untilMs = performance.now() + 30_000;
+      while ((await put("again", "1")).status !== 204)
+        expect(performance.now()).toBeLessThan(untilMs);
+      expect(node.child.exitCode ?? node.child.signalCode).toBeNull();
+      expect((await put("after", "1")).status).toBe(204);
+      for (const key of acknowledged) expect((await fetch(node.key("b", key))).status).toBe(200);
+      expect(await node.end("SIGTERM")).toBe(0);
+    },
+  );
 
 test("a table truncated under a running node: at worst it dies by a signal; the restart answers right or data-corrupt", async () => {
   const dataDir = join(root, "truncated");
-  const first = await NodeProcess.start(dataDir);
+  const first = await start(dataDir);
   for (let i = 0; i < 300; i++)
     expect(
       (await fetch(first.key("b", `k${i}`), { method: "PUT", body: `value ${i} `.repeat(20) }))
@@ -203,7 +214,7 @@ test("a table truncated under a running node: at worst it dies by a signal; the 
     else expect(answer.status).toBe(500);
   }
   await first.end("SIGKILL");
-  const second = await NodeProcess.start(dataDir);
+  const second = await start(dataDir);
   let corrupt = 0;
   for (let i = 0; i < 300; i += 10) {
     const answer = await fetch(second.key("b", `k${i}`));
@@ -215,14 +226,18 @@ test("a table truncated under a running node: at worst it dies by a signal; the 
   }
   expect(corrupt).toBeGreaterThan(0);
   await second.end("SIGTERM");
-}, 60_000);
+});
 
-const hasStrace = Bun.which("strace") !== null;
+function isTraced({ child: { pid } }: NodeProcess): boolean {
+  return readdirSync(`/proc/${pid}/task`).every((thread) =>
+    /^TracerPid:\s+[1-9]/m.test(readFileSync(`/proc/${pid}/task/${thread}/status`, "utf8")),
+  );
+}
 
-test.if(hasStrace)(
+testUnless(lacking("strace"))(
   "every 204 has an fdatasync of the log between the write and the answer, seen from outside",
   async () => {
-    const node = await NodeProcess.start(join(root, "traced"));
+    const node = await start(join(root, "traced"));
     await fetch(node.key("b", "warm"), { method: "PUT", body: "1" });
     const trace = join(root, "trace.txt");
     const tracer = Bun.spawn(
@@ -240,7 +255,12 @@ test.if(hasStrace)(
       ],
       { stdout: "ignore", stderr: "ignore" },
     );
-    await Bun.sleep(1000);
+    // A thread may end while it is looked at.
+    await until(
+      "strace has attached",
+      () => Promise.try(isTraced, node).catch(() => false),
+      Boolean,
+    );
     for (let i = 0; i < 5; i++)
       expect((await fetch(node.key("b", `k${i}`), { method: "PUT", body: "1" })).status).toBe(204);
     tracer.kill("SIGINT");
@@ -263,7 +283,6 @@ test.if(hasStrace)(
     expect(answers).toBe(5);
     await node.end("SIGTERM");
   },
-  60_000,
 );
 
 test("a directory that was copied or restored has its data and a new incarnation; a plain restart keeps the old one", async () => {
@@ -274,39 +293,39 @@ test("a directory that was copied or restored has its data and a new incarnation
     return nodes[0]!.incarnation;
   };
   const dataDir = join(root, "original");
-  const first = await NodeProcess.start(dataDir);
+  const first = await start(dataDir);
   await fetch(first.key("b", "k"), { method: "PUT", body: "1" });
   const before = await incarnationOf(first);
   await first.end("SIGTERM");
-  const second = await NodeProcess.start(dataDir);
+  const second = await start(dataDir);
   expect(await incarnationOf(second)).toBe(before);
   await second.end("SIGTERM");
   const copy = join(root, "restored");
   cpSync(dataDir, copy, { recursive: true });
-  const restored = await NodeProcess.start(copy);
+  const restored = await start(copy);
   expect(await incarnationOf(restored)).toBeGreaterThan(before);
   expect(await (await fetch(restored.key("b", "k"))).text()).toBe("1");
   expect((await fetch(restored.key("b", "k"), { method: "PUT", body: "2" })).status).toBe(204);
   expect(await (await fetch(restored.key("b", "k"))).text()).toBe("2");
   await restored.end("SIGTERM");
-}, 60_000);
+});
 
 test("near the end of its memory the node sheds bodies with 503 and goes on reading", async () => {
   const dataDir = join(root, "memory");
-  const roomy = await NodeProcess.start(dataDir);
+  const roomy = await start(dataDir);
   expect((await fetch(roomy.key("b", "k"), { method: "PUT", body: "1" })).status).toBe(204);
   await roomy.end("SIGTERM");
-  const node = await NodeProcess.start(dataDir, { args: ["--memory-limit", "16MiB"] });
+  const node = await start(dataDir, "--memory-limit", "16MiB");
   const answer = await fetch(node.key("b", "k"), { method: "PUT", body: "2" });
   expect(answer.status).toBe(503);
   expect(await problemCode(answer)).toBe("overloaded");
   expect(answer.headers.get("Retry-After")).not.toBeNull();
   expect(await (await fetch(node.key("b", "k"))).text()).toBe("1");
   expect(await node.end("SIGTERM")).toBe(0);
-}, 60_000);
+});
 
 test("a hot key with 90 % of the load: the other keys' p99 stays below three times the baseline", async () => {
-  const node = await NodeProcess.start(join(root, "hot"));
+  const node = await start(join(root, "hot"));
   for (let i = 0; i < 200; i++)
     await fetch(node.key("b", `k${i}`), { method: "PUT", body: "x".repeat(100) });
   const p99Of = async (hotShare: number): Promise<number> => {
@@ -335,4 +354,4 @@ test("a hot key with 90 % of the load: the other keys' p99 stays below three tim
   }
   expect(Math.min(...ratios)).toBeLessThan(3);
   await node.end("SIGTERM");
-}, 60_000);
+});

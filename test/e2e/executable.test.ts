@@ -10,7 +10,7 @@ import { type NodeLine } from "../support/cluster-eyes.ts";
 import { freePort } from "./node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const root = mkdtempSync(join(tmpdir(), "hutch-executable-"));
 /** `bun run test` has made it. */

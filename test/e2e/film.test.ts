@@ -3,13 +3,14 @@
  *
  * With `HUTCH_SCREENSHOTS=DIR` it leaves a picture of what a person sees after that.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { filmsApp } from "../../examples/films.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { browserPath, startBrowser, WHY_SKIPPED } from "../ui/browser.ts";
+import { describeUnless, lacking } from "../support/skips.ts";
+import { noBrowser, startBrowser } from "../ui/browser.ts";
 import { ClusterProcess, freePort, hutch } from "./node-process.ts";
 
 /** Whole programs and a browser start here, on a machine that may be busy. */
@@ -17,13 +18,6 @@ setDefaultTimeout(120_000);
 
 const SCREENSHOTS = process.env["HUTCH_SCREENSHOTS"] ?? "";
 const FILM_SECONDS = 60;
-const missing = [
-  browserPath === undefined ? WHY_SKIPPED : "",
-  Bun.which("ffmpeg") === null
-    ? 'there is no ffmpeg; install it with "apt-get install ffmpeg"'
-    : "",
-].filter((why) => why !== "");
-if (missing.length > 0) process.stderr.write(`No film was played: ${missing.join("; ")}\n`);
 
 /** Moving colours in noise, about 5 MB: more than a browser reads ahead, and made in a few seconds. */
 async function makeFilm(path) {
@@ -37,7 +31,7 @@ async function makeFilm(path) {
   expect(statSync(path).size).toBeGreaterThan(4 * 1024 * 1024);
 }
 
-describe.skipIf(missing.length > 0)("a film in a browser", () => {
+describeUnless(noBrowser ?? lacking("ffmpeg"))("a film in a browser", () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-film-"));
   const film = join(directory, "film.webm");
   const origin = `http://127.0.0.1:${freePort()}`;
@@ -45,7 +39,7 @@ describe.skipIf(missing.length > 0)("a film in a browser", () => {
   let browser;
   let site;
   beforeAll(async () => {
-    const args = ["--allowed-origins", origin];
+    const args = ["--allowed-origins", origin, "--partitions", "16"];
     await makeFilm(film);
     cluster = await ClusterProcess.start(3, directory, { args });
     browser = await startBrowser(["--autoplay-policy=no-user-gesture-required"]);

@@ -4,10 +4,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
+import { describeUnless, lacking } from "../support/skips.ts";
 import { ClusterProcess, hutch } from "./node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const PIECE_BYTES = 1024 * 1024;
 /** More than lies in the buffers between two programs. */
@@ -18,7 +19,7 @@ const directory = mkdtempSync(join(tmpdir(), "hutch-large-"));
 let cluster;
 
 beforeAll(async () => {
-  cluster = await ClusterProcess.start(3, directory);
+  cluster = await ClusterProcess.start(3, directory, { args: ["--partitions", "16"] });
   const set = ["buckets", "set", "media", "--value-bytes-max", "64MiB", "--url", cluster.url(0)];
   expect((await hutch(set)).stderr).toBe("");
 });
@@ -61,7 +62,7 @@ describe("the client", () => {
   });
 });
 
-describe("curl", () => {
+describeUnless(lacking("curl"))("curl", () => {
   const film = join(directory, "film");
   beforeAll(() => writeFileSync(film, whole));
   const curl = (...args) => Bun.spawn(["curl", "-sS", ...args], { stdout: "pipe", stderr: "pipe" });

@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { NodeProcess, withDirectory } from "./node-process.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const json = async (answer: Promise<Response>) => (await answer).json() as Promise<any>;
 

@@ -8,7 +8,7 @@ import { run } from "./command.ts";
 import { PowerLossDisk } from "./power-loss-disk.ts";
 import { directoryOf, leftoversOf, makeDirectory, removeRun, runNameOf, sweep } from "./scratch.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 /** Above every number that Linux gives to a process. */
 const DEAD_PID = 4_194_305;

@@ -36,6 +36,10 @@ export const isBrowserRequired = process.env["HUTCH_REQUIRE_BROWSER"] === "1";
 
 export const WHY_SKIPPED = `there is no browser at ${named || CANDIDATES.join(", ")}; install one with "apt-get install chromium", or name it with HUTCH_CHROMIUM`;
 
+/** The reason for the title of a test that is skipped, or `undefined` where there is a browser. */
+export const noBrowser: string | undefined =
+  browserPath === undefined ? "needs Chromium" : undefined;
+
 export function startBrowser(more: readonly string[] = []): Promise<Browser> {
   if (browserPath === undefined) throw new Error(WHY_SKIPPED);
   const args = [...ARGUMENTS, ...more];
