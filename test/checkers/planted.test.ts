@@ -21,6 +21,7 @@ import { DotBook, checkClocks, checkDots } from "../../src/checkers/dots.ts";
 import type { History, Operation, Violation } from "../../src/checkers/history.ts";
 import { checkLinearizable, checkRegister } from "../../src/checkers/linearizable.ts";
 import { checkAtMostOnce } from "../../src/checkers/at-most-once.ts";
+import { checkMajorityServes } from "../../src/checkers/majority.ts";
 import { checkQuorumReads, checkSessionWrites, checkSessions } from "../../src/checkers/order.ts";
 import { checkProgress } from "../../src/checkers/progress.ts";
 import { checkVersions } from "../../src/checkers/versions.ts";
@@ -401,6 +402,14 @@ const CLUSTERS: readonly Planted[] = [
         story.get([], seen({}), { startMs, outcome: isOk ? "ok" : "fail" });
       }
       return checkProgress(story.history);
+    },
+  },
+  {
+    invariant: "healthy majority",
+    what: "a healthy node fails its readiness probe",
+    run: (isBad) => {
+      const probe = { node: "n1", request: "GET /readyz", atMs: 0, status: 503 };
+      return checkMajorityServes([{ ...probe, isExcused: !isBad }]);
     },
   },
   {

@@ -5,7 +5,7 @@ import { describe, test } from "bun:test";
 export type WhyNot = string | undefined;
 
 export function testUnless(whyNot: WhyNot) {
-  return (title: string, body: () => unknown, timeoutMs?: number): void =>
+  return (title: string, body: () => void | Promise<unknown>, timeoutMs?: number): void =>
     test.skipIf(whyNot !== undefined)(withReason(title, whyNot), body, timeoutMs);
 }
 
