@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { inContext, instructions } from "../../scripts/drills/image/dockerfile.ts";
 import { freePort, withDirectory } from "../e2e/node-process.ts";
 import { until } from "../support/cluster-eyes.ts";
@@ -43,7 +43,11 @@ function linkPackages(stage: string): void {
 
 /** Runs the first stage, and the copies of the second, with `image` as the root. */
 async function build(context: string, stage: string, image: string): Promise<void> {
-  const env = { PATH: `${dirname(process.execPath)}:/usr/bin:/bin`, HOME: stage };
+  // The program that npm installs is not called `bun`.
+  const programs = `${stage}-programs`;
+  mkdirSync(programs);
+  symlinkSync(process.execPath, join(programs, "bun"));
+  const env = { PATH: `${programs}:/usr/bin:/bin`, HOME: stage };
   for (const [name, rest] of all.slice(0, stageStart)) {
     if (name === "COPY")
       for (const source of rest.split(" ").slice(0, -1))
