@@ -146,3 +146,23 @@ test("a node that stands aside coordinates the keys of which it is the only repl
   cluster.world.run(3000);
   for (let at = 0; at < 12; at++) expect(write(1 + (at % 2), at)).toBe(200);
 });
+
+test.each([
+  ["PUT", "plain", 204],
+  ["PATCH", '{"increment":1}', 504],
+])(
+  "a %s whose first coordinator is silent goes to a replica that stands aside only if it may be applied twice",
+  (method, body, status) => {
+    const cluster = new SimCluster("silent beside two aside", { nodes: 5 }).form();
+    expect(cluster.request(0, "/v1/kv/b/other", { method, body }).status).toBeLessThan(300);
+    const owners = cluster.ownersOf("b", "k");
+    const [silent, ...others] = owners;
+    for (const index of others) {
+      const { aside, id, clock } = cluster.clusterOf(index).local;
+      aside.set(id, { untilMs: clock.monoMs() + 60_000, hasDoubts: false });
+    }
+    cluster.machines[silent].pause(5000);
+    const through = cluster.present.find((index) => !owners.includes(index));
+    expect(cluster.request(through, "/v1/kv/b/k", { method, body }).status).toBe(status);
+  },
+);

@@ -118,8 +118,9 @@ export class WriteCoordination {
       }
     }
     const lastResort = set.owners.find((node) => passing?.includes(node));
-    if (doubt === undefined && lastResort !== undefined) return this.insist(write, set, lastResort);
     // Once a node may have stored the write, a refusal by another node does not make the outcome certain.
+    if (lastResort !== undefined && (doubt === undefined || mayBeMintedTwice(request)))
+      return this.insist(write, set, lastResort).catch((thrown) => Promise.reject(doubt ?? thrown));
     throw doubt ?? refusal ?? unavailable("write", 0, request.consistency.w);
   }
 
