@@ -4,7 +4,7 @@
  * `--seed`, a bug of `hutch sim` is first tried on its saved plan, because a rare one can take a hundred seeds.
  *
  *   --only NAME,NAME   these bugs               --seed 1       where the seeds begin
- *   --minutes 10       for each bug             --jobs 2       processes
+ *   --minutes 10       of CPU time for each bug --jobs 2       processes
  *   --seeds 1          how many seeds at most; with `--only` and `--seed` this repeats one run, and tells all of it
  *
  * Prints a table of the bugs. The exit code is 1 where a bug was not found or a run without one is broken.

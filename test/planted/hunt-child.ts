@@ -6,7 +6,7 @@
  *   --seeds 100     how many at most     --all       does not end at the first broken run
  *   --words 40      tells the story of a broken run on standard error, with so many lines of the logs
  *   --run NAME      runs of another kind than those of `hutch sim`
- *   --for-ms 5000   starts no further seed after this time; the first one always runs
+ *   --for-ms 5000   starts no further seed after this much CPU time; the first one always runs
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
@@ -55,7 +55,7 @@ async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told
 const step = Number(values.step);
 const end = Number(values.seed) + Number(values.seeds) * step;
 const isInTime = (seed: number): boolean =>
-  seed === Number(values.seed) || performance.now() < Number(values["for-ms"]);
+  seed === Number(values.seed) || process.cpuUsage().user / 1000 < Number(values["for-ms"]);
 for (let seed = Number(values.seed); seed < end && isInTime(seed); seed += step) {
   const { violations, told, story } = await runSeed(seed);
   const [first] = violations;

@@ -27,7 +27,7 @@ export interface Hunt {
   /** How many at most. */
   readonly seeds: number;
   readonly jobs: number;
-  /** No seed starts after this time. Each process finishes at least one, however slow the machine is. */
+  /** A process starts no seed after this much CPU time, so a busy machine tries as many. It finishes at least one. */
   readonly limitMs: number;
   /** Lines of the logs that come with the story of a broken run; 0 for no story. */
   readonly words?: number;
@@ -42,8 +42,8 @@ export interface Catch {
   readonly cpuSeconds: number;
 }
 
-/** A seed that is still running this long after the limit counts as stuck. */
-const SEED_MS_MAX = 15 * 60_000;
+/** A search counts as stuck if no seed ends for this long. */
+const SEED_MS_MAX = 30 * 60_000;
 const FOLDER = import.meta.dir;
 /** What a broken child says last. */
 const ERROR_CHARACTERS_MAX = 2000;
@@ -64,7 +64,7 @@ type Child = ReturnType<typeof start>;
 
 /** Throws where a process ends in any other way than by its last seed: a bug that cannot be planted is none that is not found. */
 export async function hunt(hunted: Hunt): Promise<Catch> {
-  const { firstSeed, seeds, limitMs } = hunted;
+  const { firstSeed, seeds } = hunted;
   const jobs = Math.max(1, Math.min(hunted.jobs, seeds));
   const startMs = performance.now();
   const tally: Tally = { found: undefined, runs: 0, isOver: false };
@@ -76,10 +76,12 @@ export async function hunt(hunted: Hunt): Promise<Catch> {
     for (const child of children) child.kill();
   };
   let isStuck = false;
-  const timer = setTimeout(() => {
-    isStuck = true;
-    stop();
-  }, limitMs + SEED_MS_MAX);
+  let runsBefore = 0;
+  const timer = setInterval(() => {
+    isStuck = tally.runs === runsBefore;
+    runsBefore = tally.runs;
+    if (isStuck) stop();
+  }, SEED_MS_MAX);
   try {
     const times = await Promise.all(children.map((child) => follow(child, tally, stop)));
     const { found, runs } = tally;
@@ -87,7 +89,7 @@ export async function hunt(hunted: Hunt): Promise<Catch> {
     const cpuSeconds = times.reduce((sum, own) => sum + own, 0);
     return { found, runs, seconds: (performance.now() - startMs) / 1000, cpuSeconds };
   } finally {
-    clearTimeout(timer);
+    clearInterval(timer);
     stop();
     await Promise.all(children.map((child) => child.exited));
   }

@@ -138,7 +138,8 @@ test("the command does not outlive a hutch lease that is killed", () =>
   withDirectory(async (directory) => {
     await using run = leased(directory, WITH_WORKER, false);
     const pid = await run.worker();
-    const state = (): string => Bun.spawnSync(["ps", "-o", "stat=", "-p", pid]).stdout.toString();
+    const state = (): string =>
+      Bun.spawnSync(["cut", "-d", " ", "-f3", `/proc/${pid}/stat`]).stdout.toString();
     expect(state()).toMatch(/^[RSD]/);
     run.child.kill("SIGKILL");
     while (/^[RSD]/.test(state())) await Bun.sleep(10);
