@@ -39,6 +39,12 @@ export class TrustedClock {
     this.lastMonoMs = clock.monoMs();
   }
 
+  /** True while this node has reason to doubt its clock. It must not then decide anything by the time. */
+  get isWrong(): boolean {
+    this.nowMs();
+    return this.steppedAtMonoMs !== -1;
+  }
+
   /** Unix milliseconds; never goes back. */
   nowMs(): number {
     const monoMs = this.clock.monoMs();
