@@ -23,6 +23,18 @@ const verdicts = (run: GossipRun): number =>
   run.changes.filter((it) => it.liveness === "down").length;
 const phasesOf = (run: GossipRun, subject: number): Set<MemberRecord["phase"] | undefined> =>
   new Set(run.nodes.map(({ membership }) => membership.members().get(idOf(subject))?.record.phase));
+const hasLearnedOfVerdict = (node: GossipRun["nodes"][number]): boolean =>
+  node.timesDeclaredDown + node.timesAccused > 0;
+
+test("a node whose refutation overtakes the second verdict still learns of the first", () => {
+  const run = start(3, { loss: 0.01 });
+  run.isOpen = (from, to) => from < 3 === to < 3;
+  run.run(15_000);
+  run.isOpen = () => true;
+  run.run(2000);
+  expect(run.picture()).toBe(ALL_UP);
+  expect(run.nodes[0]).toMatchObject({ timesAccused: 1, timesDeclaredDown: 0 });
+});
 
 describe.each(SEEDS)("five nodes, seed %d", (seed) => {
   test("a killed node is down for all within 2 s at 200 ms, and with 5 % loss, too", () => {
@@ -96,9 +108,7 @@ describe.each(SEEDS)("five nodes, seed %d", (seed) => {
     run.isOpen = () => true;
     expect(run.runUntil(() => run.picture() === ALL_UP, 30_000)).toBeLessThan(10_000);
     run.run(1000);
-    expect(run.nodes.map(({ timesDeclaredDown }) => Math.sign(timesDeclaredDown))).toEqual([
-      1, 1, 1, 1, 1,
-    ]);
+    expect(run.nodes.map(hasLearnedOfVerdict)).toEqual([true, true, true, true, true]);
   });
 
   test("a node that stood still for 3 s convicts nobody, learns that it was given up, and is back", () => {
@@ -120,7 +130,7 @@ describe.each(SEEDS)("five nodes, seed %d", (seed) => {
     run.changes.length = 0;
     run.restart(1);
     expect(run.runUntil(() => run.picture() === ALL_UP, 10_000)).toBeLessThan(2000);
-    expect(run.nodes[1]!.timesDeclaredDown).toBe(0);
+    expect(hasLearnedOfVerdict(run.nodes[1]!)).toBeFalse();
     expect(verdicts(run)).toBe(0);
     expect(run.membership(0).members().get(idOf(1))!.record.incarnation).toBe(
       recordOf(1, 2).incarnation,

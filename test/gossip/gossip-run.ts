@@ -54,6 +54,8 @@ export class RunNode {
   datagramsSent = 0;
   exchanges = 0;
   timesDeclaredDown = 0;
+  /** Verdicts of a single member, after which a node empties its caches and asks all members for hints. */
+  timesAccused = 0;
   stale: Stale[] = [];
 
   constructor(index: number, membership: Membership) {
@@ -242,6 +244,7 @@ export class GossipRun {
           incarnation: after.record.incarnation,
         });
     if (effects.wasDeclaredDown) node.timesDeclaredDown++;
+    if (effects.accuser !== undefined) node.timesAccused++;
     for (const stale of effects.stale) this.#exchange(node, stale);
   }
 
