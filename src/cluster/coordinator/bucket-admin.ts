@@ -218,6 +218,9 @@ export class BucketAdmin {
     const { buckets } = this.node;
     const base = buckets.entryOf(name);
     const isStrong = wanted.strong || before.strong;
+    // Caches are often created right after the nodes start. Other clients write as soon as the cache exists, and their
+    // entries must not be evicted, so the wait comes before the change.
+    if (wanted.cache !== null) await this.caches.line.settled();
     try {
       await this.expectPossible(setting, before, wanted);
       if (isStrong) await this.expectStrong(name, before, wanted);
@@ -234,9 +237,8 @@ export class BucketAdmin {
     const allowed = isStrong ? "nothing" : "tombstones";
     if (!(await changeKind(this.node, this.voter, { bucket: name, base, allowed, propose })))
       return false;
-    // Caches are often created right after the nodes start, and the next writes must not be evicted.
-    if (wanted.cache !== null) await this.caches.line.settled();
-    else if (!setsN && !wanted.strong) await this.changeNAfterKind(name, wanted.n);
+    if (wanted.cache === null && !setsN && !wanted.strong)
+      await this.changeNAfterKind(name, wanted.n);
     return true;
   }
 

@@ -24,6 +24,22 @@ test.each([1, 2])("kind change: nodes are cut off or die during the change, seed
   expect(runKindChanges(seed)).toBe("");
 });
 
+test("kind change: a cache that is made just after a network partition keeps concurrent writes", () => {
+  expect(runKindChanges(84)).toBe("");
+});
+
+test("kind change: a cache that is made just after the start keeps writes as soon as it exists", () => {
+  const cluster = formed("new cache");
+  const making = cluster.send(0, "/v1/buckets/b", setting(CACHE));
+  const { buckets } = cluster.clusterOf(1).local;
+  cluster.waitFor("the cache exists", () => !buckets.get("b").kind.isDurable, 5000);
+  cluster.world.run(20);
+  expect(put(cluster, 1, "k", "x").status).toBe(204);
+  expect(cluster.world.runUntil(making)).toMatchObject({ status: 200 });
+  cluster.world.run(5000);
+  expect(get(cluster, 2, "k").text).toBe("x");
+});
+
 test("kind change: every interface writes to an open bucket, and none through a fence", () => {
   const run = new KindChangeRun("interfaces");
   const { cluster } = run;

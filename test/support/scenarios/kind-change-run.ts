@@ -50,6 +50,7 @@ export function runKindChanges(seed: number | string, rounds = ROUNDS): string {
   try {
     for (let round = 0; round < rounds; round++)
       run.round(CHANGES[prng.below(CHANGES.length)]!, FAULTS[prng.below(FAULTS.length)]!);
+    run.missedOutcome(prng.pick([{ strong: true }, CACHE]));
     return "";
   } catch (thrown) {
     if (thrown instanceof Violation) return thrown.message;
@@ -158,6 +159,38 @@ export class KindChangeRun {
     for (const written of keys)
       if (written !== undefined && !(written.mayBeCached && mayLoseCached))
         this.#expectReadable(bucket, written.key, what);
+  }
+
+  /** A voter is cut off between its vote and the commit, and gets writes for longer than any fence lasts. */
+  missedOutcome(to: object): void {
+    const { cluster } = this;
+    const { names, world } = cluster;
+    const bucket = `b${this.#rounds++}`;
+    const what = `${bucket}: to ${JSON.stringify(to)}, a voter misses the outcome`;
+    const voter = this.#prng.below(3);
+    const others = names.filter((_, at) => at !== voter);
+    const proposer = (voter + 1) % 3;
+    const { buckets } = cluster.clusterOf(proposer).local;
+    const merge = buckets.merge.bind(buckets);
+    // The proposer adopts the entry at the moment at which it announces the commit.
+    buckets.merge = (entries) => {
+      if (cluster.clusterOf(voter).local.fences.all.some(({ vote }) => vote !== undefined))
+        world.network.partition([names[voter]!], others);
+      return merge(entries);
+    };
+    const setting = { method: "PUT", body: JSON.stringify(to) };
+    const { status } = cluster.request(proposer, `/v1/buckets/${bucket}`, setting);
+    buckets.merge = merge;
+    if (status !== 200) throw new Violation(`${what}: the change got ${status}`);
+    const writes = Array.from({ length: RECOVERY_MS / 1000 }, async (_, at) => {
+      await cluster.sleep(at * 1000);
+      const atOne = this.writes(bucket, `k${at}`)[1]!;
+      return this.#send(voter, bucket, `k${at}`, atOne);
+    });
+    const keys = world.runUntil(Promise.all(writes));
+    this.#recover("cut");
+    for (const written of keys)
+      if (written !== undefined) this.#expectReadable(bucket, written.key, what);
   }
 
   #arm(fault: Fault, proposer: number): void {
