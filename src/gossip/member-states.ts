@@ -236,12 +236,17 @@ export class MemberStates {
         this.#convict(entry, effects);
   }
 
-  /** Records that the transport is connected to a process with this incarnation of `entry`. */
+  /**
+   * Records that the transport is connected to a process with this incarnation of `entry`. A call does not show the
+   * caller's phase, so it never keeps a member up as serving: that member may be syncing, and unable to say so.
+   */
   markAlive(entry: Entry, incarnation: number, effects: Effects): void {
     entry.confirmedGeneration = Math.max(entry.confirmedGeneration, generationOf(incarnation));
-    if (incarnation > entry.incarnation) {
+    const isNew = generationOf(incarnation) !== entry.generation;
+    if (!isNew && entry.record.phase === "serving") {
+      if (entry.liveness !== "alive") effects.toTell.add(entry); // it must refute with its record
+    } else if (incarnation > entry.incarnation) {
       // Its record follows by gossip. A process that has just started is still catching up.
-      const isNew = generationOf(incarnation) !== entry.generation;
       const phase = isNew ? "syncing" : entry.record.phase;
       this.#accept(entry, { ...entry.record, phase, incarnation, version: 0 }, effects);
       entry.isBehind = true;

@@ -350,9 +350,18 @@ describe("a node that is back", () => {
     expect(membership.phiOf(idOf(2), 1e9)).toBe(0);
   });
 
-  test("the transport's word clears a suspect, starts a new process, and makes a down one refute", () => {
+  test.each([0, 1])("a call does not clear a serving suspect (%d refutations)", (refutations) => {
     const membership = subject();
     hear(membership, 1, [opinion("suspect", 2, 1)]);
+    const [told] = sent(membership.markAlive(idOf(2), INCARNATION + refutations, 20));
+    expect(told!.updates).toContainEqual(opinion("suspect", 2, 0));
+    expect(livenessOf(membership, 2)).toBe("suspect");
+  });
+
+  test("a call clears a syncing suspect, starts a new process, and makes a down one refute", () => {
+    const membership = subject();
+    hear(membership, 1, [record(2, { phase: "syncing", version: 9 }), opinion("suspect", 2, 1)]);
+    expect(livenessOf(membership, 2)).toBe("suspect");
     membership.markAlive(idOf(2), INCARNATION, 20);
     expect(livenessOf(membership, 2)).toBe("alive");
     const down = withDown();

@@ -38,9 +38,19 @@ test.each(sliced(FIREWALLS, FIREWALLS.slice(0, 3)))(
   (nodes, drops) => expect(runFirewall(1, nodes, drops)).toBe(""),
 );
 
-test.each(sliced<FirewallRule>(["calls in", "calls out", "datagrams out"], ["calls in"]))(
-  "a node that restarts catches up without a node that holds its hints and loses %s",
-  (rule) => expect(runRestartBeside(1, [rule])).toBe(""),
+test("a node that can only call does not stay a cache primary by asking for its hints", () =>
+  expect(runFirewall(17, 5, ["datagrams out", "calls in"])).toBe(""));
+
+const HOLDER_FAULTS: readonly [drops: readonly FirewallRule[]][] = [
+  [["calls in", "calls out"]],
+  [["calls in"]],
+  [["calls out"]],
+  [["datagrams out"]],
+];
+
+test.each(sliced(HOLDER_FAULTS, HOLDER_FAULTS.slice(0, 2)))(
+  "a node that restarts catches up without a node that holds its hints and loses %p",
+  (drops) => expect(runRestartBeside(1, drops)).toBe(""),
 );
 
 test("nodes that move one after the other find each other", () =>

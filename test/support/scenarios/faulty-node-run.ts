@@ -246,6 +246,8 @@ export function runMoves(seed: number | string, pauseMs: number): string {
 }
 
 const SINGLE_RULES: readonly FirewallRule[] = ["calls in", "datagrams in", "calls out"];
+/** The holder of hints stays up and cannot deliver them, and the wait for it ends before anti-entropy has run. */
+const NO_CALLS: readonly FirewallRule[] = ["calls in", "calls out"];
 
 export function runFaultyNode(seed: number): string {
   const prng = new Prng(`faulty/${seed}`);
@@ -262,5 +264,7 @@ export function runFaultyNode(seed: number): string {
     () => runMoves(seed, prng.pick([0, 300, 1000, 3000, 15_000])),
   ];
   const wrong = runs[seed % runs.length]!();
-  return wrong === "" ? "" : `${drops.join(", ")}: ${wrong}`;
+  if (wrong !== "") return `${drops.join(", ")}: ${wrong}`;
+  const unrepaired = seed % 10 === 3 ? runRestartBeside(seed, NO_CALLS) : "";
+  return unrepaired === "" ? "" : `${NO_CALLS.join(", ")}: ${unrepaired}`;
 }
