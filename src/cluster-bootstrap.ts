@@ -4,11 +4,13 @@
  * files.
  *
  *   a joining node gets a response at any time (`formation.ts`)
+ *   a request for the time gets one once the store is open (`clock-check.ts`)
  *   all other requests go to the cluster node, once it exists
  */
 import { HutchError } from "./base/errors.ts";
 import { hex } from "./base/bytes.ts";
 import type { Metrics } from "./base/metrics.ts";
+import { ClockCheck } from "./cluster/clocks/clock-check.ts";
 import { ClusterNode } from "./cluster/cluster-node.ts";
 import { aliveSince } from "./cluster/membership/absence.ts";
 import { definePeerTimes } from "./cluster/peers/peer-times.ts";
@@ -48,6 +50,7 @@ export class ClusterBootstrap implements PeerHandler {
   readonly #server: PeerServer;
   readonly #formation: Formation;
   #views: ViewHolder | undefined;
+  #clocks: ClockCheck | undefined;
   #cluster: ClusterNode | undefined;
   /** The directory is a copy, and its original may still be running. */
   #isUnchecked: boolean;
@@ -112,6 +115,8 @@ export class ClusterBootstrap implements PeerHandler {
   #answer(request: PeerRequest, from: NodeId, budgetMs: number): PeerReply | Promise<PeerReply> {
     if (request.kind === "knock") return this.#formation.answer(request);
     if (this.#cluster !== undefined) return this.#cluster.handle(request, from, budgetMs);
+    if (request.kind === "clock" && this.#clocks !== undefined)
+      return this.#clocks.answer(request.body, from).then((body) => ({ kind: "clock", body }));
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   }
 
@@ -193,7 +198,7 @@ export class ClusterBootstrap implements PeerHandler {
    * Call this once the layouts are durable. From now on this node is part of the cluster, and responds to joining
    * nodes.
    */
-  enter(store: Store, layouts: LayoutState, metrics: Metrics): ClusterNode {
+  async enter(store: Store, layouts: LayoutState, metrics: Metrics): Promise<ClusterNode> {
     const config = this.#own;
     const directory = this.#directory;
     const peers = this.#peers;
@@ -204,11 +209,17 @@ export class ClusterBootstrap implements PeerHandler {
     this.#views = views;
     const local = new LocalNode({ ...this.#ports, store, config, directory, views, peers });
     local.events.viewChanged.on((changes) => peers.membersChanged(changes));
+    this.#formation.formed(local);
+    // No mechanism exists yet, so none can take a timestamp from a wrong clock.
+    this.#clocks = new ClockCheck(local, peers);
+    await this.#clocks.compare();
+    local.trusted.isInUse = true;
     const cluster = new ClusterNode(
       local,
       peers,
       this.#links.datagrams,
       new OwnLoad(local, this.#ports, metrics),
+      this.#clocks,
     );
     this.#cluster = cluster;
     local.events.paused.on(() => this.#server.dropAllLinks());
@@ -218,7 +229,6 @@ export class ClusterBootstrap implements PeerHandler {
     };
     noteLayout();
     local.events.viewChanged.on(noteLayout);
-    this.#formation.formed(local);
     return cluster;
   }
 

@@ -25,6 +25,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       openFiles: meter?.openFileUsage?.() ?? null,
       lastBackupMs: admin.backups.latestMs,
       writeRefusal: admin.writeRefusal,
+      skewedClocks: admin.skewedClocks(),
     }),
     settings: () => shownSettings(config),
   };

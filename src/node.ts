@@ -235,7 +235,7 @@ async function assemble(
   const ending = Promise.withResolvers<void>();
   store.onFailure(failure.resolve);
   const metrics = new Metrics();
-  const cluster = layouts && bootstrap?.enter(store, layouts, metrics);
+  const cluster = layouts && (await bootstrap?.enter(store, layouts, metrics));
   if (cluster === undefined) await forgetForests(store);
   const { local, coordinator, links, mechanisms, tombstones } = cluster ?? coreAlone(parts);
   const admin = new Admin(local, metrics, tombstones, cluster);

@@ -113,3 +113,15 @@ export function parseList(text: string): string[] {
     .map((part) => part.trim())
     .filter((part) => part !== "");
 }
+
+/** The offset of a clock, to be followed by the other clock: `2.0 hours ahead of`, `12.5 seconds behind`. */
+export function offsetText(offsetMs: number): string {
+  const seconds = Math.abs(offsetMs) / 1000;
+  const units = [
+    [86_400, "days"],
+    [3600, "hours"],
+    [60, "minutes"],
+  ] as const;
+  const [unitSeconds, unit] = units.find(([length]) => seconds >= 1.5 * length) ?? [1, "seconds"];
+  return `${(seconds / unitSeconds).toFixed(1)} ${unit} ${offsetMs > 0 ? "ahead of" : "behind"}`;
+}

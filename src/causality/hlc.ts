@@ -38,11 +38,21 @@ export type Observation = "adopted" | "adopted-with-drift" | "rejected";
 export class HybridClock {
   /** The greatest timestamp that was issued or adopted. */
   last: number;
+  /**
+   * A time that this clock has reached without the wall clock: the ceiling at its start, or a time that the cluster
+   * has reached. No remote timestamp raises it, so two nodes cannot push each other's clocks forward step by step.
+   */
+  floor: number;
 
   /** `ceiling` is an upper bound of all timestamps that were issued before the last stop. */
   constructor(ceiling: number) {
     assert(Number.isSafeInteger(ceiling) && ceiling >= 0, "a clock ceiling is an HLC");
-    this.last = ceiling;
+    this.last = this.floor = ceiling;
+  }
+
+  raiseFloor(hlc: number): void {
+    this.floor = Math.max(this.floor, hlc);
+    this.last = Math.max(this.last, hlc);
   }
 
   /** Returns a timestamp greater than all earlier ones and greater than `known`. */
@@ -60,9 +70,9 @@ export class HybridClock {
     return Math.max(0, Math.floor((remote - hlcOfWallMs(wallMs)) / HLC_STEPS_PER_MS));
   }
 
-  /** Adopts a remote timestamp, unless it is too far ahead of the local wall clock. */
+  /** Adopts a remote timestamp, unless it is too far ahead of both the local wall clock and the floor. */
   observe(remote: number, wallMs: number, driftMaxMs = DRIFT_REJECT_MS): Observation {
-    const aheadMs = (remote - hlcOfWallMs(wallMs)) / HLC_STEPS_PER_MS;
+    const aheadMs = (remote - Math.max(hlcOfWallMs(wallMs), this.floor)) / HLC_STEPS_PER_MS;
     if (aheadMs > driftMaxMs) return "rejected";
     if (remote > this.last) this.last = remote;
     return aheadMs > DRIFT_WARN_MS ? "adopted-with-drift" : "adopted";

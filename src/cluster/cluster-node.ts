@@ -7,6 +7,7 @@ import { Strain } from "./admin/strain.ts";
 import { SharedCursors } from "./listing/shared-cursors.ts";
 import { SharedScripts } from "./coordinator/shared-scripts.ts";
 import { AntiEntropy } from "./anti-entropy/anti-entropy.ts";
+import type { ClockCheck } from "./clocks/clock-check.ts";
 import { Coordinator } from "./coordinator/coordinator.ts";
 import { HintedHandoff } from "./handoff/hinted-handoff.ts";
 import { Healer } from "./healing/healer.ts";
@@ -29,6 +30,7 @@ import { SharedChannels } from "./coordinator/shared-channels.ts";
 
 export class ClusterNode {
   readonly local: LocalNode;
+  readonly clocks: ClockCheck;
   readonly tombstones: Tombstones;
   readonly antiEntropy: AntiEntropy;
   readonly ring: RingChange;
@@ -46,7 +48,14 @@ export class ClusterNode {
   private readonly peers: PeerClient;
   private readonly handler: NodePeerHandler;
 
-  constructor(node: LocalNode, peers: PeerClient, datagrams: Datagrams, load: OwnLoad) {
+  constructor(
+    node: LocalNode,
+    peers: PeerClient,
+    datagrams: Datagrams,
+    load: OwnLoad,
+    clocks: ClockCheck,
+  ) {
+    this.clocks = clocks;
     this.local = node;
     this.peers = peers;
     this.load = load;
@@ -70,6 +79,7 @@ export class ClusterNode {
     this.membership = membership;
     this.coordinator = coordinator;
     this.mechanisms = new MechanismList([
+      clocks,
       coordinator,
       buckets,
       membership,

@@ -19,6 +19,8 @@ export const FINDING_CODES = [
   "open-files-limit-low",
   "writes-refused",
   "too-few-partitions",
+  "clock-wrong",
+  "clocks-differ",
 ] as const;
 
 export interface Finding {
@@ -53,6 +55,15 @@ export interface UncallableNode {
   readonly address: string;
 }
 
+/** A clock that is off by more than drift-max. */
+export interface SkewedClock {
+  readonly name: string;
+  /** Negative if the clock is behind. */
+  readonly offsetMs: number;
+  /** The offset is from the majority's clocks. Otherwise no majority agrees, and it is from the reporting node's. */
+  readonly isOutvoted: boolean;
+}
+
 /** The facts that a node knows apart from its tokens and links. `http/findings/node-facts.ts` describes them. */
 export interface SelfFacts {
   readonly version: string;
@@ -64,4 +75,5 @@ export interface SelfFacts {
   readonly openFiles: { readonly count: number; readonly limit: number } | null;
   readonly lastBackupMs: number;
   readonly writeRefusal: string;
+  readonly skewedClocks?: SkewedClock[];
 }

@@ -15,6 +15,7 @@ import { SEALED_DECODERS } from "./sealed-decoders.ts";
 import { LINK_DECODERS } from "./link-decoders.ts";
 import { CACHE_DECODERS } from "./cache-decoders.ts";
 import { INVENTORY_DECODERS } from "./inventory-decoders.ts";
+import { CLOCK_DECODERS } from "./clock-decoders.ts";
 import { SIZE_DECODERS } from "./size-decoders.ts";
 import { LARGE_DECODERS } from "./large-decoders.ts";
 import { SNAPSHOT_DECODERS } from "./snapshot-decoders.ts";
@@ -36,6 +37,7 @@ export const DECODERS: readonly Decoder[] = [
   ...CACHE_DECODERS,
   ...INVENTORY_DECODERS,
   ...SIZE_DECODERS,
+  ...CLOCK_DECODERS,
   ...STRONG_DECODERS,
   ...SCALE_DECODERS,
   ...LINK_DECODERS,

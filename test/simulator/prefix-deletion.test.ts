@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { DELETIONS_RUNNING_MAX } from "../../src/quorum/prefix-deletion.ts";
+import { DELETIONS_RUNNING_MAX, type PrefixDeletion } from "../../src/quorum/prefix-deletion.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
@@ -67,6 +67,7 @@ test("without a quorum a job fails, and any node can follow or cancel one", () =
 test("after the response, a node whose clock is behind gives a write a later time than the job has", () => {
   const clocks = [{ offsetMs: 200 }, { offsetMs: 0 }];
   const cluster = new SimCluster("deletions/skew", { nodes: 2, clocks }).form();
-  const job = JSON.parse(cluster.request(0, "/v1/deletions/b?prefix=a", POST).text);
-  expect(cluster.machines[1]!.clock.wallMs()).toBeGreaterThan(Date.parse(job.startedAt));
+  expect(cluster.request(0, "/v1/deletions/b?prefix=a", POST).status).toBe(202);
+  const [{ startHlc }] = cluster.clusterOf(0).coordinator.deletions.all() as [PrefixDeletion];
+  expect(cluster.clusterOf(1).local.tick()).toBeGreaterThan(startHlc);
 });

@@ -2,6 +2,9 @@
  * The administration of a node, for the REST API and `/metrics`: its view of the cluster (`cluster-report.ts`), layout
  * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
  */
+import { offsetText } from "../../base/spellings.ts";
+import type { SkewedClock } from "../../quorum/findings.ts";
+import type { ClockCheck } from "../clocks/clock-check.ts";
 import { hex } from "../../base/bytes.ts";
 import { type MetricsForm, metricsText } from "../../base/exposition.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -29,6 +32,7 @@ import { repairNow, repairReport, scrubAlone, scrubAndHeal } from "./upkeep.ts";
 /** The mechanisms that a single node does not have. */
 export interface ClusterMechanisms {
   readonly antiEntropy: AntiEntropy;
+  readonly clocks: ClockCheck;
   readonly layouts: LayoutManager;
   readonly membership: NodeMembership;
   readonly healer: Healer;
@@ -93,9 +97,11 @@ export class Admin {
   readiness() {
     const { failure, refusal } = this.#node.store;
     const phase = this.#cluster === undefined ? undefined : phaseOf(this.#node);
+    const { isOutvoted, offsetMs } = this.#node.trusted;
     const checks = {
       storage: failure === undefined ? "ok" : failure.message,
       ...(phase === undefined ? {} : { cluster: phase === "serving" ? "ok" : phase }),
+      ...(isOutvoted && { clock: `${offsetText(offsetMs)} the majority` }),
       lifecycle: this.report.isDraining ? "draining" : "ok",
     };
     const isReady = Object.values(checks).every((check) => check === "ok");
@@ -106,6 +112,10 @@ export class Admin {
   /** The reason why the store refuses writes; "" if it accepts them. */
   get writeRefusal(): string {
     return this.#node.store.refusal;
+  }
+
+  skewedClocks(): SkewedClock[] {
+    return this.#cluster?.clocks.skewed() ?? [];
   }
 
   storage(): StoreStats {

@@ -43,6 +43,10 @@ export class Caches {
     this.node = node;
     this.line = new CachePrimary(node);
     node.events.bucketsChanged.on(() => this.letGo());
+    node.events.hybridClockSetBack.on(() => {
+      for (const name of this.byBucket.keys()) this.flush(name);
+      this.line.begin();
+    });
   }
 
   /** Serves a client's read. This node must be the primary. */

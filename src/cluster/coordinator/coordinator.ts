@@ -188,8 +188,9 @@ export class Coordinator implements Mechanism {
   }
 
   isFresh(freshness: number): boolean {
-    const { stamps, store } = this.node;
-    return stamps.isFresh(freshness) && !this.gate.isClosed && store.failure === undefined;
+    const { stamps, store, trusted } = this.node;
+    const isOpen = !this.gate.isClosed && store.failure === undefined && !trusted.isOutvoted;
+    return stamps.isFresh(freshness) && isOpen;
   }
 
   async write(bucketName: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult> {

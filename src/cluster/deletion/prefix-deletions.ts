@@ -4,7 +4,6 @@
  */
 import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { DRIFT_REJECT_MS, DRIFT_WARN_MS, wallMsOfHlc } from "../../causality/hlc.ts";
 import { FIRST_PAGE } from "../../quorum/operation.ts";
 import {
   DELETIONS_RUNNING_MAX,
@@ -14,6 +13,7 @@ import {
   type PrefixDeletion,
   type PrefixDeletionApi,
 } from "../../quorum/prefix-deletion.ts";
+import { commonTimestamp } from "../clocks/common-timestamp.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Mechanism } from "../node/mechanism.ts";
 import { Pace } from "../pacing/pace.ts";
@@ -65,16 +65,14 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     const plan = this.#planFor(bucket, prefix);
     if (this.#runs.size + this.#beginningCount >= DELETIONS_RUNNING_MAX) throw tooMany();
     const state = plan === "flush" ? "done" : "running";
-    const job: PrefixDeletion = { ...this.#newJob(bucket, prefix), state };
+    node.trusted.expectNotOutvoted();
+    let job: PrefixDeletion;
     this.#beginningCount++;
     try {
       if (plan === "flush") await keys.flushCache(bucket);
+      const startHlc = plan === "flush" ? node.tick() : await commonTimestamp(node);
+      job = { ...this.#newJob(bucket, prefix), startHlc, state };
       await table.save(job);
-      // A write that follows the response must be newer than the job on every node. The hybrid clock may be ahead, and
-      // the clock of another node may be behind.
-      const skewMs = plan === "delete" && node.view.others.length > 0 ? DRIFT_WARN_MS : 0;
-      const aheadMs = wallMsOfHlc(job.startHlc) + 1 + skewMs - node.nowMs();
-      if (aheadMs > 0) await node.clock.sleep(Math.min(aheadMs, DRIFT_REJECT_MS));
     } finally {
       this.#beginningCount--;
     }
@@ -108,13 +106,12 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     );
   }
 
-  #newJob(bucket: string, prefix: Uint8Array): Omit<PrefixDeletion, "state"> {
+  #newJob(bucket: string, prefix: Uint8Array): Omit<PrefixDeletion, "state" | "startHlc"> {
     const { node } = this.#parts;
     return {
       id: `${hex(node.random.bytes(ID_BYTES))}.${node.config.self.name}`,
       bucket,
       prefix: prefix.slice(),
-      startHlc: node.tick(),
       cursor: EMPTY_BYTES,
       deletedCount: 0,
       keptCount: 0,

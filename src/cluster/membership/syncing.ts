@@ -17,6 +17,8 @@
  * After the verdict of a single member, the node asks in the same way, but keeps serving. It stops serving if any other
  * node holds hints for it, because that confirms the verdict.
  *
+ * A node whose clock a majority contradicts stays syncing until the clock is right (`clocks/clock-check.ts`).
+ *
  * A node that a layout change has passed over always fetches its partitions, because it got no handover.
  *
  * After a restart of the whole cluster this passes at once, because no node holds hints. A single-node cluster has
@@ -101,6 +103,7 @@ export class Syncing {
     this.knownGeneration = node.directory.previousGeneration;
     node.events.declaredDown.on(() => this.enter("declared_down"));
     node.events.accused.on((accuser) => this.accused(accuser));
+    node.events.clockJudged.on(() => this.enter("clock"));
     const brokenLinks = new MinuteLog(node.logger, "links_broken");
     node.events.linksBroken.on(() => {
       brokenLinks.note(node.clock.monoMs(), { advertised: node.config.self.peerAddress });
@@ -202,6 +205,7 @@ export class Syncing {
   }
 
   private async round(session: SyncSession): Promise<void> {
+    if (this.node.trusted.isOutvoted) return;
     const open = this.node.view.others.filter((id) => !session.done.has(id));
     const awaited: NodeId[] = [];
     await forEachConcurrently(ASKED_AT_ONCE_MAX, open, async (id) => {

@@ -170,7 +170,7 @@ export class LocalNode {
     return this.views.view;
   }
 
-  /** Unix ms as writes and expiry see it; never throws and never goes back. */
+  /** Unix ms as writes and expiry see it; never throws, and goes back only when a majority corrects it. */
   nowMs(): number {
     return this.trusted.nowMs();
   }

@@ -56,6 +56,10 @@ export class NodeEvents {
   readonly rolledBack = new Signal();
   /** This process was paused for this many ms. Its view of other nodes and its queued work are stale. */
   readonly paused = new Signal<number>();
+  /** A majority has found this node's wall clock wrong, or right again (`TrustedClock.isOutvoted`). */
+  readonly clockJudged = new Signal();
+  /** The hybrid clock was set back, so earlier ticks of this process no longer compare with later ones. */
+  readonly hybridClockSetBack = new Signal();
   /** The node cannot continue, because a later process has its id or the cluster rejects it. */
   readonly failed = new Signal<HutchError>();
   /** The node has left or was removed. It should exit, and must not return with its data. */

@@ -17,7 +17,7 @@ import { type Member, type NodeId, generationOf } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
-import type { ConnectionPorts } from "./peer-connection.ts";
+import type { ClockRefusal, ConnectionPorts } from "./peer-connection.ts";
 import { FlushTurn } from "./peer-flush.ts";
 import { knock, type KnockAnswer } from "./peer-knock.ts";
 import { type LinkContext, newPeerTimes, PeerCounters, PeerLink } from "./peer-link.ts";
@@ -188,6 +188,10 @@ export class PeerClient implements Peers {
     const connection = this.links.get(node)?.connection;
     if (connection?.isRefused !== true) return false;
     return this.options.clock.monoMs() - connection.dialedMs < REFUSAL_MS_MAX;
+  }
+
+  clockRefusalOf(node: NodeId): ClockRefusal | undefined {
+    return this.links.get(node)?.connection.clockRefusal;
   }
 
   versionsOf(node: NodeId): VersionRange | undefined {

@@ -65,6 +65,7 @@ export const REPLY_CODES = {
   ship: 153,
   sizes: 154,
   versions: 155,
+  clock: 157,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -65,6 +65,7 @@ export const REQUEST_CODES = {
   first: 27,
   sizes: 28,
   versions: 29,
+  clock: 31,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

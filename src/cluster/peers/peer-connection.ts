@@ -64,6 +64,13 @@ export interface ConnectionEvents {
   ended(reason: string): void;
 }
 
+/** The peer's wall clock showed `wallMs` between the two monotonic times. */
+export interface ClockRefusal {
+  readonly wallMs: number;
+  readonly dialedMs: number;
+  readonly refusedMs: number;
+}
+
 interface Attempt {
   readonly address: PeerAddress;
   link: Link | undefined;
@@ -80,6 +87,8 @@ export class PeerConnection {
   version = 0;
   /** When the last attempt began. */
   dialedMs = 0;
+  /** The last refusal because of the time, unless a link has been opened since. */
+  clockRefusal: ClockRefusal | undefined;
   private readonly node: NodeId;
   private readonly ports: ConnectionPorts;
   private readonly events: ConnectionEvents;
@@ -192,6 +201,7 @@ export class PeerConnection {
     this.hasFailed = false;
     this.isRefused = false;
     this.refusal = undefined;
+    this.clockRefusal = undefined;
     this.failures = 0;
     this.link = link;
     this.events.opened();
@@ -223,7 +233,9 @@ export class PeerConnection {
     const isNews = this.refusal?.status !== refusal.status || this.refusal.code !== refusal.code;
     this.refusal = refusal;
     this.isRefused = false;
-    const { status, code } = refusal;
+    const { status, code, wallMs } = refusal;
+    if (wallMs !== undefined)
+      this.clockRefusal = { wallMs, dialedMs: this.dialedMs, refusedMs: this.ports.clock.monoMs() };
     // Peers that are still starting refuse links at every start of a cluster, which is not worth a warning.
     const level = code === "unavailable" ? "debug" : "warn";
     if (isNews) this.ports.logger[level]("peer_link_refused", { peer: this.node, status, code });

@@ -152,6 +152,8 @@ export const TOPIC_KINDS = {
   fence: BODY,
   /** How large are the receiver's replicas of some buckets (`sizes/bucket-sizes.ts`)? */
   sizes: BODY,
+  /** What do the clocks of the receiver show (`clocks/clock-messages.ts`)? */
+  clock: BODY,
 };
 
 /** Infrequent requests, each defined by its table. */

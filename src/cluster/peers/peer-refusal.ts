@@ -9,12 +9,14 @@ import { commonVersion, type Hello, type VersionRange, VERSIONS } from "./peer-p
 
 export interface Refusal {
   /**
-   * 400 bad hello, 401 not authenticated, 403 wrong certificate, 409 duplicate node id, 421 wrong cluster or node, 426
-   * version, 503 not now.
+   * 400 bad hello, 401 not authenticated, 403 wrong certificate, 409 duplicate node id, 412 wrong clock, 421 wrong
+   * cluster or node, 426 version, 503 not now.
    */
   readonly status: number;
   readonly code: string;
   readonly message: string;
+  /** The wall clock of the node that has refused a link because of the time. */
+  readonly wallMs?: number | undefined;
 }
 
 export const BAD_HELLO: Refusal = {
@@ -37,6 +39,12 @@ export const NOT_AUTHENTICATED: Refusal = {
   status: 401,
   code: "not-authenticated",
   message: "this node wants to be shown the key of its cluster (cluster-key-file)",
+};
+/** Only for a greeting that was made with the cluster key. */
+export const CLOCKS_APART: Refusal = {
+  status: 412,
+  code: "clock-skew",
+  message: "the clocks of the two nodes are too far apart",
 };
 const WRONG_CLUSTER: Refusal = {
   status: 421,
@@ -79,20 +87,25 @@ function isZero(id: Uint8Array): boolean {
 }
 
 export function refusedLink(
-  { status, code, message }: Refusal,
+  { status, code, message, wallMs }: Refusal,
   supported: VersionRange = VERSIONS,
 ): RefusedLink {
-  return { kind: "refused", status, body: utf8(JSON.stringify({ code, message, supported })) };
+  return {
+    kind: "refused",
+    status,
+    body: utf8(JSON.stringify({ code, message, supported, wallMs })),
+  };
 }
 
 /** Parses a rejection. A response in another format yields only its status. */
 export function readRefusal(status: number, body: Uint8Array): Refusal {
   const text = body.length > HELLO_BYTES_MAX ? undefined : utf8Text(body);
   const said: unknown = attempt(SyntaxError, () => JSON.parse(text ?? ""));
-  const { code, message } = Object(said) as Record<string, unknown>; // whatever it is
+  const { code, message, wallMs } = Object(said) as Record<string, unknown>; // whatever it is
   return {
     status,
     code: typeof code === "string" ? code : "unknown",
     message: typeof message === "string" ? message : "",
+    ...(typeof wallMs === "number" && { wallMs }),
   };
 }

@@ -31,7 +31,7 @@ export class ClockCeiling {
     batch.put(CEILING.start, FORMAT.encode(this.stored));
   }
 
-  /** Rewrites the ceiling after it was lost to corruption. Resolves when it is durable. */
+  /** Replaces the ceiling, even by a lower one. Resolves when it is durable. */
   async rewrite(store: Store, tick: number): Promise<void> {
     const batch = new WriteBatch();
     this.stored = 0;

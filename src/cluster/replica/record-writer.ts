@@ -164,7 +164,14 @@ export class RecordWriter {
     }
   }
 
-  /** Rewrites the clock's ceiling after it was lost to corruption. Resolves when it is durable. */
+  /** Resolves when a restart can no longer set the clock below its present time. */
+  async saveClock(): Promise<void> {
+    const { ceiling, clock, store } = this;
+    if (clock.last > ceiling.stored) await this.apply(new WriteBatch(), []);
+    else await store.whenDurable(store.lastSequence);
+  }
+
+  /** Rewrites the clock's ceiling after it was lost or the clock was set back. Resolves when it is durable. */
   rewriteCeiling(): Promise<void> {
     return this.ceiling.rewrite(this.store, this.clock.last);
   }

@@ -17,7 +17,7 @@ import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import type { Actor } from "../../causality/actor.ts";
 import { counterOf } from "../../causality/causal-context.ts";
 import type { DecodedContext } from "../../causality/context-token.ts";
-import { type HybridClock, hlcOfWallMs } from "../../causality/hlc.ts";
+import { type HybridClock, type Observation, hlcOfWallMs } from "../../causality/hlc.ts";
 import { collapse } from "../../causality/lww.ts";
 import { siblingCount } from "../../causality/pieces.ts";
 import { type Record, encodeRecord } from "../../causality/record.ts";
@@ -449,14 +449,31 @@ export class Replica {
     return attempt(CorruptionError, () => this.store.get(place.internalKey));
   }
 
-  /** Advances the clock to the timestamps of a remote state. Throws `clock-skew`, or `bad-dot` for a peer's state. */
+  /** Advances the clock to a remote timestamp, unless that is too far ahead. */
+  observe(hlc: number): Observation {
+    return this.clock.observe(hlc, this.answers.trusted.nowMs(), this.limits.driftMaxMs);
+  }
+
+  /** Sets the clock back, under a new actor so that no dot is used twice. Resolves when the ceiling is durable. */
+  async setClockBack(hlc: number): Promise<void> {
+    this.name.renew();
+    this.clock.last = this.clock.floor = hlc;
+    await this.writer.rewriteCeiling();
+  }
+
+  /**
+   * Advances the clock to the timestamps of a remote state. Throws `clock-skew`, or `bad-dot` for a peer's state.
+   *
+   * A node with a verified time stores a peer's state from the future, and leaves its clock alone: the write was
+   * stamped by a wrong clock that no majority heard, and may have been acknowledged.
+   */
   witness(incoming: Record, isFromPeer: boolean): void {
     const greatest = newestTick(incoming);
-    const { driftMaxMs } = this.limits;
     const before = this.clock.last;
-    const observation = this.clock.observe(greatest, this.answers.trusted.nowMs(), driftMaxMs);
+    const observation = this.observe(greatest);
     if (observation === "adopted-with-drift") this.logger.warn("clock_drift", { hlc: greatest });
-    if (observation === "rejected") throw fromTheFuture(driftMaxMs);
+    if (observation === "rejected" && !(isFromPeer && this.answers.trusted.isVerified))
+      throw fromTheFuture(this.limits.driftMaxMs);
     if (isFromPeer) this.checkNotFromFuture(incoming, before);
   }
 

@@ -30,6 +30,7 @@ export class RequestGate {
     this.#guard?.check();
     if (this.isClosed)
       throw new HutchError("shutting-down", "Cannot take the request: the node is shutting down");
+    this.#node.trusted.expectNotOutvoted();
     // A layout change does not wait for the requests of a node that is no member.
     if (!this.#node.view.isMember)
       throw new HutchError("unavailable", "Cannot take the request: the node is not a member yet");

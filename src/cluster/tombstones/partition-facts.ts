@@ -77,8 +77,8 @@ export class PartitionFacts {
    * drift.
    */
   private hlcAt(afterMs: number): number {
-    const { clock, config } = this.node;
-    return hlcOfWallMs(clock.wallMs() + config.driftMaxMs + afterMs) + HLC_STEPS_PER_MS - 1;
+    const { trusted, config } = this.node;
+    return hlcOfWallMs(trusted.wallMs() + config.driftMaxMs + afterMs) + HLC_STEPS_PER_MS - 1;
   }
 
   /**

@@ -5,6 +5,7 @@
  * Invariant: a node without facts is named in a finding, so an empty list means that every node was checked. Each rule
  * yields a fixed number of findings and each message names a few nodes, whatever the size of the cluster.
  */
+import { offsetText } from "../../base/spellings.ts";
 import type { Finding, FindingsReport } from "../../quorum/findings.ts";
 import { thinNodeFindings } from "../../quorum/thin-nodes.ts";
 import type { NodeFacts } from "./node-facts.ts";
@@ -36,6 +37,7 @@ export function findingsOf(
   const findings = [
     ...uncheckedFindings(unchecked),
     ...unreachableFindings(checked),
+    ...clockFindings(checked),
     ...differenceFindings(checked),
     ...certificateFindings(checked, nowMs),
     ...linkFindings(checked),
@@ -120,6 +122,44 @@ function unreachableFindings(nodes: readonly CheckedNode[]): Finding[] {
     },
     () => `Gossip arrives, but ${callers} cannot connect to the advertised address of ${targets}.`,
   );
+}
+
+/** A node that was checked speaks for its own clock, because the readings of other nodes may be older. */
+function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const checked = new Set(namesOf(nodes));
+  const all = nodes.flatMap(({ name: reporter, skewedClocks = [] }) =>
+    skewedClocks.map((clock) => ({ ...clock, reporter })),
+  );
+  const reported = all.filter(
+    ({ name, reporter, isOutvoted }) => isOutvoted && (name === reporter || !checked.has(name)),
+  );
+  const wrong = [...new Map(reported.map((clock) => [clock.name, clock])).values()];
+  const wrongNames = new Set(namesOf(wrong));
+  const offsets = wrong.map(({ name, offsetMs }) => `${name} is ${offsetText(offsetMs)} it`);
+  return [
+    ...about(
+      wrong,
+      {
+        code: "clock-wrong",
+        severity: "problem",
+        remedy:
+          "Correct the clock of each such node, and check its time synchronization. " +
+          "The node returns by itself, without a restart.",
+      },
+      (names) =>
+        `A wrong clock keeps ${names} out of service. The majority agrees on the time, and ${listed(offsets)}.`,
+    ),
+    ...about(
+      all.filter(({ name, isOutvoted }) => !isOutvoted && !wrongNames.has(name)),
+      {
+        code: "clocks-differ",
+        severity: "problem",
+        remedy: "Find the wrong clock and correct it. Until then, writes may fail or expire early.",
+      },
+      (_names, { name, offsetMs, reporter }) =>
+        `The clock of ${name} is ${offsetText(offsetMs)} that of ${reporter}, and no majority agrees on the time.`,
+    ),
+  ];
 }
 
 function differenceFindings(nodes: readonly CheckedNode[]): Finding[] {

@@ -36,6 +36,10 @@ export const NODE_FACTS = z.object({
     .array(z.object({ name: z.string(), address: z.string() }))
     .optional()
     .describe("nodes that are heard by gossip, but cannot be called at their advertised address"),
+  skewedClocks: z
+    .array(z.object({ name: z.string(), offsetMs: z.number(), isOutvoted: z.boolean() }))
+    .optional()
+    .describe("clocks that are off by more than drift-max, as far as this node has compared them"),
 });
 
 export type NodeFacts = z.output<typeof NODE_FACTS>;

@@ -162,6 +162,7 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ kind: fc.constant("table" as const), body: bytes }),
   fc.record({ kind: fc.constant("fence" as const), body: bytes }),
   fc.record({ kind: fc.constant("sizes" as const), body: bytes }),
+  fc.record({ kind: fc.constant("clock" as const), body: bytes }),
 );
 
 const isServing = fc.boolean();
@@ -237,6 +238,7 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
   fc.record({ kind: fc.constant("table" as const), body: bytes }),
   fc.record({ kind: fc.constant("fence" as const), body: bytes }),
   fc.record({ kind: fc.constant("sizes" as const), body: bytes }),
+  fc.record({ kind: fc.constant("clock" as const), body: bytes }),
   fc.record({
     kind: fc.constant("failed" as const),
     code: fc.constantFrom(...REST_CODES, ...PROCESS_CODES, ...PEER_CODES),

@@ -6,6 +6,8 @@
  * its content. A rejection after successful authentication carries a MAC over its reason. Of any other rejection, only
  * the status is passed on. The checks run in this order: format, key, MAC, time (30 s either way), nonce. A restart
  * loses the nonces of the last 30 s, so a replayed greeting can then open a link, but cannot send any message on it.
+ *
+ * A greeting that fails only by its time is told the local time, so that a node can learn that its clock is wrong.
  */
 import { assert } from "../../../base/assert.ts";
 import { DecodeError } from "../../../base/byte-reader.ts";
@@ -34,7 +36,7 @@ import {
   type Opening,
 } from "./link-greeting.ts";
 import { NonceCache } from "./replay-window.ts";
-import { NOT_AUTHENTICATED, NOT_NOW, refusedLink } from "../peer-refusal.ts";
+import { CLOCKS_APART, NOT_AUTHENTICATED, NOT_NOW, refusedLink } from "../peer-refusal.ts";
 import { type SealParts, SECONDS_APART_MAX } from "./sealed-datagrams.ts";
 import { type LinkKeys, SealedLink, UnopenedLink } from "./sealed-link.ts";
 
@@ -189,7 +191,12 @@ export class SealedTransport implements Transport {
     const key = ring.find(opening.keyId);
     if (key === undefined) return this.#refuse(from, "unknown-key");
     const fault = this.#faultOf(opening, key);
-    if (fault !== undefined) return this.#refuse(from, fault);
+    if (fault === "forged") return this.#refuse(from, fault);
+    if (fault === "expired") {
+      this.#refuse(from, fault);
+      const refusal = refusedLink({ ...CLOCKS_APART, wallMs: clock.wallMs() });
+      return this.#signed({ opening, key }, refusal);
+    }
     const noted = this.#nonces.note(hex(opening.nonce), clock.monoMs());
     if (noted === "new") return { opening, key };
     return noted === "full" ? refusedLink(NOT_NOW) : this.#refuse(from, "replayed");
@@ -213,13 +220,16 @@ export class SealedTransport implements Transport {
     return apartMs > SECONDS_APART_MAX * 1000 ? "expired" : undefined;
   }
 
+  #signed({ opening, key }: Met, refusal: RefusedLink): RefusedLink {
+    const greeter = new LinkGreeter(this.#parts.cipher, key);
+    const mac = greeter.macOfRefusal(opening.mac, refusal.status, refusal.body);
+    return { ...refusal, body: concatBytes(mac, refusal.body) };
+  }
+
   #answer({ opening, key }: Met, answer: AcceptedLink | RefusedLink): AcceptedLink | RefusedLink {
+    if (answer.kind === "refused") return this.#signed({ opening, key }, answer);
     const { cipher, random } = this.#parts;
     const greeter = new LinkGreeter(cipher, key);
-    if (answer.kind === "refused") {
-      const mac = greeter.macOfRefusal(opening.mac, answer.status, answer.body);
-      return { ...answer, body: concatBytes(mac, answer.body) };
-    }
     const nonce = random.bytes(NONCE_BYTES);
     const mac = greeter.macOfAnswer(opening.mac, nonce, answer.hello);
     const session = greeter.sessionKeys(opening.mac, mac);

@@ -182,9 +182,9 @@ test("a greeting of more than 30 s ago or ahead is refused", async () => {
   world.clock.stepWall(30_000);
   expect(world.show(B, early)).toBe(200);
   world.clock.stepWall(1);
-  expect(world.show(B, late)).toBe(401);
+  expect(world.show(B, late)).toBe(412);
   world.clock.stepWall(-60_002);
-  expect(world.show(B, late)).toBe(401);
+  expect(world.show(B, late)).toBe(412);
 });
 
 test("a message that is repeated, left out, changed or turned round ends the link", async () => {
