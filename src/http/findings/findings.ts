@@ -135,7 +135,9 @@ function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
   );
   const wrong = [...new Map(reported.map((clock) => [clock.name, clock])).values()];
   const wrongNames = new Set(namesOf(wrong));
-  const offsets = wrong.map(({ name, offsetMs }) => `${name} is ${offsetText(offsetMs)} it`);
+  const offsets = wrong.map(
+    ({ name, offsetMs }) => `${name} is ${offsetText(offsetMs)} the majority`,
+  );
   return [
     ...about(
       wrong,
@@ -146,8 +148,7 @@ function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
           "Correct the clock of each such node, and check its time synchronization. " +
           "The node returns by itself, without a restart.",
       },
-      (names) =>
-        `A wrong clock keeps ${names} out of service. The majority agrees on the time, and ${listed(offsets)}.`,
+      () => `A wrong clock keeps a node out of service: ${listed(offsets)}.`,
     ),
     ...about(
       all.filter(({ name, isOutvoted }) => !isOutvoted && !wrongNames.has(name)),

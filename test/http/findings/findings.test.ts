@@ -83,6 +83,7 @@ describe("rules", () => {
         tokens: `t${at}`,
         lastBackupMs: 0,
         uncallable: [{ name: `u${at}`, address: `10.0.0.1:${at}` }],
+        skewedClocks: [{ name: `n${at}`, offsetMs: -7_200_000, isOutvoted: at % 2 === 0 }],
       }),
     );
     const outcomes = ["down", "silent", "too-old"] as const;
