@@ -165,11 +165,11 @@ groups:
           description: The process gets too little CPU time.
           runbook_url: docs/runbooks.md#overloaded
       - alert: HutchClockSkew
-        expr: increase(hutch_http_problems_total{code="clock-skew"}[5m]) > 0
+        expr: hutch_clock_skew_seconds != 0
         labels: { severity: critical }
         annotations:
-          summary: "The clock of {{ $labels.instance }} jumped"
-          description: The node refuses writes until one minute after the jump. Check NTP.
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
+          description: A negative offset is a clock that is behind. The node is out of service if a majority contradicts it. Check NTP.
           runbook_url: docs/runbooks.md#clock-skew
       - alert: HutchCertificateExpires
         expr: hutch_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 or hutch_peer_certificate_expiry_timestamp_seconds - time() < 14 * 86400

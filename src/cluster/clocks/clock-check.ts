@@ -121,7 +121,7 @@ export class ClockCheck implements Mechanism {
 
   get #skewMs(): number {
     const { trusted } = this.#node;
-    if (trusted.isOutvoted) return trusted.offsetMs;
+    if (trusted.isWrong) return trusted.offsetMs;
     const [other] = this.#majorityBaseMs === undefined ? this.skewed() : [];
     return other === undefined ? 0 : -other.offsetMs;
   }

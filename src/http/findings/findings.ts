@@ -144,18 +144,16 @@ function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
       {
         code: "clock-wrong",
         severity: "problem",
-        remedy:
-          "Correct the clock of each such node, and check its time synchronization. " +
-          "The node returns by itself, without a restart.",
+        remedy: "Correct the clock and check NTP. The node returns by itself.",
       },
-      () => `A wrong clock keeps a node out of service: ${listed(offsets)}.`,
+      () => `A wrong clock takes a node out of service: ${listed(offsets)}.`,
     ),
     ...about(
       all.filter(({ name, isOutvoted }) => !isOutvoted && !wrongNames.has(name)),
       {
         code: "clocks-differ",
         severity: "problem",
-        remedy: "Find the wrong clock and correct it. Until then, writes may fail or expire early.",
+        remedy: "Find the wrong clock, correct it, and check NTP.",
       },
       (_names, { name, offsetMs, reporter }) =>
         `The clock of ${name} is ${offsetText(offsetMs)} that of ${reporter}, and no majority agrees on the time.`,

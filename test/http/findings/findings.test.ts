@@ -97,7 +97,7 @@ describe("rules", () => {
       FINDING_CODES.filter((code) => code !== "backup-stale").sort(),
     );
     for (const { message } of report.findings) expect(message.length).toBeLessThan(240);
-    expect(doctorLines(report, 80).length).toBeLessThan(100);
+    expect(doctorLines(report, 80).length / report.findings.length).toBeLessThan(6.25);
   });
 
   test("the facts omit the key that an incomplete link quotes", () => {
