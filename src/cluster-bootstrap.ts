@@ -12,7 +12,6 @@ import { hex } from "./base/bytes.ts";
 import type { Metrics } from "./base/metrics.ts";
 import { ClockCheck } from "./cluster/clocks/clock-check.ts";
 import { ClusterNode } from "./cluster/cluster-node.ts";
-import { aliveSince } from "./cluster/membership/absence.ts";
 import { definePeerTimes } from "./cluster/peers/peer-times.ts";
 import { type FormedCluster, Formation, checkNewcomer } from "./cluster/membership/formation.ts";
 import { OriginalCheck } from "./cluster/membership/original-check.ts";
@@ -150,18 +149,6 @@ export class ClusterBootstrap implements PeerHandler {
     if (layouts !== undefined && this.#directory.identity.fork === undefined)
       for (const { peerAddress } of layouts.members.values()) addresses.add(peerAddress);
     return [...addresses];
-  }
-
-  /**
-   * The longest time that any responding member has run since `sinceMs`; `undefined` if none responds. Members are
-   * asked at their addresses in the layouts and, because they may have moved, at the seeds.
-   */
-  async othersAliveSince(sinceMs: number, layouts: LayoutState): Promise<number | undefined> {
-    const lives = await Promise.all(
-      this.#knownAddresses(layouts).map((address) => this.#formation.lifeAt(address)),
-    );
-    const spans = lives.flatMap((life) => (life === undefined ? [] : [aliveSince(sinceMs, life)]));
-    return spans.length === 0 ? undefined : Math.max(...spans);
   }
 
   /** Did this node have peers that `stored` no longer knows? */

@@ -147,8 +147,7 @@ export const SETTINGS = {
     "The number of partitions, which is fixed when the cluster is created. More partitions balance a large cluster " +
     "better, and cost more bookkeeping."),
   rejoin: setting("node", choice("refuse", "rebuild"), "refuse",
-    "What a node does after it was down for longer than max-absence: refuse to start, or rebuild from the other " +
-    "replicas. A rebuild treats the node's own data as unconfirmed."),
+    "Accepted for earlier releases, and has no effect. A node catches up after an absence of any length."),
   forkCluster: setting("node", text("NAME", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/,
     "1 to 63 letters, digits, dots, dashes or underscores"), "",
     "Starts a copied data directory as part of a separate cluster, for example to rehearse a restore. Copies with " +
@@ -322,11 +321,10 @@ export const SETTINGS = {
     "How long a message to a linked cluster may be in transit before that cluster refuses it. Raise it for slow " +
     "connections."),
   gcDelayMs: setting("cluster", duration("1s", "365d"), ms("24h"),
-    "The age at which a tombstone may be garbage-collected. It must exceed request-timeout-max + hint-ttl + " +
-    "drift-max, or a delayed write could resurrect deleted data."),
+    "The least age at which a tombstone is garbage-collected. A member that is down for longer holds up " +
+    "collection. It must exceed request-timeout-max + hint-ttl + drift-max."),
   maxAbsenceMs: setting("cluster", duration("0", "365d"), 0,
-    "The longest downtime after which a node rejoins with its data (see rejoin). It must not exceed gc-delay. 0 " +
-    "means gc-delay."),
+    "Accepted for earlier releases, and has no effect. A node catches up after an absence of any length."),
   passOverAfterMs: setting("cluster", duration("0", "365d"), ms("5m"),
     "The downtime after which a layout change continues without a member, if that member is not leaving and the " +
     "partitions that move keep a majority of their replicas. 0 means that it always waits."),

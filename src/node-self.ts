@@ -26,6 +26,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       lastBackupMs: admin.backups.latestMs,
       writeRefusal: admin.writeRefusal,
       skewedClocks: admin.skewedClocks(),
+      ...admin.collectionFacts(),
     }),
     settings: () => shownSettings(config),
   };

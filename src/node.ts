@@ -13,7 +13,6 @@ import { hex } from "./base/bytes.ts";
 import { CorruptionError, HutchError } from "./base/errors.ts";
 import { Metrics } from "./base/metrics.ts";
 import { forgetForests } from "./cluster/anti-entropy/merkle-store.ts";
-import { limitOf, mustRebuild, wasAwayLong } from "./cluster/membership/absence.ts";
 import { Admin } from "./cluster/admin/admin.ts";
 import { ClusterBootstrap } from "./cluster-bootstrap.ts";
 import type { ClusterNode } from "./cluster/cluster-node.ts";
@@ -42,7 +41,7 @@ import { hostOfAddress } from "./base/this-machine.ts";
 import { clientAddressOf, nodeConfigOf } from "./node-config.ts";
 import type { RespNode } from "./redis/resp-connection.ts";
 import type { LayoutState } from "./ring/layout-state.ts";
-import { ALIVE_EVERY_MS, AliveMark, lastAliveMs } from "./storage/alive-mark.ts";
+import { ALIVE_EVERY_MS, AliveMark } from "./storage/alive-mark.ts";
 import { DataDirectory } from "./storage/data-directory.ts";
 import { Store, type StoreOptions } from "./storage/store.ts";
 
@@ -100,11 +99,10 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     const layouts = await layoutsOf(store, ports.logger, bootstrap, formed?.layouts);
     refuseGone(layouts, hex(directory.identity.nodeId));
     // A copied or restored directory holds an earlier state.
-    const isRebuilding =
-      directory.isCopied || (await wasAwayTooLong(config, ports, bootstrap, layouts));
+    const isRebuilding = directory.isCopied;
     if (isRebuilding) directory.renewIncarnation();
     const { syncStuckMs } = config;
-    const alive = new AliveMark(disk, clock, ports.logger, aliveEveryMs(config), syncStuckMs);
+    const alive = new AliveMark(disk, clock, ports.logger, ALIVE_EVERY_MS, syncStuckMs);
     const parts = { config, ports, directory, store, retention, alive, isRebuilding };
     return await assemble(parts, bootstrap, layouts);
   } catch (error) {
@@ -114,25 +112,6 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     directory.release();
     throw error;
   }
-}
-
-/** The length of an absence is known to within a tenth of its limit. */
-const aliveEveryMs = (config: Config): number => Math.min(ALIVE_EVERY_MS, limitOf(config) / 10);
-
-/** Throws `data-refused` if the node may not rejoin with its data. Returns true if it has to rebuild. */
-async function wasAwayTooLong(
-  config: Config,
-  { disk, clock, logger }: NodePorts,
-  bootstrap: ClusterBootstrap | undefined,
-  layouts: LayoutState | undefined,
-): Promise<boolean> {
-  const isAlone = layouts === undefined || layouts.members.size <= 1;
-  const away = { ...config, lastAliveMs: lastAliveMs(disk), nowMs: clock.wallMs(), isAlone };
-  if (bootstrap === undefined || layouts === undefined || !wasAwayLong(away)) return false;
-  const othersAliveMs = await bootstrap.othersAliveSince(away.lastAliveMs ?? 0, layouts);
-  if (othersAliveMs === undefined)
-    logger.warn("absence_unchecked", { lastAliveMs: away.lastAliveMs ?? 0 });
-  return mustRebuild({ ...away, othersAliveMs: othersAliveMs ?? 0 });
 }
 
 /**
@@ -217,7 +196,7 @@ interface NodeParts {
   readonly store: Store;
   readonly retention: Retention;
   readonly alive: AliveMark;
-  /** The node was down for too long. */
+  /** The directory is a copy, or was restored. */
   readonly isRebuilding: boolean;
 }
 
@@ -306,14 +285,12 @@ function begin(
   local: LocalNode,
   cluster: ClusterNode | undefined,
 ): void {
-  // Until the node has rebuilt, a crash must not reset its recorded absence.
-  if (cluster === undefined || !isRebuilding) alive.start();
+  alive.start();
   if (cluster === undefined) directory.settle();
   else {
     // Without syncs, a crash loses the last acknowledged writes.
     if (config.fsync === "os" && !directory.wasClean) local.forget();
     cluster.membership.isRebuilding = isRebuilding;
-    local.events.serving.on(() => alive.start());
   }
 }
 

@@ -116,6 +116,14 @@ groups:
           description: Fetching the data from the other replicas is taking too long. Check that they are up.
           runbook_url: docs/runbooks.md#data-damaged
       # A record stays in quarantine for 30 days, so the alert is about new ones.
+      - alert: HutchCollectionHeldUp
+        expr: max by (job, member) (hutch_collection_held_up_seconds) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ or $labels.member \"A layout change\" }} has held up the collection of tombstones for {{ $value | humanizeDuration }}"
+          description: No data is at risk, but deleted and expired keys keep their disk space on all nodes.
+          runbook_url: docs/runbooks.md#collection-held-up
       - alert: HutchValuesQuarantined
         expr: hutch_suspects_held > min_over_time(hutch_suspects_held[6h]) or increase(hutch_suspect_discarded_total[6h]) > 0
         labels: { severity: warning }

@@ -12,6 +12,7 @@ import { Coordinator } from "./coordinator/coordinator.ts";
 import { HintedHandoff } from "./handoff/hinted-handoff.ts";
 import { Healer } from "./healing/healer.ts";
 import { Restorer } from "./healing/restorer.ts";
+import { HorizonKeeper } from "./horizon/horizon-keeper.ts";
 import type { LayoutManager } from "./layout/layout-manager.ts";
 import { RingChange } from "./layout/ring-change.ts";
 import { Links } from "./links/links.ts";
@@ -33,6 +34,7 @@ export class ClusterNode {
   readonly clocks: ClockCheck;
   readonly tombstones: Tombstones;
   readonly antiEntropy: AntiEntropy;
+  readonly horizon: HorizonKeeper;
   readonly ring: RingChange;
   readonly membership: NodeMembership;
   readonly coordinator: Coordinator;
@@ -62,6 +64,7 @@ export class ClusterNode {
     this.tombstones = new Tombstones(node);
     const antiEntropy = new AntiEntropy(node, this.tombstones);
     const handoff = new HintedHandoff(node, antiEntropy);
+    this.horizon = new HorizonKeeper(node, antiEntropy);
     const buckets = new BucketExchange(node);
     this.ring = new RingChange(node, antiEntropy, buckets);
     const { layouts } = this.ring;
@@ -86,6 +89,7 @@ export class ClusterNode {
       membership.slowNodes,
       handoff,
       antiEntropy,
+      this.horizon,
       this.tombstones,
       this.links,
       this.healer,

@@ -127,13 +127,6 @@ function* timeBreaches(config: Config): Generator<Breach> {
         `${show(gcDelayMs)} is not more than request-timeout-max + hint-ttl + drift-max = ` +
         `${show(underWayMs)}; an older write still under way could bring deleted data back`,
     };
-  if (config.maxAbsenceMs > gcDelayMs)
-    yield {
-      key: "maxAbsenceMs",
-      message:
-        `${show(config.maxAbsenceMs)} is more than gc-delay, ${show(gcDelayMs)}; ` +
-        "a node back after that would bring deleted data back",
-    };
 }
 
 function* storageBreaches(config: Config): Generator<Breach> {

@@ -18,6 +18,8 @@ export const FINDING_CODES = [
   "open-files-exhausted",
   "open-files-limit-low",
   "writes-refused",
+  "collection-held-up",
+  "values-quarantined",
   "too-few-partitions",
   "clock-wrong",
   "clocks-differ",
@@ -64,6 +66,13 @@ export interface SkewedClock {
   readonly isOutvoted: boolean;
 }
 
+/** Why tombstones that are older than `gc-delay` stay, and for how much longer than that they have. */
+export interface CollectionHeldUp {
+  readonly forMs: number;
+  /** The name of the member; empty for a layout change. */
+  readonly by: string;
+}
+
 /** The facts that a node knows apart from its tokens and links. `http/findings/node-facts.ts` describes them. */
 export interface SelfFacts {
   readonly version: string;
@@ -76,4 +85,6 @@ export interface SelfFacts {
   readonly lastBackupMs: number;
   readonly writeRefusal: string;
   readonly skewedClocks?: SkewedClock[];
+  readonly collectionHeldUp?: CollectionHeldUp;
+  readonly quarantinedKeys?: number;
 }

@@ -1,13 +1,12 @@
 /**
- * ALIVE records when this node was last alive. A line is appended every ten seconds (more often if the absence limit is
- * short) and at a clean stop. The last intact line counts.
+ * ALIVE records when this node was last alive. A line is appended every ten seconds and at a clean stop. The last
+ * intact line counts.
  *
  *   line = Unix ms in digits, space, CRC-32 of the digits in eight hex digits, newline
  *
  * After a torn line, the previous one counts, which is ten seconds earlier. A file with `LINES_MAX` lines is replaced.
- * A failed write is skipped, which errs on the safe side: the node looks absent for longer than it was. A failed sync
- * stops the node, as everywhere. So does a stuck one, because other work, such as flushes, waits for the disk without a
- * timeout.
+ * A failed write is skipped. A failed sync stops the node, as everywhere. So does a stuck one, because other work, such
+ * as flushes, waits for the disk without a timeout.
  *
  * Before each append, the file must still end with the last line written. Otherwise the data directory was rolled back
  * or removed under this process, and later acknowledged writes could be lost at a restart. So the node stops, and its
@@ -78,9 +77,7 @@ export class AliveMark {
     this.syncStuckMs = syncStuckMs;
   }
 
-  /** Call this only once the node may serve its data. Until then the last mark stands, across any crashes. */
   start(): void {
-    if (this.isStarted) return;
     this.isStarted = true;
     this.beat();
   }

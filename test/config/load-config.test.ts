@@ -184,8 +184,8 @@ describe("loadConfig()", () => {
     expect(load({ flags: { ...drill, gcDelayMs: "8001ms" } }).config.gcDelayMs).toBe(8001);
   });
 
-  test("max-absence must not be more than gc-delay", () => {
-    expect(errorsOf({ flags: { maxAbsenceMs: "25h" } })[0]).toContain("more than gc-delay, 1d");
+  test("max-absence and rejoin, which have no effect, are still accepted", () => {
+    expect(() => load({ flags: { maxAbsenceMs: "25h", rejoin: "rebuild" } })).not.toThrow();
   });
 
   test("takes values in every usual spelling, and an empty variable as none", () => {

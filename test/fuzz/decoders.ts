@@ -16,6 +16,7 @@ import { LINK_DECODERS } from "./link-decoders.ts";
 import { CACHE_DECODERS } from "./cache-decoders.ts";
 import { INVENTORY_DECODERS } from "./inventory-decoders.ts";
 import { CLOCK_DECODERS } from "./clock-decoders.ts";
+import { HORIZON_DECODERS } from "./horizon-decoders.ts";
 import { SIZE_DECODERS } from "./size-decoders.ts";
 import { LARGE_DECODERS } from "./large-decoders.ts";
 import { SNAPSHOT_DECODERS } from "./snapshot-decoders.ts";
@@ -38,6 +39,7 @@ export const DECODERS: readonly Decoder[] = [
   ...INVENTORY_DECODERS,
   ...SIZE_DECODERS,
   ...CLOCK_DECODERS,
+  ...HORIZON_DECODERS,
   ...STRONG_DECODERS,
   ...SCALE_DECODERS,
   ...LINK_DECODERS,

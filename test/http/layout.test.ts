@@ -165,7 +165,10 @@ describe("upkeep", () => {
     const { send, admin } = fixture();
     admin.suspected = [{ id: "s1" }, { id: "s2" }];
     expect(await jsonOf(await send("GET /v1/admin/suspects"))).toEqual({
-      suspects: [{ id: "s1" }, { id: "s2" }],
+      suspects: [
+        { id: "s1", key: "s1" },
+        { id: "s2", key: "s2" },
+      ],
     });
     expect((await send("POST /v1/admin/suspects/s1/accept")).status).toBe(204);
     expect(admin.suspected).toEqual([{ id: "s2" }]);

@@ -56,6 +56,7 @@ const CAUSES = {
     'hutch_store_wal_sync_seconds_bucket{le="+Inf"}': "0+9x120",
   },
   HutchDataDamaged: { hutch_store_lost_ranges: "1x120" },
+  HutchCollectionHeldUp: { 'hutch_collection_held_up_seconds{member="n2"}': "60+60x120" },
   HutchValuesQuarantined: { hutch_suspects_held: "0x5 3x115" },
   HutchSlow: {
     'hutch_http_kv_seconds_bucket{operation="read",outcome="ok",le="0.1"}': "0x120",

@@ -8,6 +8,7 @@
  */
 
 import { ABSENCES } from "./absence-bugs.ts";
+import { HORIZON_BUGS } from "./horizon-bugs.ts";
 import { OLD_VALUES } from "./old-value-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
@@ -75,6 +76,7 @@ export const OWN_RUN_NAMES = [
   "absent strong",
   "absent scenarios",
   "old values",
+  "horizon",
   "ingestion",
   "shipping",
   "faulty node",
@@ -655,7 +657,7 @@ const MERGING: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replica/replica.ts",
-        find: "hlcOfWallMs(nowMs - this.limits.gcDelayMs)",
+        find: "hlcOfWallMs(this.limits.horizon.settledMs(nowMs))",
         replace: "hlcOfWallMs(nowMs)",
       },
     ],
@@ -740,5 +742,6 @@ export const BUGS: readonly PlantedBug[] = [
   ...SHIPPING,
   ...ABSENCES,
   ...OLD_VALUES,
+  ...HORIZON_BUGS,
   ...FAULTY_NODES,
 ];

@@ -45,7 +45,7 @@ export const LARGE: readonly PlantedBug[] = [
     name: "sweep-at-once",
     what: "Chunks go as soon as no key names them, also those of an upload that is going on.",
     foundBy: "large",
-    edits: [{ file: SWEEP, find: ">= node.config.gcDelayMs", replace: ">= 0" }],
+    edits: [{ file: SWEEP, find: ">= gcDelayMs && isDelivered", replace: ">= 0" }],
   },
   {
     name: "mark-above-all",

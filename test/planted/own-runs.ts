@@ -16,6 +16,7 @@ import { runFaultyNode } from "../support/scenarios/faulty-node-run.ts";
 import { runFirstAttempts } from "../support/scenarios/first-attempt-run.ts";
 import { runFlood } from "../support/scenarios/flood-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
+import { runHorizon } from "../support/scenarios/horizon-run.ts";
 import { runHotKey } from "../support/scenarios/hot-run.ts";
 import { runIngestion } from "../support/scenarios/ingest-run.ts";
 import { runKindChanges } from "../support/scenarios/kind-change-run.ts";
@@ -112,6 +113,7 @@ export const OWN_RUNS = {
   "absent strong": (seed) => runStrongBesideAbsent(seed),
   "absent scenarios": (seed) => runAbsentScenarios(seed),
   "old values": (seed) => runOldValues(seed),
+  horizon: (seed) => runHorizon(seed),
   ingestion: (seed) => runIngestion(seed),
   shipping: (seed) => runShipping(seed),
   "faulty node": (seed) => runFaultyNode(seed),

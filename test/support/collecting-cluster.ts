@@ -57,8 +57,17 @@ export async function sleep(cluster: ManyNodes, ms: number): Promise<void> {
   }
 }
 
-/** Everybody collects what is due; the sum. */
+/** These nodes run no rounds of the horizon, so a test says when one has ended. */
+export async function passHorizon(cluster: ManyNodes): Promise<void> {
+  for (const { local, isRunning } of cluster.nodes) {
+    const times = { writesMs: local.nowMs(), earlierMs: local.horizon.times.writesMs };
+    if (isRunning) await cluster.run(local.horizon.learn(times));
+  }
+}
+
+/** All nodes collect what is due, with a horizon that holds nothing back. Returns the sum. */
 export async function collectAll(cluster: ManyNodes): Promise<Collected> {
+  await passHorizon(cluster);
   const sum = { collected: 0, postponed: 0 };
   for (const node of cluster.nodes.filter(({ isRunning }) => isRunning)) {
     const { collected, postponed } = await cluster.run(tombstonesOf(node).collector.run());

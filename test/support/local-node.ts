@@ -54,6 +54,7 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
       isDurable: true,
       n: 3,
       replicaTimeoutMs: 500,
+      requestTimeoutMaxMs: 30_000,
       driftMaxMs: 10_000,
       linkCheckMs: 60_000,
       linkTimeoutMs: 30_000,

@@ -191,7 +191,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["hints on a node", `${size(SETTINGS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
     ["downtime for which new hints are kept", `${duration(SETTINGS.hintWindowMs.default)} (\`hint-window\`, and at most \`hint-ttl\`)`, "the same"],
     ["[quarantined values](runbooks.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
-    ["downtime after which a node rejoins with its data", `${duration(SETTINGS.gcDelayMs.default)} (\`max-absence\`, \`gc-delay\`)`, "the node needs `--rejoin rebuild`"],
+    ["downtime that holds up no collection of tombstones", `about ${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, "deleted and expired keys keep their disk space until the node returns or is removed"],
     ["history that a watch can replay", `${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
     ["clock skew between nodes", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a node that a majority contradicts is [out of service](runbooks.md#clock-skew), and responds with ${code("clock-skew")}`],
     ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],

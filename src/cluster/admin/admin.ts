@@ -3,17 +3,18 @@
  * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
  */
 import { offsetText } from "../../base/spellings.ts";
-import type { SkewedClock } from "../../quorum/findings.ts";
+import type { SelfFacts, SkewedClock } from "../../quorum/findings.ts";
 import type { ClockCheck } from "../clocks/clock-check.ts";
 import { hex } from "../../base/bytes.ts";
 import { type MetricsForm, metricsText } from "../../base/exposition.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import type { Job, RepairSummary, UpkeepKind } from "../../quorum/administration.ts";
-import { bucketNameOf } from "../../ring/partition.ts";
+import { bucketNameOf, bucketPrefix, internalPrefixBytes } from "../../ring/partition.ts";
 import type { StoreStats } from "../../storage/store.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import type { Healer } from "../healing/healer.ts";
+import type { HorizonKeeper } from "../horizon/horizon-keeper.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
 import type { NodeMembership } from "../membership/node-membership.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -36,6 +37,7 @@ export interface ClusterMechanisms {
   readonly layouts: LayoutManager;
   readonly membership: NodeMembership;
   readonly healer: Healer;
+  readonly horizon: HorizonKeeper;
   readonly load: OwnLoad;
   readonly strain: Strain;
 }
@@ -118,6 +120,15 @@ export class Admin {
     return this.#cluster?.clocks.skewed() ?? [];
   }
 
+  collectionFacts(): Pick<SelfFacts, "collectionHeldUp" | "quarantinedKeys"> {
+    const collectionHeldUp = this.#cluster?.horizon.heldUp();
+    const quarantinedKeys = this.#tombstones.suspects.quarantine.held.count;
+    return {
+      ...(collectionHeldUp !== undefined && { collectionHeldUp }),
+      ...(quarantinedKeys > 0 && { quarantinedKeys }),
+    };
+  }
+
   storage(): StoreStats {
     return this.#node.store.stats();
   }
@@ -136,13 +147,14 @@ export class Admin {
   }
 
   /** The quarantined suspect records, identified by their internal keys in hex. */
-  suspects(): readonly object[] {
+  suspects(): readonly { readonly key: Uint8Array }[] {
     const { quarantine } = this.#tombstones.suspects;
     return quarantine
       .list(SUSPECTS_SHOWN_MAX)
       .map(({ internalKey, sinceMs, broughtBy, record }) => ({
         id: hex(internalKey),
         bucket: bucketNameOf(internalKey),
+        key: internalKey.subarray(internalPrefixBytes(bucketPrefix(bucketNameOf(internalKey)))),
         sinceMs,
         broughtBy: this.#node.view.nameOf(broughtBy),
         values: record.flatMap(({ values }) => values).length,

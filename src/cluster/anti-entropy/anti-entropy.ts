@@ -20,7 +20,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { type Topics, isExpected } from "../peers/topics.ts";
 import { ExchangeCalls, type ExchangeOptions, type ExchangeResult } from "./exchange-calls.ts";
-import { ROOTS, ROOTS_MAX, type TreeId, rootVerdicts } from "./exchange-codec.ts";
+import { ROOTS, ROOTS_MAX, type RootReply, type TreeId, rootVerdicts } from "./exchange-codec.ts";
 import { ExchangeAnswers } from "./exchange-answers.ts";
 import { ExchangeSide } from "./exchange-side.ts";
 import {
@@ -166,7 +166,10 @@ export class AntiEntropy implements Mechanism {
     round.total += trees.length;
     for (let i = 0; i < trees.length && !this.isStopped; i += ROOTS_MAX)
       try {
-        const differing = await this.compareRoots(peer, trees.slice(i, i + ROOTS_MAX), round);
+        const some = trees.slice(i, i + ROOTS_MAX);
+        const replies = await this.compareRoots(peer, some);
+        const differing = some.filter((_, at) => isDifference(replies[at]!)); // one for each tree
+        round.done += some.length - differing.length;
         await forEachConcurrently(EXCHANGES_MAX, differing, (tree) =>
           this.repairIfIdle(peer, tree, round),
         );
@@ -186,25 +189,18 @@ export class AntiEntropy implements Mechanism {
     return new ExchangeCalls(this.node, peer, this.ending.signal);
   }
 
-  /** Returns the trees whose roots differ. */
-  private async compareRoots(
-    peer: NodeId,
-    trees: readonly TreeId[],
-    round: RepairRound,
-  ): Promise<TreeId[]> {
+  /** One reply for each tree. */
+  private async compareRoots(peer: NodeId, trees: readonly TreeId[]): Promise<RootReply[]> {
     const calls = this.callsTo(peer);
     const body = ROOTS.encode(trees.map((tree) => this.side.rootEntry(tree)));
     const verdicts = rootVerdicts(trees.length).decode(await calls.ask("roots", body));
     this.log.addTraffic(calls.result);
-    const differing: TreeId[] = [];
-    trees.forEach((tree, i) => {
+    return trees.map((tree, i) => {
       const { reply, gcFloor } = verdicts[i]!; // as many as trees
       this.side.facts.learnFloor(tree.partition, gcFloor);
-      if (reply === "differs" || reply.startsWith("empty")) return void differing.push(tree);
-      round.done++;
       if (reply === "equal") this.log.verified(tree, peer);
+      return reply;
     });
-    return differing;
   }
 
   private async repairIfIdle(peer: NodeId, tree: TreeId, round: RepairRound): Promise<void> {
@@ -253,6 +249,31 @@ export class AntiEntropy implements Mechanism {
       isComplete &&= result.isComplete;
     }
     return { isComplete: isComplete && this.trees.isTrusted(partition), bytesSent };
+  }
+
+  /** Like `push` for all partitions that `target` shares with this node, but compares many roots in one message. */
+  async pushAll(target: NodeId): Promise<boolean> {
+    const trees = treesSharedWith(this.node, target);
+    const isTrusted = (): boolean =>
+      trees.every(({ partition }) => this.trees.isTrusted(partition));
+    let isComplete = isTrusted();
+    for (let i = 0; i < trees.length && isComplete; i += ROOTS_MAX)
+      try {
+        const some = trees.slice(i, i + ROOTS_MAX);
+        const replies = await this.compareRoots(target, some);
+        const unequal = some.filter((_, at) => replies[at] !== "equal");
+        await forEachConcurrently(EXCHANGES_MAX, unequal, async (tree) => {
+          const result = await this.exchange(target, tree, {
+            direction: "push",
+            isFromStart: true,
+          });
+          isComplete &&= result.isComplete;
+        });
+      } catch (thrown) {
+        if (!isExpected(thrown)) throw thrown;
+        return false;
+      }
+    return isComplete && isTrusted();
   }
 
   /**
@@ -352,6 +373,10 @@ export class AntiEntropy implements Mechanism {
 function witnessesNeeded(otherCount: number, hasForgotten: boolean): number {
   const half = Math.floor((otherCount + 1) / 2);
   return Math.min(otherCount, hasForgotten ? half + 1 : half);
+}
+
+function isDifference(reply: RootReply): boolean {
+  return reply === "differs" || reply.startsWith("empty");
 }
 
 interface SharedTree {

@@ -19,6 +19,8 @@ export interface ExchangeOptions {
   readonly direction: "both" | "push";
   /** Transfers all differences at once, without confirming them, and without trees if there are none. */
   readonly isBulk?: boolean;
+  /** Does not resume an interrupted full exchange, which may have passed keys that were written since. */
+  readonly isFromStart?: boolean;
   /**
    * Incoming records need no check for resurrection (provenance), because several replicas are compared. That does not
    * hold for those of a peer that is rebuilding.

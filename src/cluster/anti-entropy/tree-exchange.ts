@@ -96,7 +96,8 @@ export class TreeExchange implements TreePair {
     if (emptySide === "here" && this.options.direction === "push") return;
     const isAll = leaves === undefined && this.options.heal === undefined;
     // A peer that has nothing is sent everything.
-    const job = this.job(leaves, isAll && emptySide !== "there");
+    const isResumable = isAll && emptySide !== "there" && this.options.isFromStart !== true;
+    const job = this.job(leaves, isResumable);
     const work = new RangeCompare(this.side, this.calls, job);
     if (emptySide === "there") await work.stream();
     else await work.compare();

@@ -319,7 +319,7 @@ export class Buckets {
     const deletions = this.table.where(isForgettable);
     if (deletions.size < DELETED_BUCKETS_MAX || deletions.has(name)) return;
     if (deletions.values().some(({ hlc }) => hlc < settledHlc)) return;
-    const reason = `${DELETED_BUCKETS_MAX} buckets were deleted within gc-delay; retry later`;
+    const reason = `${DELETED_BUCKETS_MAX} buckets were deleted within gc-delay or since the horizon; retry later`;
     throw tooManyBuckets("delete", name, reason);
   }
 

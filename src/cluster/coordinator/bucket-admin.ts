@@ -430,7 +430,7 @@ export class BucketAdmin {
   }
 
   private async expectDeletable(name: string): Promise<void> {
-    const { buckets, config } = this.node;
+    const { buckets, horizon } = this.node;
     const bucket = this.node.bucket(name);
     if (bucket.properties.links.length > 0)
       throw new HutchError(
@@ -439,7 +439,7 @@ export class BucketAdmin {
       );
     if (bucket.kind.isDurable && !(await isProvenEmpty(this.listing, bucket)))
       throw notEmpty(`delete bucket "${name}": it holds keys; delete them first`);
-    const settledMs = Math.max(0, this.node.nowMs() - config.gcDelayMs);
+    const settledMs = horizon.settledMs(this.node.nowMs());
     buckets.expectRoomForDeletion(name, hlcOfWallMs(settledMs));
     await this.exchange.expectRoomEverywhere(name);
   }

@@ -40,6 +40,8 @@ const SUSPEND_MS = 1000;
 const PAUSE_MS = 100;
 const BACKOFF_MS_MAX = 30_000;
 const AWAITED_BACKOFF_MS_MAX = 1000;
+/** After so many passes, which take about three seconds, a refusal counts as lasting. */
+const REFUSED_PASSES_MAX = 5;
 
 /** `busy`: nothing more should be sent now. `refused`: only this record was rejected. */
 type Outcome = "stored" | "busy" | "refused";
@@ -60,6 +62,9 @@ export class HintSender {
   /** The target has told the sender to stop for this pass. */
   private isBusy = false;
   private refusedCount = 0;
+  /** The whole passes in a row in which records were refused, and their number in the last one. */
+  private refusedPasses = 0;
+  private lastRefusedCount = 0;
 
   /** @param ended called when nothing is left to deliver */
   constructor(shared: Deliveries, target: NodeId, ended: () => void) {
@@ -119,6 +124,13 @@ export class HintSender {
     if (this.isBusy) this.window.reset();
     if (this.isBusy || this.refusedCount > 0) this.failures++;
     else this.failures = 0;
+    if (!this.isBusy) this.refusedPasses = this.refusedCount === 0 ? 0 : this.refusedPasses + 1;
+    if (!this.isBusy) this.lastRefusedCount = this.refusedCount;
+  }
+
+  /** The records that the target keeps refusing. They stay here, but the target does not wait for them. */
+  get stuckCount(): number {
+    return this.refusedPasses >= REFUSED_PASSES_MAX ? this.lastRefusedCount : 0;
   }
 
   private fail(thrown: unknown): void {

@@ -101,12 +101,13 @@ export class HintedHandoff implements Mechanism {
     if (incarnation > (this.alive.get(from) ?? -1)) this.alive.set(from, incarnation);
     const { needsRepair } = this.hints;
     this.lossesTold.set(from, needsRepair.lossesOf(from));
-    const { count } = this.hints.heldFor(from);
+    const held = this.hints.heldFor(from).count;
     const unacknowledged = this.unacknowledged.countOf(from);
-    if (count + unacknowledged > 0) this.hurry(from);
+    if (held + unacknowledged > 0) this.hurry(from);
     if (!mayServe) this.heldBack.add(from);
     else if (unacknowledged === 0) this.heldBack.delete(from);
     if (!this.looks.isStopped && this.isUp(from)) this.appear(from);
+    const count = Math.max(0, held - (this.appearances.get(from)?.sender?.stuckCount ?? 0));
     return {
       kind: "hints-held",
       count: this.heldBack.has(from) ? Math.max(1, count + unacknowledged) : count,

@@ -21,6 +21,7 @@ import { PROMISE } from "../layout/layout-vote.ts";
 import { LIVES } from "../membership/member-lives.ts";
 import { ANNOUNCED } from "../node/announced-versions.ts";
 import type { BucketExchange } from "../node/bucket-exchange.ts";
+import { HORIZON } from "../node/horizon.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CEILING } from "../replica/clock-ceiling.ts";
 import { TERMS } from "../replica/terms.ts";
@@ -71,6 +72,7 @@ export class Restorer {
       { table: PROMISE, restore: () => layouts.votes.abstain() },
       { table: BUCKETS, restore: () => healBucketTable(node, exchange) },
       { table: CEILING, restore: () => replica.writer.rewriteCeiling() },
+      { table: HORIZON, restore: () => node.horizon.save() },
       { table: LEASE, restore: () => coordinator.replicated.fallbackActor.leaseAnew() },
       { table: TERMS, restore: () => coordinator.strong.recall.forgotten() },
       { table: MERKLE },

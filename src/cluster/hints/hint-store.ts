@@ -282,6 +282,15 @@ export class HintStore {
     return { count, bytes, oldestMs: count === 0 ? 0 : oldestMs };
   }
 
+  /** The target with the oldest hint. As in `heldFor`, the time may be too early. */
+  oldest(): { readonly storedAtMs: number; readonly target: NodeId } | undefined {
+    const all = this.targets().map((target) => ({
+      target,
+      storedAtMs: this.accounts.of(target).oldestMs,
+    }));
+    return all.sort((a, b) => a.storedAtMs - b.storedAtMs)[0];
+  }
+
   /** When the newest hint was stored, Unix ms, or a little later; 0 without any. */
   get newestMs(): number {
     return this.accounts.newestMs;

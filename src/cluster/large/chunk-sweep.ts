@@ -2,9 +2,9 @@
  * Frees the disk space of unreachable large values: they were replaced or deleted, or their upload never ended.
  *
  * The first replica of an upload's ticket reads the key from *all* its replicas. If no version refers to the upload,
- * the ticket records since when. If that still holds after `gc-delay`, the chunks and the ticket are deleted. By then
- * no write that refers to the upload can be in flight, and its last reader has ended. One unresponsive replica
- * postpones this, because it may have the only copy of a version.
+ * the ticket records since when. If that still holds after `gc-delay`, and the horizon has passed the upload, the
+ * chunks and the ticket are deleted. By then no write that refers to the upload can be in flight or in a hint, and its
+ * last reader has ended. One unresponsive replica postpones this, because it may have the only copy of a version.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -66,7 +66,10 @@ export class ChunkSweep {
     const nowMs = node.nowMs();
     // A running upload rewrites its ticket periodically.
     const quietSinceMs = Math.max(freeSinceMs, wallMsOfHlc(hlc));
-    const isDue = freeSinceMs > 0 && nowMs - quietSinceMs >= node.config.gcDelayMs;
+    const { gcDelayMs } = node.config;
+    // The version that refers to the upload may have been written well after its last ticket.
+    const isDelivered = node.horizon.reachedMs >= wallMsOfHlc(hlc) + gcDelayMs / 2;
+    const isDue = freeSinceMs > 0 && nowMs - quietSinceMs >= gcDelayMs && isDelivered;
     try {
       const place = node.placeOf(node.buckets.get(bucketName), key);
       // An absent member may have the only version that refers to the upload.

@@ -12,7 +12,6 @@
  * rejoins its old cluster, because the other seeds report it.
  */
 import { readSent } from "../../base/byte-reader.ts";
-import { equalBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { hostOfAddress, isLoopback } from "../../base/this-machine.ts";
 import { LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
@@ -54,10 +53,9 @@ export const JOIN_REQUEST: Message<ValueOf<typeof REQUEST>> = message(REQUEST, V
 
 /**
  * A node's uptime: when its previous process was last alive (0 for never) and when the current one started. Unix ms by
- * its own clock.
+ * its own clock. Only the releases up to 27fe801 read it, to decide whether they were down for too long.
  */
 const LIFE = struct({ beforeMs: varint, startedMs: varint, nowMs: varint });
-export type LifeTimes = ValueOf<typeof LIFE>;
 
 /** Copied, because it outlives its message. */
 const secret: Field<Uint8Array> = {
@@ -232,22 +230,6 @@ export class Formation {
   private request(): KnockMessage {
     const { self: member, replaces } = this.config;
     return { kind: "knock", body: JOIN_REQUEST.encode({ member, replaces }) };
-  }
-
-  /** The uptime of the other member at `address`, or `undefined` if no member responds there. */
-  async lifeAt(address: PeerAddress): Promise<LifeTimes | undefined> {
-    const { config, directory, peers } = this;
-    try {
-      const { hello, reply } = await peers.knock(address, this.request(), ASK_TIMEOUT_MS);
-      // A node without a cluster responds to any caller.
-      const isMember =
-        equalBytes(hello.clusterId, directory.identity.clusterId) &&
-        hello.nodeId !== config.self.id;
-      return isMember && reply.kind === "knock" ? JOIN_ANSWER.decode(reply.body).life : undefined;
-    } catch (thrown) {
-      peers.options.logger.debug("knock_failed", { reason: reasonOf(thrown) });
-      return undefined;
-    }
   }
 }
 

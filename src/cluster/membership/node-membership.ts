@@ -42,7 +42,7 @@ export class NodeMembership implements Mechanism {
   readonly delay: OwnDelay;
   readonly slowNodes: SlowNodes;
   readonly lives: MemberLives;
-  /** Set before the start: this node was down for too long, and must fetch its missing data before it serves. */
+  /** Set before the start: this node was restored or copied, and must fetch its missing data before it serves. */
   isRebuilding = false;
   private readonly node: LocalNode;
   private readonly peers: PeerClient;

@@ -48,6 +48,7 @@ import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { Amnesia } from "./amnesia.ts";
 import { AnnouncedVersions } from "./announced-versions.ts";
+import { Horizon } from "./horizon.ts";
 import { LeftOver } from "./left-over.ts";
 import { OperationEpochs } from "./operation-epochs.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
@@ -101,6 +102,7 @@ export class LocalNode {
   readonly steadiness: Steadiness;
   readonly fences: BucketFences;
   readonly floors: BucketFloors;
+  readonly horizon: Horizon;
   readonly copies: BucketCopies;
   readonly replica: Replica;
   /** The writes that are stored here for replicas that are down. */
@@ -149,13 +151,15 @@ export class LocalNode {
     this.steadiness = new Steadiness(clock);
     this.fences = new BucketFences(store);
     this.floors = new BucketFloors(store);
+    this.horizon = new Horizon(this);
     this.copies = new BucketCopies(this.buckets, views);
     const writer = new RecordWriter(store, this.buckets, views, this.stamps, logger);
     // A standalone node need not change its incarnation, because no other node knows it.
     const nextActor = peers === NO_PEERS ? undefined : () => this.nextActor();
     const name = new ReplicaName(makeActor(nodeId, incarnation), nextActor, logger);
     this.turnWork = TurnWork.of(clock);
-    this.replica = new Replica(writer, name, this.answers, config, logger, this.turnWork);
+    const limits = { driftMaxMs: config.driftMaxMs, horizon: this.horizon };
+    this.replica = new Replica(writer, name, this.answers, limits, logger, this.turnWork);
     this.hints = new HintStore(store, config, clock, logger);
     this.terms = new Terms(store);
     this.keyCount = new KeyCount(store, clock);

@@ -24,6 +24,7 @@ export interface NodeConfig {
   /** For all caches together. */
   readonly cacheBytes: number;
   readonly replicaTimeoutMs: number;
+  readonly requestTimeoutMaxMs: number;
   readonly driftMaxMs: number;
   readonly gcDelayMs: number;
   readonly gossipIntervalMs: number;

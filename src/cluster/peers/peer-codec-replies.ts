@@ -66,6 +66,7 @@ export const REPLY_CODES = {
   sizes: 154,
   versions: 155,
   clock: 157,
+  horizon: 156,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -66,6 +66,7 @@ export const REQUEST_CODES = {
   sizes: 28,
   versions: 29,
   clock: 31,
+  horizon: 30,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

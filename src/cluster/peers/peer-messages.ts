@@ -154,6 +154,8 @@ export const TOPIC_KINDS = {
   sizes: BODY,
   /** What do the clocks of the receiver show (`clocks/clock-messages.ts`)? */
   clock: BODY,
+  /** A step in a round of the horizon (`horizon/horizon-messages.ts`). */
+  horizon: BODY,
 };
 
 /** Infrequent requests, each defined by its table. */

@@ -45,7 +45,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 1, max: 6 };
+export const VERSIONS: VersionRange = { min: 1, max: 7 };
 /** The first protocol version with CRDTs. The batch format is unchanged. */
 export const MERGING_VERSION = 2;
 /** The first protocol version that runs Redis commands at the key's coordinator. The batch format is unchanged. */
@@ -68,6 +68,8 @@ export const QUOTA_VERSION = 6;
 export const SUMMARY_VERSION = 6;
 /** The first protocol version whose layout changes pass over absent members. The batch format is unchanged. */
 export const ABSENCE_VERSION = 6;
+/** The first protocol version that takes part in the rounds of the horizon. The batch format is unchanged. */
+export const HORIZON_VERSION = 7;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -107,8 +107,8 @@ export type MintOutcome =
 export interface ReplicaLimits {
   /** How far ahead of the local clock a remote state may be. */
   readonly driftMaxMs: number;
-  /** All replicas know of a removal that is older than this. `Infinity` for never. */
-  readonly gcDelayMs: number;
+  /** All replicas know of a removal before `settledMs`. */
+  readonly horizon: { settledMs(nowMs: number): number };
 }
 
 export class Replica {
@@ -246,8 +246,10 @@ export class Replica {
     const held = entryOf(before, actor)?.counterMax ?? 0;
     const claimed = context === undefined ? 0 : counterOf(context, actor);
     const counter = this.clock.tick(nowMs, Math.max(held, claimed));
-    const settledHlc = hlcOfWallMs(nowMs - this.limits.gcDelayMs);
     const { properties } = bucket;
+    // The horizon says nothing about the writes of a linked cluster.
+    const isLinked = properties.links.length > 0;
+    const settledHlc = isLinked ? 0 : hlcOfWallMs(this.limits.horizon.settledMs(nowMs));
     return { properties, context, actor, counter, nowMs, settledHlc };
   }
 

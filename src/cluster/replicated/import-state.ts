@@ -1,6 +1,7 @@
 /**
  * Imports an exported state. It is merged at the replicas of its key without a new version, and a quorum acknowledges
- * it.
+ * it. Fallback nodes do not count: the state's versions may precede the horizon, so only a quorum of its replicas can
+ * tell it from a deleted value later.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Record } from "../../causality/record.ts";
@@ -28,16 +29,14 @@ export interface ImportedState {
   readonly place: KeyPlace;
   readonly record: Record;
   /**
-   * Set for a state from a linked cluster, for which only primary replicas count and local floors do not apply. It is
-   * the monotonic time in ms at which the state is too old for that.
+   * Set for a state from a linked cluster, for which local floors do not apply. It is the monotonic time in ms at
+   * which the state is too old for that.
    */
   readonly linkedUntilMs?: number;
   /**
    * The floors of the bucket prove that the state resurrects no deleted key, or an operator has asked for it anyway.
    */
   readonly isVerified?: boolean;
-  /** No fallback nodes are used, as is always the case for a linked state. */
-  readonly isStrict?: boolean;
   /** For a chunk, which has no hints: called at most once, when nothing reads the encoded state any more. */
   readonly onReleased?: (() => void) | undefined;
 }
@@ -101,13 +100,10 @@ export async function spreadState(
   if (fetching !== undefined) await fetching;
   const { clock, replica, trusted, peers, view } = shared.node;
   const { place, record, linkedUntilMs = Infinity } = imported;
-  const { isVerified = linkedUntilMs < Infinity, isStrict = isVerified } = imported;
+  const { isVerified = linkedUntilMs < Infinity } = imported;
   const set = new ReplicaSet(view, peers, place);
-  const request = requestFor(set.owners.length, isStrict);
-  // A local hint is not an acknowledgement here. Only hints on other nodes are.
-  const standing = set.fallbacks(set.owners.length + 1).filter((node) => node !== view.self).length;
-  const { primary } = set.countPossible(true);
-  const possible = Math.min(set.owners.length, isStrict ? primary : primary + standing);
+  const request = requestFor(set.owners.length);
+  const possible = Math.min(set.owners.length, set.countPossible(true).primary);
   if (possible < request.consistency.w) throw unavailable("write", possible, request.consistency.w);
   const isOwner = set.isOwner(view.self);
   const deadline = Math.min(clock.monoMs() + IMPORT_MS_MAX, linkedUntilMs);
@@ -145,6 +141,6 @@ function valueBytesOf(record: Record): number {
 }
 
 /** A request that only carries the consistency level of an import. No version is assigned for it. */
-function requestFor(n: number, isStrict: boolean): WriteRequest {
-  return emptyWrite("put", levelConsistency("QUORUM", n, isStrict), IMPORT_MS_MAX);
+function requestFor(n: number): WriteRequest {
+  return emptyWrite("put", levelConsistency("QUORUM", n, true), IMPORT_MS_MAX);
 }

@@ -7,12 +7,13 @@
  *   gone    the key is absent, and the durable GC floor is at or above the tombstone, so a state that the tombstone
  *           superseded is suspect here
  *
- * Every replica checks by its own clock that the state has been dead for long enough, so one fast clock cannot cause a
- * collection. A hint for the key blocks collection, because it would later be merged into a replica without the
- * tombstone.
+ * Every replica checks that the state precedes the horizon, and by its own clock that it has been dead for long enough,
+ * so one fast clock cannot cause a collection. A hint for the key blocks collection, because it would later be merged
+ * into a replica without the tombstone.
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { CorruptionError, HutchError } from "../../base/errors.ts";
+import { wallMsOfHlc } from "../../causality/hlc.ts";
 import { newestFirst } from "../../causality/lww.ts";
 import { mayCollect } from "../../causality/retention.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
@@ -124,6 +125,7 @@ export class CollectAnswers {
     }
     if (!equalBytes(stateDigest(stored.value), item.digest)) return "other";
     if (isAboutLinked && !this.quiet.isQuiet(stored.sequence)) return "later";
+    if (wallMsOfHlc(item.newest) >= node.horizon.reachedMs) return "later";
     return mayCollect(stored.value, node.nowMs() - node.config.gcDelayMs) ? "equal" : "later";
   }
 

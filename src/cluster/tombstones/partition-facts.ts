@@ -83,10 +83,14 @@ export class PartitionFacts {
 
   /**
    * The highest possible floor of any partition. A tombstone and its dots are older than gc-delay by every replica's
-   * clock before it is collected.
+   * clock before it is collected, and precede the horizon. A new or restored node does not know the horizon.
    */
   private get floorMax(): number {
-    return this.hlcAt(-this.node.config.gcDelayMs);
+    const { config, horizon, amnesia } = this.node;
+    const oldest = this.hlcAt(-config.gcDelayMs);
+    const { reachedMs } = horizon;
+    const isKnown = reachedMs > 0 && horizon.isAwaited && !amnesia.isRebuilding;
+    return isKnown ? Math.min(oldest, hlcOfWallMs(reachedMs)) : oldest;
   }
 
   private load(): void {

@@ -9,12 +9,13 @@
  *   open         refused for now, so it stays on the node that sent it
  *
  * On the write, read and repair paths this costs one comparison with the partition's GC floor. Other replicas are asked
- * only about values that are missing here and older than a collected tombstone.
+ * only about values that are missing here and older than a collected tombstone. The floors stay behind the horizon, so
+ * such a value comes from a disk that was restored or damaged, or meets a floor that a release has raised.
  *
  * `review` is the reverse: a local state that other replicas reject gets the same test, and is withdrawn if no replica
- * can vouch for it. In this way a node that was down for too long, or restored from a backup, drops the keys that were
- * deleted meanwhile. There may be millions of them, so the other replicas keep no second copy, and a node that is
- * rebuilding or healing discards its own refuted values once its quarantine is half full.
+ * can vouch for it. In this way a node that was restored from a backup drops the keys that were deleted meanwhile.
+ * There may be millions of them, so the other replicas keep no second copy, and a node that is rebuilding or healing
+ * discards its own refuted values once its quarantine is half full.
  *
  * Invariant: a value that a quorum of replicas may have acknowledged is never discarded.
  */
@@ -22,6 +23,7 @@ import { HutchError } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { isSuspectEntry, newLiveCounters } from "../../causality/provenance.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
+import { merge, valueCount } from "../../causality/siblings.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
@@ -96,8 +98,10 @@ export class Suspects implements MergeGate {
 
   async consider(place: KeyPlace, incoming: Record, options: MergeOptions): Promise<void> {
     const outcome = await this.weigh(place, incoming, options);
-    const isWrite = (options.source?.purpose ?? "write") === "write";
-    if (outcome === "no-room" && isWrite)
+    const purpose = options.source?.purpose ?? "write";
+    // `unavailable` would end the sender's pass, and so hold back its other hints.
+    if (outcome === "open" && purpose === "handoff") throw undecided("suspect-state");
+    if (outcome === "no-room" && (purpose === "write" || purpose === "handoff"))
       throw new HutchError(
         "suspect-state",
         "Cannot merge the state: it may have been deleted, and the limit of suspect records is reached",
@@ -110,7 +114,7 @@ export class Suspects implements MergeGate {
         "Cannot merge the state: it may have been deleted, and no replica can vouch for it",
       );
     // A hint has no other destination, and is equally safe in quarantine.
-    if (outcome === "quarantined" && options.source?.purpose !== "handoff")
+    if (outcome === "quarantined" && purpose !== "handoff")
       throw new HutchError(
         "suspect-state",
         "Cannot merge the state: it may have been deleted, and no replica can vouch for it; it " +
@@ -139,7 +143,11 @@ export class Suspects implements MergeGate {
     const verdicts = await this.verdictsOn(place, incoming, options);
     const having = (...wanted: Verdict[]): Record =>
       incoming.filter((entry) => wanted.includes(verdicts.get(entry) ?? "real"));
-    await this.merge(place, having("real"), options);
+    const isHeldBack = having("open", "doubtful", "refuted").length > 0;
+    const [merged, context] = isHeldBack
+      ? withoutBareContext(having("real"))
+      : [having("real"), []];
+    await this.merge(place, merged, options);
     const rejected = having("doubtful", "refuted");
     if (having("open").length > 0) {
       this.counters.open++;
@@ -147,7 +155,8 @@ export class Suspects implements MergeGate {
     }
     const isRefuted = rejected.length > 0 && having("doubtful").length === 0;
     if (isRefuted && this.isSalvaged(options) && this.discards()) return "refused";
-    if (rejected.length > 0) return this.quarantineRecord(place, rejected, options.source);
+    if (rejected.length > 0)
+      return this.quarantineRecord(place, merge(rejected, context), options.source);
     if (having("superseded").length === 0) this.counters.confirmed++;
     else this.counters.superseded++;
     return having("real").length > 0 ? "merged" : "superseded";
@@ -299,11 +308,12 @@ export class Suspects implements MergeGate {
     const { store, id, replica } = this.node;
     const { writer } = replica;
     const { value } = store.get(place.internalKey)!; // `leaving` is part of it
-    const rest = decodeStored(value).filter(
-      ({ actor }) => !leaving.some((entry) => entry.actor === actor),
+    const [rest, context] = withoutBareContext(
+      decodeStored(value).filter(({ actor }) => !leaving.some((entry) => entry.actor === actor)),
     );
     const batch = new WriteBatch();
-    const isSetAside = (mayDiscard && this.discards()) || this.addTo(batch, place, leaving, id);
+    const isSetAside =
+      (mayDiscard && this.discards()) || this.addTo(batch, place, merge(leaving, context), id);
     if (!isSetAside) return Promise.reject(quarantineFull());
     if (rest.length === 0) writer.drop(batch, place, value);
     else writer.put(batch, place, value, encodeState(rest));
@@ -346,6 +356,14 @@ export class Suspects implements MergeGate {
   }
 }
 
+/**
+ * Splits what remains of a state without its rejected values into the part that counts and the part that goes with
+ * them. A context without any value must go, or it would destroy the values that the rejected ones have replaced.
+ */
+function withoutBareContext(remaining: Record): readonly [kept: Record, context: Record] {
+  return valueCount(remaining) > 0 ? [remaining, []] : [[], remaining];
+}
+
 function quarantineFull(): HutchError {
   return new HutchError(
     "unavailable",
@@ -354,9 +372,9 @@ function quarantineFull(): HutchError {
   );
 }
 
-function undecided(): HutchError {
+function undecided(code: "unavailable" | "suspect-state" = "unavailable"): HutchError {
   return new HutchError(
-    "unavailable",
+    code,
     "Cannot decide on a state that may have been deleted: too few replicas of its key respond",
   );
 }

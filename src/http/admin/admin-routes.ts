@@ -21,6 +21,7 @@ import { ownFacts, selfOf } from "../findings/node-facts.ts";
 import { NODE_HEADERS } from "../request/header-schema.ts";
 import { JSON_PROBLEMS, get, jsonBody, view } from "../exchange/route-rows.ts";
 import { preferredType, requireType } from "../text/accept.ts";
+import { keyMember } from "../text/problem.ts";
 import { querySwitch } from "../text/spelled.ts";
 import { rfc3339 } from "../../base/dates.ts";
 import { machineJobs } from "./machine-jobs.ts";
@@ -72,7 +73,11 @@ const OF_A_NODE: readonly Route[] = [
   adminView(
     "/v1/admin/suspects",
     "List the records that are held back because they could resurrect deleted keys",
-    ({ services }) => ({ suspects: services.admin.suspects() }),
+    ({ services }) => ({
+      suspects: services.admin
+        .suspects()
+        .map(({ key, ...rest }) => ({ ...rest, ...keyMember(key) })),
+    }),
   ),
   {
     method: "POST",

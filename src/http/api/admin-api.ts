@@ -46,7 +46,7 @@ export interface AdminApi {
   /** The progress and the findings of the scrub. */
   scrub(): Readonly<Record<string, unknown>>;
   /** Records that are held back because they could resurrect a key whose tombstone was garbage-collected. */
-  suspects(): readonly object[];
+  suspects(): readonly { readonly key: Uint8Array }[];
   /** Accepts a suspect record. Rejects with `key-not-found` where none has that id. */
   acceptSuspect(id: string): Promise<void>;
   readonly jobs: { list(): readonly Job[]; get(id: string): Job | undefined };

@@ -43,6 +43,7 @@ export function findingsOf(
     ...linkFindings(checked),
     ...openFileFindings(checked),
     ...refusalFindings(checked),
+    ...collectionFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),
     ...thinNodeFindings(layoutNodes),
   ].sort((a, b) => Number(b.severity === "problem") - Number(a.severity === "problem"));
@@ -300,6 +301,46 @@ function refusalFindings(nodes: readonly CheckedNode[]): Finding[] {
     },
     (names, { name, writeRefusal }) => `Writes are refused on ${names} (${name}: ${writeRefusal}).`,
   );
+}
+
+function collectionFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const held = nodes
+    .flatMap(({ collectionHeldUp }) => (collectionHeldUp ? [collectionHeldUp] : []))
+    .sort((a, b) => b.forMs - a.forMs);
+  const members = held.filter(({ by }) => by !== "").map(({ by }) => ({ name: by }));
+  const heldText = (cause: string): string =>
+    `Deleted and expired keys keep their disk space, so far for ${spanText(held[0]!.forMs)} ` +
+    `beyond gc-delay, because ${cause}.`;
+  const heldUp = { code: "collection-held-up", severity: "warning" } as const;
+  const change = "Finish the change. `hutch layout` shows what it waits for.";
+  return [
+    ...about(
+      members,
+      {
+        ...heldUp,
+        remedy:
+          "Start that node, or read in its log why it takes no writes. No data is at risk. " +
+          "If it is lost for good, replace it, or run `hutch remove`.",
+      },
+      (names) => heldText(`writes may still be on their way from or to ${names}`),
+    ),
+    ...(held.length > 0 && members.length === 0
+      ? [{ ...heldUp, nodes: [], message: heldText("the layout is changing"), remedy: change }]
+      : []),
+    ...about(
+      nodes.filter(({ quarantinedKeys = 0 }) => quarantinedKeys > 0),
+      {
+        code: "values-quarantined",
+        severity: "warning",
+        remedy:
+          "`GET /v1/admin/suspects` on that node lists the keys. Accept those that were not " +
+          "deleted; the others are dropped after 30 days.",
+      },
+      (names, { name, quarantinedKeys }) =>
+        `Old values that may have been deleted are quarantined on ${names} ` +
+        `(keys on ${name}: ${quarantinedKeys}).`,
+    ),
+  ];
 }
 
 /** A backup is recorded on only some nodes, so the latest time of any node counts. */

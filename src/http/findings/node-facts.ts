@@ -29,6 +29,11 @@ export const NODE_FACTS = z.object({
   openFiles: z.object({ count: z.number(), limit: z.number() }).nullable(),
   lastBackupMs: z.number().describe("Unix time of the last recorded backup, or 0"),
   writeRefusal: z.string().describe("empty while the node accepts writes"),
+  collectionHeldUp: z
+    .object({ forMs: z.number(), by: z.string() })
+    .optional()
+    .describe("the member for which tombstones wait beyond gc-delay; empty for a layout change"),
+  quarantinedKeys: z.number().optional().describe("absent if the quarantine is empty"),
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),

@@ -2,7 +2,8 @@
 import { NO_FLOORS } from "../../../src/cluster/buckets/bucket-floors.ts";
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
-import { type Record, decodeRecord } from "../../../src/causality/record.ts";
+import { type Record, decodeRecord, recordOf } from "../../../src/causality/record.ts";
+import { merge } from "../../../src/causality/siblings.ts";
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
 import type { MergeMessage, PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
 import { CorruptionError } from "../../../src/base/errors.ts";
@@ -222,7 +223,7 @@ test("while too few owners answer nothing is decided: the sender keeps it and co
   cluster.intercept = ({ to, request }) =>
     request.kind === "repair" && (to === first || to === second) ? "refused" : undefined;
   expect(textOf(await merged(cluster, third!, second!, record, "handoff", "real"))).toBe(
-    "unavailable",
+    "suspect-state",
   );
   expect(third!.stored("real")).toEqual([]);
   cluster.intercept = undefined;
@@ -235,7 +236,7 @@ test("an owner that is syncing has no vote", async () => {
   const { cluster, old } = await collected();
   const [first, second, third] = cluster.walk("k");
   cluster.setPhase("syncing", second!, third!);
-  expect(textOf(await merged(cluster, first!, second!, old, "handoff"))).toBe("unavailable");
+  expect(textOf(await merged(cluster, first!, second!, old, "handoff"))).toBe("suspect-state");
   expect(suspectsOf(first!).quarantine.held.count).toBe(0);
   await cluster.close();
 });
@@ -262,6 +263,24 @@ test("an old state joined with a new write is taken apart: the write stays, the 
   expect(first!.stored("k")).toEqual(["new"]);
   const kept = suspectsOf(first!).quarantine.list(10);
   expect(kept.map(({ broughtBy }) => broughtBy)).toEqual([other.id]);
+  await cluster.close();
+});
+
+test("a rejected value leaves no causal context behind, so the value that it replaced stays", async () => {
+  const cluster = await startCollecting(5);
+  const [first, , , , other] = cluster.walk("k");
+  await cluster.run(first!.put("k", "replaced", { level: "ALL" }));
+  const [entry] = decodeRecord(encodeState(first!.recordOf("k")));
+  const counter = entry!.counterMax + 1;
+  const { payload } = entry!.values[0]!;
+  const actor = `${other!.id}00000001` as Record[number]["actor"];
+  const update = merge([{ ...entry!, values: [] }], recordOf({ actor, counter, payload }));
+  await sleep(cluster, GC_DELAY_MS + HOUR_MS);
+  tombstonesOf(first!).facts.learnFloor(cluster.address("k").partition, counter);
+  const reply = await merged(cluster, first!, other!, encodeState(update), "handoff");
+  expect(textOf(reply)).toBe("stored");
+  expect(first!.stored("k")).toEqual(["replaced"]);
+  expect(suspectsOf(first!).quarantine.list(10)[0]!.record).toEqual(update);
   await cluster.close();
 });
 

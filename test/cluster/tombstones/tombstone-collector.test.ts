@@ -6,6 +6,7 @@ import { COLLECT } from "../../../src/cluster/tombstones/collect-messages.ts";
 import {
   GC_DELAY_MS,
   collectAll,
+  passHorizon,
   copiesOf,
   tombstonesOf,
   digestOf,
@@ -251,6 +252,8 @@ test("an owner that knows a later layout than the collector drops nothing", asyn
     if (reply.kind !== "repair") throw new PeerError("unknown", "lost", second!.id);
     return reply.body.at(-1)!;
   };
+  expect(await ask(1)).toBe(3); // later, because of the horizon
+  await passHorizon(cluster);
   expect(await ask(1)).toBe(0); // equal
   expect(await ask(0)).toBe(3); // later
   await cluster.close();

@@ -49,6 +49,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["link-incomplete", link("incomplete")],
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
+  ["values-quarantined", { quarantinedKeys: 3 }],
   ["writes-refused", { writeRefusal: "the disk is full" }],
 ];
 
@@ -82,6 +83,7 @@ describe("rules", () => {
         ...FAULTS[at % FAULTS.length]![1],
         tokens: `t${at}`,
         lastBackupMs: 0,
+        collectionHeldUp: { forMs: 1000, by: `u${at}` },
         uncallable: [{ name: `u${at}`, address: `10.0.0.1:${at}` }],
         skewedClocks: [{ name: `n${at}`, offsetMs: -7_200_000, isOutvoted: at % 2 === 0 }],
       }),

@@ -647,8 +647,8 @@ export class FakeAdmin implements AdminApi {
     return { quarantinedTables: 0 };
   }
 
-  suspects(): readonly object[] {
-    return this.suspected;
+  suspects(): readonly { readonly key: Uint8Array }[] {
+    return this.suspected.map((suspect) => ({ ...suspect, key: utf8(suspect.id) }));
   }
 
   async acceptSuspect(id: string): Promise<void> {

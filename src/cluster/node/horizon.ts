@@ -1,0 +1,83 @@
+/**
+ * The horizon as this node knows it (docs/decisions/horizon.md). The rounds of `cluster/horizon/` advance it, and
+ * everything that forgets the past waits for it.
+ *
+ * Invariant: every write before the horizon has reached all replicas of its key, and no member that has kept its disk
+ * holds a hint from before that was so. An earlier horizon is always true as well, so a lost one starts at 0.
+ */
+import { attempt, CorruptionError } from "../../base/errors.ts";
+import { type Message, type ValueOf, message, struct, varint } from "../../base/message-table.ts";
+import { type Store, WriteBatch } from "../../storage/store.ts";
+import { OwnTable } from "../keyspace/own-table.ts";
+import { ownEntry } from "../keyspace/replica-store.ts";
+import type { ViewHolder } from "../view/view-holder.ts";
+import type { NodeConfig } from "./node-config.ts";
+
+export const HORIZON = new OwnTable("horizon");
+/** The result of one round, in Unix ms. */
+export const HORIZON_TIMES = struct({
+  /** The horizon itself. */
+  writesMs: varint,
+  /** The horizon before that round. Every write that did not know of a write before this time precedes the horizon. */
+  earlierMs: varint,
+});
+export type HorizonTimes = ValueOf<typeof HORIZON_TIMES>;
+const ENTRY: Message<HorizonTimes> = message(HORIZON_TIMES, 1);
+const NO_HORIZON: HorizonTimes = { writesMs: 0, earlierMs: 0 };
+
+interface Parts {
+  readonly store: Store;
+  readonly views: Pick<ViewHolder, "view">;
+  readonly config: Pick<NodeConfig, "gcDelayMs" | "driftMaxMs">;
+  nowMs(): number;
+}
+
+export class Horizon {
+  times: HorizonTimes;
+  /** A member is known to run a version that takes no part in rounds, so `gc-delay` alone decides. */
+  hasOlderMember = false;
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    const stored = attempt(CorruptionError, () => ownEntry(parts.store, HORIZON.start, ENTRY));
+    this.times = stored ?? NO_HORIZON;
+  }
+
+  get isAwaited(): boolean {
+    return this.#parts.views.view.planned.size > 1 && !this.hasOlderMember;
+  }
+
+  /** Unix ms; `Infinity` where there is no horizon to wait for. */
+  get reachedMs(): number {
+    return this.isAwaited ? this.times.writesMs : Infinity;
+  }
+
+  /** A removal before this time may be forgotten: it is older than `gc-delay`, and so is all that competed with it. */
+  settledMs(nowMs: number): number {
+    const earlierMs = this.isAwaited ? this.times.earlierMs : Infinity;
+    return Math.max(0, Math.min(nowMs - this.#parts.config.gcDelayMs, earlierMs));
+  }
+
+  /** Adopts a later horizon. It is true whether or not the disk takes it. */
+  async learn(times: HorizonTimes): Promise<void> {
+    if (times.writesMs <= this.times.writesMs || this.#isAhead(times)) return;
+    this.times = times;
+    await this.save();
+  }
+
+  /** If all clocks were ahead and have been set back, new writes may precede the horizon. */
+  async dropIfAhead(): Promise<void> {
+    if (!this.#isAhead(this.times)) return;
+    this.times = NO_HORIZON;
+    await this.save();
+  }
+
+  #isAhead({ writesMs }: HorizonTimes): boolean {
+    return writesMs > this.#parts.nowMs() + this.#parts.config.driftMaxMs;
+  }
+
+  async save(): Promise<void> {
+    await this.#parts.store.apply(new WriteBatch().put(HORIZON.start, ENTRY.encode(this.times)));
+  }
+}
