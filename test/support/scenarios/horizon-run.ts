@@ -232,8 +232,11 @@ export function clockIsBehind(seed: number): void {
 export function hintIsRefused(seed: number): void {
   const run = new HorizonRun(seed, 2);
   const { cluster } = run;
-  cluster.world.runUntil(run.addHint(0, 1, run.newValue(0, HOUR_MS)));
-  run.fetchHints(1);
+  // The replica has never assigned this version of its own actor.
+  const forged = { ...run.newValue(0, HOUR_MS)[0]!, actor: run.local(1).replica.name.actor };
+  cluster.world.runUntil(run.addHint(0, 1, [forged]));
+  cluster.world.runUntil(cluster.stop(1));
+  cluster.restart(1);
   const isServing = (): boolean => cluster.isStarted(1) && cluster.isServing(1);
   cluster.waitFor("the replica serves", isServing, 15_000);
   if (cluster.hintCount() !== 1) throw new Error("the refused hint is gone");
