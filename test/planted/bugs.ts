@@ -13,6 +13,7 @@ import { OLD_VALUES } from "./old-value-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
+import { CLOCKS } from "./clock-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { FAULTY_NODES } from "./faulty-node-bugs.ts";
@@ -49,6 +50,8 @@ export const OWN_RUN_NAMES = [
   "damaged index",
   "mirrors",
   "hot key",
+  "wrong clocks",
+  "clock scenarios",
   "merging",
   "told",
   "caches",
@@ -730,6 +733,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...TREES,
   ...LOAD,
   ...ATTEMPTS,
+  ...CLOCKS,
   ...COLD,
   ...LARGE,
   ...LEVELS,

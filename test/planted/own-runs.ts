@@ -45,6 +45,7 @@ import { runSummaries } from "../support/scenarios/summary-run.ts";
 import { runTimeouts } from "../support/scenarios/timeouts-run.ts";
 import { runTold } from "../support/scenarios/told-run.ts";
 import { runUneven } from "../support/scenarios/uneven-run.ts";
+import { runClockScenario, runWrongClocks } from "../support/scenarios/wrong-clock-run.ts";
 import type { OwnRun } from "./bugs.ts";
 
 /** A store that loses its power at any of its calls. */
@@ -86,6 +87,8 @@ export const OWN_RUNS = {
   "damaged index": (seed) => runDamagedIndex(seed),
   mirrors: (seed) => new MirrorRun(seed).run(),
   "hot key": (seed) => runHotKey(seed),
+  "wrong clocks": (seed) => runWrongClocks(seed),
+  "clock scenarios": (seed) => runClockScenario(seed),
   merging: (seed) => new MergingRun(seed).run(),
   told: (seed) => runTold(seed),
   caches: (seed) => runCacheScenarios(seed) || runCaches(seed),

@@ -64,7 +64,7 @@ export class GossipService {
     const self = { ...record, version: firstRecordVersion(VERSIONS.max) };
     const { clusterId } = identity;
     const { gossipIntervalMs: intervalMs } = config;
-    const times = { nowMs: clock.monoMs(), wallMs: clock.wallMs() };
+    const times = { nowMs: clock.monoMs(), wallMs: node.trusted.wallMs() };
     const prng = new Prng(`${random.u32()}/${random.u32()}`);
     this.#node = node;
     this.#peers = peers;
@@ -187,9 +187,9 @@ export class GossipService {
   }
 
   #tick(): void {
-    const { clock } = this.#node;
+    const { clock, trusted } = this.#node;
     this.#armedMs = Infinity;
-    this.#carryOut(this.membership.tick(clock.monoMs(), clock.wallMs()));
+    this.#carryOut(this.membership.tick(clock.monoMs(), trusted.wallMs()));
     this.#warnOfFlood();
     const { down, planned } = this.view;
     if (down.length > 0 && down.length * 2 >= planned.size) this.#search.lookNow(this.#nowMs());

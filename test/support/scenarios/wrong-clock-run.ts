@@ -9,6 +9,7 @@ import {
   ClockedCluster,
   DAY_MS,
   HOUR_MS,
+  type Kind,
   SESSION,
   SMALL_KINDS,
   ensure,
@@ -21,12 +22,20 @@ const WRITES = 24;
 const SETTLE_MS = 10_000;
 const OFFSETS_MS = [HOUR_MS, 5 * HOUR_MS, 2 * DAY_MS, 400 * DAY_MS];
 
-/** What is wrong, "" for nothing. Each seed also runs one of the scenarios. */
+/** What is wrong, "" for nothing. */
 export function runWrongClocks(seed: number): string {
+  return problemOf(() => drawWrongClocks(seed));
+}
+
+/** Consecutive seeds run all scenarios in turn. */
+export function runClockScenario(seed: number): string {
   const scenarios = Object.values(WRONG_CLOCK_SCENARIOS);
+  return problemOf(scenarios[seed % scenarios.length]!);
+}
+
+function problemOf(run: () => void): string {
   try {
-    scenarios[seed % scenarios.length]!();
-    drawWrongClocks(seed);
+    run();
     return "";
   } catch (thrown) {
     return messageOf(thrown);
@@ -43,13 +52,19 @@ export function drawWrongClocks(seed: number): void {
     ...(below(3) === 0 && { key: CLUSTER_KEY }),
   });
   const { sim } = cluster;
+  const expectRefusal = (via: number, kind: Kind, key: string): void =>
+    ensure(
+      cluster.attempt(via, kind, key).text.includes("clock-skew"),
+      "a wrong node takes a write",
+    );
   const move = (index: number, offsetMs: number): void => {
     const how = below(4);
     if (how === 0) return cluster.setClock(index, offsetMs);
-    if (how === 1) return cluster.reboot([index], offsetMs);
-    if (how === 2) sim.crash(index);
+    if (how === 1) sim.world.runUntil(sim.stop(index));
+    else if (how === 2) sim.crash(index);
     else sim.powerLoss(index);
     cluster.boot([index], offsetMs);
+    if (offsetMs !== 0) expectRefusal(index, "plain", "first");
   };
   for (let round = 0; round < ROUNDS; round++) {
     // One wrong node leaves each key a majority of its replicas.
@@ -59,17 +74,16 @@ export function drawWrongClocks(seed: number): void {
     for (let i = 0; i < WRITES; i++) {
       const [via, kind, key] = [below(nodes), SMALL_KINDS[below(4)]!, `k${below(8)}`];
       if (via !== wrong) cluster.write(via, kind, key, SESSION);
-      else ensure(cluster.attempt(via, kind, key).status === 503, "a wrong node takes a write");
+      else expectRefusal(via, kind, key);
     }
     cluster.expectValues((wrong + 1) % nodes);
     move(wrong, 0);
     cluster.rest();
     cluster.expectValues(wrong);
+    ensure(!cluster.logged(wrong, "hybrid_clock_set_back"), "a wrong clock has given a timestamp");
   }
-  for (const index of sim.present) {
+  for (const index of sim.present)
     ensure(cluster.leadMs(index) < 30_000, `the hybrid clock of n${index + 1} is ahead`);
-    ensure(!cluster.logged(index, "hybrid_clock_set_back"), "a wrong clock has given a timestamp");
-  }
   for (const index of sim.present) cluster.setClock(index, HOUR_MS * 0.6);
   cluster.run(SETTLE_MS);
   cluster.rest();

@@ -1,4 +1,5 @@
 /** Clusters in which some clocks are wrong. Each scenario throws what it finds. */
+import { HLC_STEPS_PER_MS } from "../../../src/causality/hlc.ts";
 import {
   ClockedCluster,
   DAY_MS,
@@ -22,6 +23,7 @@ function expectOutOfService(cluster: ClockedCluster, index: number, offset: stri
   const { status, text } = cluster.read(index, "plain/any");
   ensure(status === 503 && text.includes("clock-skew"), `it responds to a read with ${status}`);
   ensure(cluster.metric(index, "hutch_clock_wrong") === 1, "its metric shows nothing");
+  ensure(!cluster.sim.isServing(index), "it announces that it serves");
 }
 
 function expectNoLead(cluster: ClockedCluster, index: number): void {
@@ -173,7 +175,6 @@ function ceilingInTheFuture(isRestarted: boolean): void {
     for (const kind of kinds) cluster.write(via, kind, "old");
   }
   expectInService(cluster);
-  cluster.reboot([2], 0);
   for (const index of ALL) expectNoLead(cluster, index);
 }
 
@@ -217,16 +218,17 @@ function allSetBack(isRestarted: boolean): void {
 function noLadder(): void {
   const cluster = new ClockedCluster("ladder");
   const [one, other] = [0, 1].map((index) => cluster.sim.clusterOf(index).local.replica);
+  const stepHlc = 4000 * HLC_STEPS_PER_MS;
   for (let step = 0; step < 100; step++) {
-    one!.observe(other!.clock.last + 9000 * 2048);
-    other!.observe(one!.clock.last + 9000 * 2048);
+    one!.observe(other!.clock.last + stepHlc);
+    other!.observe(one!.clock.last + stepHlc);
   }
   expectNoLead(cluster, 0);
 }
 
-/** One of twelve nodes is wrong, and each node compares with only eight. */
+/** Two of eighteen nodes are wrong, and each node compares with only eight. */
 function largeCluster(): void {
-  const cluster = new ClockedCluster("twelve", { nodes: 12 });
+  const cluster = new ClockedCluster("eighteen", { nodes: 18 });
   cluster.reboot([3, 7], -DAY_MS * 2);
   cluster.run(NOTICED_MS);
   for (const index of cluster.sim.present)
@@ -322,7 +324,7 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "all clocks are set back between two starts": () => allSetBack(true),
   "all clocks are set back while the nodes run": () => allSetBack(false),
   "nodes cannot push each other's clocks forward": noLadder,
-  "a sample stands for the majority of twelve": largeCluster,
+  "a sample stands for the majority of eighteen": largeCluster,
   "a node of a linked cluster boots two hours behind": () => linked(-2 * HOUR_MS),
   "a node of a linked cluster boots two hours ahead": () => linked(2 * HOUR_MS),
   "the node of a deletion by prefix is 3 s ahead": deletionOnNodeAhead,

@@ -1,0 +1,125 @@
+/** Mistakes in the comparison of clocks. */
+import type { PlantedBug } from "./bugs.ts";
+
+const CHECK = "cluster/clocks/clock-check.ts";
+const MESSAGES = "cluster/clocks/clock-messages.ts";
+const COMMON = "cluster/clocks/common-timestamp.ts";
+const TRUSTED = "cluster/replica/trusted-clock.ts";
+const REPLICA = "cluster/replica/replica.ts";
+
+function bug(
+  name: string,
+  what: string,
+  [file, find, replace]: readonly [string, string, string],
+  foundBy: PlantedBug["foundBy"] = "clock scenarios",
+): PlantedBug {
+  return { name, what, foundBy, edits: [{ file, find, replace }] };
+}
+
+export const CLOCKS: readonly PlantedBug[] = [
+  bug("delay-taken-for-skew", "A reading of a clock counts as exact, however long it took.", [
+    MESSAGES,
+    "errorMs: roundTripMs / 2",
+    "errorMs: 0",
+  ]),
+  bug(
+    "only-ahead-is-wrong",
+    "A clock that is behind counts as right.",
+    [CHECK, "Math.abs(baseMs - fromBaseMs) - errorMs", "fromBaseMs - baseMs - errorMs"],
+    "wrong clocks",
+  ),
+  bug(
+    "wrong-clock-serves-clients",
+    "An outvoted node still admits requests.",
+    ["cluster/request/request-gate.ts", "    this.#node.trusted.expectNotOutvoted();\n", ""],
+    "wrong clocks",
+  ),
+  bug("wrong-clock-not-routed-around", "An outvoted node announces that it serves.", [
+    "cluster/membership/syncing.ts",
+    "    if (this.node.trusted.isOutvoted) return;\n",
+    "",
+  ]),
+  bug("majority-of-all-from-a-sample", "A sample has to yield a majority of all members.", [
+    CHECK,
+    "const verdict = this.#judge(readings, sample.length + 1);",
+    "const verdict = this.#judge(readings, this.#node.view.planned.size);",
+  ]),
+  bug("no-spot-checks", "Clocks are compared only after a step.", [
+    CHECK,
+    "    else if (isDue) await this.#spotCheck();\n",
+    "",
+  ]),
+  bug(
+    "outvoted-clock-believed",
+    "The time follows the wall clock although a majority has contradicted it.",
+    [TRUSTED, "this.correct(majorityMs, NAP_MS);", "this.correct(this.clock.wallMs(), NAP_MS);"],
+    "wrong clocks",
+  ),
+  bug("step-back-never-followed", "The time does not go back when a majority's clocks have.", [
+    TRUSTED,
+    "this.isOutvoted ? NAP_MS : STEP_MS_MAX",
+    "Infinity",
+  ]),
+  bug(
+    "clocks-compared-after-start",
+    "A node builds its mechanisms before it compares its clock.",
+    ["cluster-bootstrap.ts", "    await this.#clocks.compare();\n", ""],
+    "wrong clocks",
+  ),
+  bug(
+    "refused-link-shows-no-clock",
+    "A node with a cluster key ignores the time in the refusal of its link.",
+    [CHECK, " ?? this.#readRefusal(member)", ""],
+    "wrong clocks",
+  ),
+  bug("half-is-a-majority", "One of two nodes outvotes the other.", [
+    "cluster/clocks/majority-time.ts",
+    "  if (spanAt(best) > driftMaxMs) return undefined;",
+    "  if (spanAt(best) > driftMaxMs) return others[0];",
+  ]),
+  bug("hybrid-clocks-climb", "drift-max is measured from the last adopted timestamp.", [
+    "causality/hlc.ts",
+    "Math.max(hlcOfWallMs(wallMs), this.floor)",
+    "Math.max(hlcOfWallMs(wallMs), this.last)",
+  ]),
+  bug("hybrid-clocks-stay-ahead", "A hybrid clock that is ahead runs at full speed.", [
+    CHECK,
+    "const FLOOR_SPEED = 0.5;",
+    "const FLOOR_SPEED = 1;",
+  ]),
+  bug("all-clocks-set-back", "Hybrid clocks are set back although the whole cluster was ahead.", [
+    "cluster/clocks/majority-time.ts",
+    "hlcs.length - ahead.length >= needed",
+    "hlcs.length >= needed",
+  ]),
+  bug("ceiling-stays-in-the-future", "A hybrid clock that is ahead by itself is left there.", [
+    REPLICA,
+    "    this.clock.last = this.clock.floor = hlc;\n",
+    "",
+  ]),
+  bug("clock-set-back-under-old-actor", "A node keeps its actor when its hybrid clock goes back.", [
+    REPLICA,
+    "    this.name.renew();\n",
+    "",
+  ]),
+  bug("future-writes-stranded", "Replicas never take what a wrong clock has stamped.", [
+    REPLICA,
+    " && !(isFromPeer && this.answers.trusted.isVerified)",
+    "",
+  ]),
+  bug("wrong-clock-not-reported", "The findings omit a node that reports its own clock.", [
+    "http/findings/findings.ts",
+    "name === reporter || !checked.has(name)",
+    "!checked.has(name)",
+  ]),
+  bug("deletion-starts-at-own-clock", "A deletion by prefix does not read the other clocks.", [
+    COMMON,
+    "  await exchange(node, node.tick());\n",
+    "",
+  ]),
+  bug("deletion-start-not-stored", "A member adopts the start of a deletion only in memory.", [
+    CHECK,
+    "      await replica.writer.saveClock();\n",
+    "",
+  ]),
+];
