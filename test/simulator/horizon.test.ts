@@ -80,7 +80,7 @@ test("the horizon is on disk, so an outage after a restart of all nodes delays n
   expect(run.recordAt(near)).toBeEmpty();
 });
 
-test("an import is refused where only fallback nodes could acknowledge it", () => {
+test("an import of an old version is refused where only fallback nodes could acknowledge it", () => {
   const run = new HorizonRun("import", 5);
   const { cluster, replicas, fallbacks } = run;
   run.write(replicas[0]!, "PUT", "ALL");

@@ -1,6 +1,5 @@
 /** What was deleted stays deleted, whoever comes back with whatever, and what is there is not taken for deleted. */
 import { describe, expect, test } from "bun:test";
-import { HutchError } from "../../src/base/errors.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import {
   GC_DELAY_MS,
@@ -84,35 +83,9 @@ describe("collection", () => {
 });
 
 describe("those who come back", () => {
-  test("a node that was away too long refuses to start, and says what to do", () => {
-    const cluster = formed("too long");
-    fill(cluster, GONE, "gone");
-    cluster.crash(1);
-    cluster.world.run(2 * GC_DELAY_MS);
-    cluster.mayEnd.add(1);
-    cluster.restart(1);
-    cluster.waitFor("it refuses", () => cluster.endings.has(1), 10_000);
-    const error = cluster.endings.get(1) as HutchError;
-    expect([error.code, error.message]).toEqual([
-      "data-refused",
-      expect.stringContaining("--rejoin rebuild"),
-    ]);
-  });
-
-  test("after a long stop of the whole cluster, only the node that reaches no other warns", () => {
-    const cluster = formed("unchecked");
-    for (const node of [0, 1, 2]) cluster.crash(node);
-    cluster.world.run(2 * GC_DELAY_MS);
-    for (const node of [0, 1, 2]) {
-      cluster.restart(node);
-      cluster.waitFor("it starts", () => cluster.isStarted(node), 10_000);
-    }
-    const warnings = cluster.world.log.filter(({ event }) => event === "absence_unchecked");
-    expect(warnings.map(({ node }) => node)).toEqual(["n1"]);
-  });
-
-  test("a node that was away for longer than max-absence is refused also where the others have moved meanwhile", () => {
+  test("a node that was down for longer than gc-delay starts, also where the others have moved meanwhile", () => {
     const cluster = formed("moved meanwhile");
+    const kept = fill(cluster, 20);
     fill(cluster, GONE, "gone");
     cluster.crash(1);
     const seeds = "127.0.0.1:7601,127.0.0.1:7603";
@@ -120,14 +93,17 @@ describe("those who come back", () => {
       cluster.crash(i);
       cluster.restart(i, { peer: `127.0.0.1:${7601 + i}`, seeds });
     }
+    cluster.world.run(5000);
+    removeAll(cluster, [0, 2]);
     cluster.world.run(2 * GC_DELAY_MS);
-    cluster.mayEnd.add(1);
     cluster.restart(1, { seeds });
-    cluster.waitFor("it refuses", () => cluster.endings.has(1), 10_000);
-    expect((cluster.endings.get(1) as HutchError).code).toBe("data-refused");
+    expectWhole(cluster);
+    expectNothingDead(cluster);
+    expectGone(cluster);
+    expectAll(cluster, kept);
   });
 
-  test("a node that was away while its deletions were collected rebuilds, and brings nothing back", () => {
+  test("a node that was down while keys were deleted accepts --rejoin rebuild, and brings nothing back", () => {
     const cluster = formed("rebuilt", { nodes: 4 });
     const kept = fill(cluster, 20);
     fill(cluster, GONE, "gone");

@@ -49,7 +49,8 @@ export class HorizonRound {
   }
 
   get candidateMs(): number {
-    return Math.min(this.clocksMs, this.hintsMs);
+    const leastMs = Math.min(this.clocksMs, this.hintsMs);
+    return Math.max(0, Math.floor(leastMs - this.#node.horizon.graceMs));
   }
 
   /** A member that the current step waits for; one that is down, if there is one. */

@@ -133,7 +133,7 @@ export class ChunkWrites {
     const epoch = writes.enter();
     try {
       const record = decodeRecord(encoded);
-      await spreadState(this.shared, { place, record, onReleased }, encoded);
+      await spreadState(this.shared, { place, record, isStrict: true, onReleased }, encoded);
     } finally {
       writes.leave(epoch);
     }

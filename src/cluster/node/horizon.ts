@@ -7,6 +7,8 @@
  */
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Message, type ValueOf, message, struct, varint } from "../../base/message-table.ts";
+import { wallMsOfHlc } from "../../causality/hlc.ts";
+import type { Record } from "../../causality/record.ts";
 import { type Store, WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
@@ -18,11 +20,12 @@ export const HORIZON = new OwnTable("horizon");
 export const HORIZON_TIMES = struct({
   /** The horizon itself. */
   writesMs: varint,
-  /** The horizon before that round. Every write that did not know of a write before this time precedes the horizon. */
+  /** The horizon before that round. The writes that competed with one before it are on all replicas too. */
   earlierMs: varint,
 });
 export type HorizonTimes = ValueOf<typeof HORIZON_TIMES>;
 const ENTRY: Message<HorizonTimes> = message(HORIZON_TIMES, 1);
+const GRACES_PER_DELAY = 8;
 const NO_HORIZON: HorizonTimes = { writesMs: 0, earlierMs: 0 };
 
 interface Parts {
@@ -57,6 +60,17 @@ export class Horizon {
   settledMs(nowMs: number): number {
     const earlierMs = this.isAwaited ? this.times.earlierMs : Infinity;
     return Math.max(0, Math.min(nowMs - this.#parts.config.gcDelayMs, earlierMs));
+  }
+
+  /** The horizon stays this far behind the clocks and the hints, so that a recent version can still be imported. */
+  get graceMs(): number {
+    return this.#parts.config.gcDelayMs / GRACES_PER_DELAY;
+  }
+
+  /** False if a hint that is made for this state now keeps the horizon before all its versions. */
+  mayHavePassed(record: Record): boolean {
+    const recentMs = this.#parts.nowMs() - this.graceMs / 2;
+    return this.isAwaited && record.some(({ counterMax }) => wallMsOfHlc(counterMax) < recentMs);
   }
 
   /** Adopts a later horizon. It is true whether or not the disk takes it. */

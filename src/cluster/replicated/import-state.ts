@@ -1,7 +1,6 @@
 /**
  * Imports an exported state. It is merged at the replicas of its key without a new version, and a quorum acknowledges
- * it. Fallback nodes do not count: the state's versions may precede the horizon, so only a quorum of its replicas can
- * tell it from a deleted value later.
+ * it.
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Record } from "../../causality/record.ts";
@@ -29,14 +28,16 @@ export interface ImportedState {
   readonly place: KeyPlace;
   readonly record: Record;
   /**
-   * Set for a state from a linked cluster, for which local floors do not apply. It is the monotonic time in ms at
-   * which the state is too old for that.
+   * Set for a state from a linked cluster, for which only primary replicas count and local floors do not apply. It is
+   * the monotonic time in ms at which the state is too old for that.
    */
   readonly linkedUntilMs?: number;
   /**
    * The floors of the bucket prove that the state resurrects no deleted key, or an operator has asked for it anyway.
    */
   readonly isVerified?: boolean;
+  /** No fallback nodes are used, as is always the case for a linked state. */
+  readonly isStrict?: boolean;
   /** For a chunk, which has no hints: called at most once, when nothing reads the encoded state any more. */
   readonly onReleased?: (() => void) | undefined;
 }
@@ -101,9 +102,14 @@ export async function spreadState(
   const { clock, replica, trusted, peers, view } = shared.node;
   const { place, record, linkedUntilMs = Infinity } = imported;
   const { isVerified = linkedUntilMs < Infinity } = imported;
+  // A hint whose version precedes the horizon cannot be told from a hint with a deleted value.
+  const { isStrict = isVerified || shared.node.horizon.mayHavePassed(record) } = imported;
   const set = new ReplicaSet(view, peers, place);
-  const request = requestFor(set.owners.length);
-  const possible = Math.min(set.owners.length, set.countPossible(true).primary);
+  const request = requestFor(set.owners.length, isStrict);
+  // A local hint is not an acknowledgement here. Only hints on other nodes are.
+  const standing = set.fallbacks(set.owners.length + 1).filter((node) => node !== view.self).length;
+  const { primary } = set.countPossible(true);
+  const possible = Math.min(set.owners.length, isStrict ? primary : primary + standing);
   if (possible < request.consistency.w) throw unavailable("write", possible, request.consistency.w);
   const isOwner = set.isOwner(view.self);
   const deadline = Math.min(clock.monoMs() + IMPORT_MS_MAX, linkedUntilMs);
@@ -141,6 +147,6 @@ function valueBytesOf(record: Record): number {
 }
 
 /** A request that only carries the consistency level of an import. No version is assigned for it. */
-function requestFor(n: number): WriteRequest {
-  return emptyWrite("put", levelConsistency("QUORUM", n, true), IMPORT_MS_MAX);
+function requestFor(n: number, isStrict: boolean): WriteRequest {
+  return emptyWrite("put", levelConsistency("QUORUM", n, isStrict), IMPORT_MS_MAX);
 }

@@ -58,12 +58,16 @@ test("many buckets: a node fetches a whole table that it lacks", () => {
   expect(cluster.clusterOf(2).local.buckets.names()).toHaveLength(3000);
 });
 
-test("many buckets: a deletion displaces the oldest one, but none that is younger than gc-delay", () => {
+test("many buckets: a deletion displaces the oldest one, but none that is younger than gc-delay or the horizon", () => {
   const cluster = clusterWith("deletions", entriesNamed("old", 1, { isDeleted: true, hlc: 1 }), 2);
   const locals = cluster.present.map((index) => cluster.clusterOf(index).local);
   const hlc = hlcOfWallMs(locals[0]!.nowMs());
   const young = entriesNamed("young", DELETED_BUCKETS_MAX - 1, { isDeleted: true, hlc });
   cluster.world.runUntil(Promise.all(locals.map(({ buckets }) => buckets.merge(young))));
+  // A member that is down may not know the oldest deletion yet.
+  expect(codeOf(cluster.request(0, "/v1/buckets/first", DELETE))).toBe("409 too-many-buckets");
+  const horizon = { writesMs: locals[0]!.nowMs(), earlierMs: locals[0]!.nowMs() };
+  cluster.world.runUntil(locals[0]!.horizon.learn(horizon));
   expect(cluster.request(0, "/v1/buckets/first", DELETE).status).toBe(204);
   cluster.waitFor("one table", () => hasOneTable(cluster), 10_000);
   expect(locals.map(({ buckets }) => buckets.entryOf("old0"))).toEqual([undefined, undefined]);
