@@ -55,6 +55,11 @@ export const CLOCKS: readonly PlantedBug[] = [
     [TRUSTED, "this.correct(majorityMs, NAP_MS);", "this.correct(this.clock.wallMs(), NAP_MS);"],
     "wrong clocks",
   ),
+  bug("hints-dated-by-wrong-clock", "An outvoted node dates its hints by its own wall clock.", [
+    "cluster/node/local-node.ts",
+    "config, this.trusted.asClock(), logger)",
+    "config, clock, logger)",
+  ]),
   bug("step-back-never-followed", "The time does not go back when a majority's clocks have.", [
     TRUSTED,
     "this.isOutvoted ? NAP_MS : STEP_MS_MAX",

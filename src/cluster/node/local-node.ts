@@ -160,7 +160,7 @@ export class LocalNode {
     this.turnWork = TurnWork.of(clock);
     const limits = { driftMaxMs: config.driftMaxMs, horizon: this.horizon };
     this.replica = new Replica(writer, name, this.answers, limits, logger, this.turnWork);
-    this.hints = new HintStore(store, config, clock, logger);
+    this.hints = new HintStore(store, config, this.trusted.asClock(), logger);
     this.terms = new Terms(store);
     this.keyCount = new KeyCount(store, clock);
     this.amnesia = new Amnesia(directory, clock, logger);

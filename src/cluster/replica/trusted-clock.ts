@@ -66,6 +66,17 @@ export class TrustedClock {
     return this.isOutvoted ? this.nowMs() : this.clock.wallMs();
   }
 
+  /** The node's clock with this `wallMs`. */
+  asClock(): Clock {
+    const { clock } = this;
+    return {
+      wallMs: () => this.wallMs(),
+      monoMs: () => clock.monoMs(),
+      after: (delayMs, callback) => clock.after(delayMs, callback),
+      sleep: (delayMs) => clock.sleep(delayMs),
+    };
+  }
+
   /** A majority agrees with the wall clock. */
   confirm(): void {
     this.correct(this.clock.wallMs(), this.isOutvoted ? NAP_MS : STEP_MS_MAX);

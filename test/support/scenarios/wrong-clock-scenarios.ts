@@ -103,6 +103,20 @@ function stepsWhileRunning(offsetMs: number, offset: string): void {
   expectNoLead(cluster, 2);
 }
 
+/** A hint that was dated ahead would not hold back the horizon, and one that was dated behind would expire at once. */
+function hintsOnWrongNode(): void {
+  const cluster = new ClockedCluster("hints", { nodes: 5 });
+  const { sim } = cluster;
+  cluster.reboot([2], 3 * DAY_MS);
+  sim.crash(4);
+  cluster.run(10_000);
+  for (let i = 0; i < 40; i++) cluster.write(0, "plain", `k${i}`);
+  const oldest = sim.clusterOf(2).local.hints.oldest();
+  ensure(oldest !== undefined, "the node with the wrong clock holds no hint");
+  const aheadMs = oldest!.storedAtMs - sim.machines[0]!.clock.wallMs();
+  ensure(aheadMs < 1000, `a hint is dated ${aheadMs} ms ahead`);
+}
+
 function allStepForward(): void {
   const cluster = new ClockedCluster("all forward");
   for (const index of ALL) cluster.setClock(index, 2 * HOUR_MS);
@@ -329,4 +343,5 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a node of a linked cluster boots two hours ahead": () => linked(2 * HOUR_MS),
   "the node of a deletion by prefix is 3 s ahead": deletionOnNodeAhead,
   "the node of a deletion by prefix is 3 s behind": deletionOnNodeBehind,
+  "a node with a wrong clock dates its hints by the majority's time": hintsOnWrongNode,
 };
