@@ -80,6 +80,7 @@ export const OWN_RUN_NAMES = [
   "absent scenarios",
   "old values",
   "horizon",
+  "long outages",
   "ingestion",
   "shipping",
   "faulty node",

@@ -23,6 +23,7 @@ import { runKindChanges } from "../support/scenarios/kind-change-run.ts";
 import { runLargeLink } from "../support/scenarios/large-link-run.ts";
 import { runLarge } from "../support/scenarios/large-run.ts";
 import { linkedLate, runLinked } from "../support/scenarios/linked-run.ts";
+import { runLongOutages } from "../support/scenarios/long-outage-run.ts";
 import { runManyBuckets } from "../support/scenarios/many-buckets-run.ts";
 import { MergingRun } from "../support/scenarios/merging-run.ts";
 import { MerkleCrashRun } from "../support/scenarios/merkle-crash-run.ts";
@@ -117,6 +118,7 @@ export const OWN_RUNS = {
   "absent scenarios": (seed) => runAbsentScenarios(seed),
   "old values": (seed) => runOldValues(seed),
   horizon: (seed) => runHorizon(seed),
+  "long outages": (seed) => runLongOutages(seed),
   ingestion: (seed) => runIngestion(seed),
   shipping: (seed) => runShipping(seed),
   "faulty node": (seed) => runFaultyNode(seed),
