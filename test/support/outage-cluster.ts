@@ -25,6 +25,8 @@ const FLAGS: Flags = {
   gcDelayMs: `${GC_DELAY_MS}ms`,
   passOverAfterMs: "1s",
   repairIntervalMs: "4s",
+  // The tombstones of a linked bucket wait for three times this.
+  linkTimeoutMs: "2s",
 };
 const BUCKETS = {
   plain: {},
