@@ -9,13 +9,18 @@
  * These cases are not violations:
  *
  *   a node that is down        its disk cannot be inspected, and is assumed to have everything
- *   a hint for one that left   it goes to the replicas, and is dropped when a majority of them has it
- *   a change during an outage  an absent replica gets no handover, so only a majority of the new replicas has the write
  *   garbage-collected data     as decided by the amnesty
+ *
+ * Three more cases lower the number for a write, but only until all its replicas have it again:
+ *
+ *   a lost disk                if that disk had the write
+ *   a hint for one that left   it goes to the replicas, and is dropped when a majority of them has it
+ *   a member is passed over    it gets no handover, so only a majority of the new replicas has a key that moves
  */
 import type { Amnesty } from "./amnesty.ts";
 import {
   type History,
+  NOTHING_SEEN,
   type Operation,
   type Seen,
   type Violation,
@@ -31,21 +36,31 @@ export interface Holdings {
   readonly known: ReadonlyMap<string, ReadonlyMap<string, Seen>>;
   /** Nodes of the cluster that could not be asked. */
   readonly downCount: number;
+  /** The replicas of the write's key. It is `undefined` unless all nodes serve in one layout, with intact disks. */
+  readonly replicasOf?: ((write: Operation) => readonly string[]) | undefined;
+  /** Does the write's key move? It is `undefined` unless a layout change has passed over a member. */
+  readonly movesBesideAbsent?: ((write: Operation) => boolean) | undefined;
 }
 
 export interface AcknowledgedOptions {
   /** In order of time. */
   readonly looks: readonly Holdings[];
   readonly amnesty?: Amnesty;
-  /** The times at which a disk was lost, wiped, corrupted or rolled back. */
-  readonly lossesMs?: readonly number[];
+  readonly losses?: readonly LostCopies[];
   /** The periods in which nodes were leaving the layout. */
-  readonly departures?: readonly Departure[];
-  /** The times from which nodes were away for a whole layout change. */
-  readonly outagesMs?: readonly number[];
+  readonly departures?: readonly Period[];
 }
 
-export interface Departure {
+/** A disk that was lost, wiped, corrupted or rolled back. */
+export interface LostCopies {
+  readonly atMs: number;
+  /** The latest time at which the loss can show. A cache may hide a corrupt table for a while. */
+  readonly untilMs: number;
+  /** The versions of each key on that disk; `undefined` if they are unknown. */
+  readonly held: ReadonlyMap<string, Seen> | undefined;
+}
+
+export interface Period {
   readonly fromMs: number;
   /** `Infinity` while it has not ended. */
   readonly untilMs: number;
@@ -57,35 +72,60 @@ export function checkAcknowledged(history: History, options: AcknowledgedOptions
     const writes = operations.filter(isWrite);
     const answered = writes.filter(({ outcome, dot }) => outcome === "ok" && dot !== "");
     return answered.flatMap((write) => {
-      const broken = options.looks.find((look) => isBroken(write, place, look, options));
+      const broken = firstBroken(write, place, options);
       return broken === undefined ? [] : [violationOf(write, place, broken)];
     });
   });
 }
 
-function isBroken(
+function firstBroken(
   write: Operation,
   place: string,
-  look: Holdings,
   options: AcknowledgedOptions,
-): boolean {
-  const { amnesty, lossesMs = [] } = options;
-  if (look.atMs < write.endMs) return false;
-  const counted = countedOf(write, look, options);
-  const lost = lossesMs.filter((atMs) => atMs >= write.startMs && atMs <= look.atMs).length;
-  if (holdersOf(write, place, look).length + look.downCount >= counted - lost) return false;
-  return amnesty?.covers(place, write.dot, look.atMs) !== true;
+): Holdings | undefined {
+  // Only the events since this time can have cost the write a copy.
+  let sinceMs = write.startMs;
+  let isPassedOver = false;
+  for (const look of options.looks) {
+    if (look.atMs < write.startMs) continue;
+    isPassedOver ||= look.movesBesideAbsent?.(write) === true;
+    if (look.atMs < write.endMs) continue;
+    const holders = holdersOf(write, place, look);
+    if (look.replicasOf?.(write).every((name) => holders.includes(name)) === true) {
+      sinceMs = look.atMs;
+      isPassedOver = false;
+    }
+    const count = holders.length + look.downCount;
+    if (count >= write.ok) continue;
+    const period = { fromMs: sinceMs, untilMs: look.atMs };
+    const counted = isPassedOver ? majorityOf(write) : countedOf(write, period, options);
+    if (count >= counted - lostCountOf(write, place, period, options)) continue;
+    if (options.amnesty?.covers(place, write.dot, look.atMs) !== true) return look;
+  }
+  return undefined;
 }
 
-function countedOf(
-  { startMs, ok, primary, bucket }: Operation,
-  { atMs }: Holdings,
-  options: AcknowledgedOptions,
+const majorityOf = ({ ok, bucket }: Operation): number => Math.min(ok, quorumOf(bucket));
+
+const overlap = (a: Period, b: Period): boolean => a.fromMs <= b.untilMs && b.fromMs <= a.untilMs;
+
+function countedOf(write: Operation, period: Period, options: AcknowledgedOptions): number {
+  const isRerouted = options.departures?.some((departure) => overlap(departure, period)) === true;
+  return isRerouted ? Math.max(write.primary, majorityOf(write)) : write.ok;
+}
+
+function lostCountOf(
+  { dot, startMs }: Operation,
+  place: string,
+  period: Period,
+  { losses = [] }: AcknowledgedOptions,
 ): number {
-  const { departures = [], outagesMs = [] } = options;
-  if (outagesMs.some((fromMs) => fromMs <= atMs)) return Math.min(ok, quorumOf(bucket));
-  const isRerouted = departures.some(({ fromMs, untilMs }) => fromMs <= atMs && untilMs >= startMs);
-  return isRerouted ? Math.max(primary, Math.min(ok, quorumOf(bucket))) : ok;
+  return losses.filter(
+    ({ atMs, untilMs, held }) =>
+      atMs >= startMs &&
+      overlap({ fromMs: atMs, untilMs }, period) &&
+      (held === undefined || covers(held.get(place) ?? NOTHING_SEEN, dot)),
+  ).length;
 }
 
 /** @param place the write's key, precomputed because this runs for every write and every snapshot */

@@ -2,11 +2,11 @@
  * The data that a cluster may legitimately lose. Three cases are not violations:
  *
  *   collected   a state of which every value was dead for longer than gc-delay is dropped by all replicas, with the
- *               dots in it
+ *               dots in it; a delete or an expiry from before a dot cannot have killed that dot
  *   burnt       disks were destroyed on purpose, and with them the writes on no other disk: those with fewer
  *               acknowledgements than lost disks (S1)
- *   quarantined only fallback nodes had the write for longer than gc-delay, and a replica keeps it for the operator
- *               (docs/decisions/old-hints.md)
+ *   quarantined only fallback nodes had acknowledged the write, a disk was lost since, and a replica keeps the write
+ *               for the operator (docs/decisions/old-values.md)
  *
  * A read that lacks a dot is a violation only if no case applies.
  */
@@ -14,8 +14,10 @@ import {
   type History,
   type Operation,
   type Seen,
+  type Violation,
   covers,
   isWrite,
+  lastChanceMs,
   parseDot,
   placeOf,
 } from "./history.ts";
@@ -58,12 +60,17 @@ export class Amnesty {
     );
   }
 
-  /** A write that a replica has acknowledged must never depend on the operator. */
+  /** A write must not depend on the operator if a replica has acknowledged it, or if no disk was lost. */
   isQuarantined(place: string, dot: string, atMs: number): boolean {
-    const { quarantined, gcDelayMs } = this.options;
+    const { quarantined, gcDelayMs, losses } = this.options;
     if (quarantined?.has(dot) !== true || atMs - this.timeOf(dot) < gcDelayMs) return false;
-    const write = this.byKey.get(place)?.find((own) => isWrite(own) && own.dot === dot);
-    return write?.primary === 0;
+    const write = this.writeOf(place, dot);
+    if (write?.primary !== 0) return false;
+    return losses.some((loss) => loss.atMs >= write.startMs && loss.atMs <= atMs);
+  }
+
+  private writeOf(place: string, dot: string): Operation | undefined {
+    return this.byKey.get(place)?.find((own) => isWrite(own) && own.dot === dot);
   }
 
   /**
@@ -108,7 +115,15 @@ export class Amnesty {
     const diedByMs = atMs - gcDelayMs + clockErrorMs;
     if (this.timeOf(dot) > diedByMs) return false;
     const operations = this.byKey.get(place) ?? [];
-    return operations.some((operation) => isDeadBy(operation, diedByMs, clockErrorMs));
+    const write = this.writeOf(place, dot);
+    // Under last write wins, an earlier delete wins if its clock was ahead.
+    const isCausal = write !== undefined && write.bucket.conflicts !== "lww";
+    const sinceMs = isCausal ? write.startMs : this.timeOf(dot);
+    return operations.some(
+      (operation) =>
+        Math.max(operation.endMs, lastChanceMs(operation)) >= sinceMs &&
+        isDeadBy(operation, diedByMs, clockErrorMs),
+    );
   }
 
   /** The earliest time at which the dot can have been assigned. */
@@ -117,12 +132,22 @@ export class Amnesty {
   }
 }
 
+/** While all members keep their disks, no value waits for the operator. */
+export function checkQuarantine(
+  quarantined: ReadonlySet<string>,
+  losses: readonly DiskLoss[],
+): Violation[] {
+  if (quarantined.size === 0 || losses.length > 0) return [];
+  const message = `no disk was lost, and these versions are quarantined: ${[...quarantined].join(" ")}`;
+  return [{ invariant: "no quarantine", message, key: "" }];
+}
+
 function knows(seen: Seen | undefined, dot: string): boolean {
   return seen !== undefined && covers(seen, dot);
 }
 
 /** Is the operation a delete or an expired value, which can make a whole state dead? */
-export function isDeadBy(
+function isDeadBy(
   { kind, outcome, startMs, ttlMs }: Operation,
   byMs: number,
   errorMs: number,

@@ -44,9 +44,11 @@ export interface BucketKind {
 /** The default replication factor. */
 const COPIES = 3;
 
+export const copiesOf = ({ n = COPIES }: Pick<BucketKind, "n">): number => n;
+
 /** A majority of a key's replicas. */
-export function quorumOf({ n = COPIES }: BucketKind): number {
-  return (n >> 1) + 1;
+export function quorumOf(bucket: BucketKind): number {
+  return (copiesOf(bucket) >> 1) + 1;
 }
 
 export interface Attempt {
@@ -98,6 +100,28 @@ export interface Operation {
 /** An attempt without a definite outcome may have stored a duplicate of the write under another dot. */
 export function hasUnheard({ attempts }: Operation): boolean {
   return attempts.some(({ status }) => status === 504 || status === 0);
+}
+
+/** A write without a response takes effect within its own deadline and the replicas', long before this. */
+const STRAY_MS_MAX = 20_000;
+
+/** A node waits at least this long for a coordinator: the shortest timeout of a client. */
+const SECOND_COORDINATOR_MS = 50;
+/** The longest timeout of a client. */
+const BUDGET_MS_MAX = 2000;
+
+/**
+ * The latest time at which this operation can get a dot that no response reports; `-Infinity` if the response is
+ * complete.
+ */
+export function lastChanceMs(operation: Operation): number {
+  const { outcome, attempts, startMs, endMs } = operation;
+  if (outcome === "info" || hasUnheard(operation)) return endMs + STRAY_MS_MAX;
+  // A retry that could not find its first attempt, across a network partition, gets another dot.
+  if (attempts.length > 1) return endMs + BUDGET_MS_MAX;
+  // Long enough for the node to have given up on one coordinator and tried the next. The first may have assigned a dot
+  // too, but not after the second had the write.
+  return endMs - startMs >= SECOND_COORDINATOR_MS ? endMs : -Infinity;
 }
 
 export interface Violation {

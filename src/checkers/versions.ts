@@ -31,19 +31,11 @@ import {
   type Version,
   type Violation,
   covers,
-  hasUnheard,
   isWrite,
+  lastChanceMs,
   placeOf,
 } from "./history.ts";
 import type { Amnesty } from "./amnesty.ts";
-
-/** A write without a response takes effect within its own deadline and the replicas', long before this. */
-const STRAY_MS_MAX = 20_000;
-
-/** A node waits at least this long for a coordinator: the shortest timeout of a client. */
-const SECOND_COORDINATOR_MS = 50;
-/** The longest timeout of a client. */
-const BUDGET_MS_MAX = 2000;
 
 /** An expired key may be visible for this much longer, in addition to clock error. */
 const EXPIRY_GRACE_MS = 1000;
@@ -268,20 +260,6 @@ function common(dots: ReadonlySet<string>, seen: Seen): ReadonlySet<string> {
 function isLaterInLww(other: Operation, write: Operation): boolean {
   if (other.seen.hlc !== write.seen.hlc) return other.seen.hlc > write.seen.hlc;
   return other.dot > write.dot;
-}
-
-/**
- * The latest time at which this operation can get a dot that no response reports; `-Infinity` if the response is
- * complete.
- */
-function lastChanceMs(operation: Operation): number {
-  const { outcome, attempts, startMs, endMs } = operation;
-  if (outcome === "info" || hasUnheard(operation)) return endMs + STRAY_MS_MAX;
-  // A retry that could not find its first attempt, across a network partition, gets another dot.
-  if (attempts.length > 1) return endMs + BUDGET_MS_MAX;
-  // Long enough for the node to have given up on one coordinator and tried the next. The first may have assigned a dot
-  // too, but not after the second had the write.
-  return endMs - startMs >= SECOND_COORDINATOR_MS ? endMs : -Infinity;
 }
 
 export function name({ id, client, kind, value }: Operation): string {

@@ -3,9 +3,10 @@
  * disk is destroyed while an earlier loss is unrepaired, because no guarantee covers that.
  */
 import { Prng } from "../base/prng.ts";
+import type { LostCopies } from "../checkers/acknowledged.ts";
 import type { DiskLoss } from "../checkers/amnesty.ts";
 import { TABLE_DAMAGES, damageTable, tablesOf } from "./damage.ts";
-import { hasLosses, knownWithout } from "./contents.ts";
+import { hasLosses, heldAt, knownWithout } from "./contents.ts";
 import type { SimCluster } from "./cluster.ts";
 import { SimOperator } from "./operator.ts";
 import { Outages } from "./outages.ts";
@@ -26,8 +27,10 @@ const LIFE_MS_MIN = 1000;
 const BEGIN_MS_MAX = 20_000;
 const FOLLOW_MS_MAX = 60_000;
 
+type Loss = DiskLoss & Omit<LostCopies, "untilMs"> & { untilMs: number };
+
 export class Changes {
-  readonly losses: DiskLoss[] = [];
+  readonly losses: Loss[] = [];
   readonly departures: { fromMs: number; untilMs: number }[] = [];
   /** Indexes of nodes whose tables were damaged. */
   readonly damaged = new Set<number>();
@@ -191,7 +194,7 @@ export class Changes {
     const { cluster, troubles } = this;
     const hit = tablesOf(cluster, index).filter(() => prng.chance(0.7));
     if (hit.length === 0) return;
-    this.noteLoss(index);
+    void this.followDamage(this.noteLoss(index), index, hit);
     this.damaged.add(index);
     for (const path of hit) damageTable(cluster, index, path, prng.pick(TABLE_DAMAGES), prng);
     if (prng.chance(0.5)) {
@@ -202,9 +205,20 @@ export class Changes {
     await cluster.sleep(prng.between(0, 4000));
   }
 
-  private noteLoss(index: number, isSilent = false, atMs = this.cluster.nowMs): void {
+  /** The loss lasts until the node has given up the corrupt tables. */
+  private async followDamage(loss: Loss, index: number, hit: readonly string[]): Promise<void> {
     const { cluster } = this;
-    this.losses.push({ atMs, known: knownWithout(cluster, index), isSilent });
+    loss.untilMs = Infinity;
+    await this.until(() => !tablesOf(cluster, index).some((path) => hit.includes(path)));
+    loss.untilMs = cluster.nowMs;
+  }
+
+  private noteLoss(index: number, isSilent = false, atMs = this.cluster.nowMs): Loss {
+    const { cluster } = this;
+    const [known, held] = [knownWithout(cluster, index), heldAt(cluster, index)];
+    const loss = { atMs, untilMs: cluster.nowMs, known, held, isSilent };
+    this.losses.push(loss);
+    return loss;
   }
 
   /** Destroys a disk or its contents. The node is held until it, or its replacement, has recovered the data. */

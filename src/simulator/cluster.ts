@@ -24,6 +24,7 @@ import { type Node, startNode } from "../node.ts";
 import type { PeerPorts, PeerAddress } from "../ports/transport.ts";
 import { SimCrash } from "../simulated-world/crash.ts";
 import type { PowerLossProfile } from "../simulated-world/disk-power-loss.ts";
+import type { Heal } from "../simulated-world/network.ts";
 import { SimProcess } from "../simulated-world/scheduler.ts";
 import { type SimNode, SimWorld } from "../simulated-world/world.ts";
 import { createStorageJobs } from "../storage/jobs.ts";
@@ -54,6 +55,7 @@ const QUIESCE_MS_MAX = 180_000;
 /** Within this time gossip detects every crash and restart, and connections to dead processes are dropped. */
 const NOTICE_MS = 2000;
 const LOOK_EVERY_MS = 250;
+const JOINING_NAMES = Array.from({ length: 32 }, (_, i) => `n${i + 1}`);
 
 export class SimCluster {
   readonly seed: number | string;
@@ -184,17 +186,13 @@ export class SimCluster {
     // The node crashed right after its final acknowledgement, and finds at its start that it has left.
     const isGone = messageOf(thrown).includes("this node left the cluster");
     if (isGone) this.goes(index);
-    const isAbsent = messageOf(thrown).includes("use --rejoin rebuild");
     const isExcused =
-      isAbsent ||
       this.mayEnd.has(index) ||
       this.mayFail.has(index) ||
       (life.node === undefined && isStarved(this.machines[index]!.disk.faults));
     if (!isGone && !isExcused) this.failures.push(`${this.names[index]}: ${messageOf(thrown)}`);
     this.endings.set(index, thrown);
     this.crash(index);
-    // An operator who reads the error message would do the same.
-    if (isAbsent) this.restart(index, { rejoin: "rebuild" });
   }
 
   /** As `cli/serve/serve.ts` does: in order, and with exit code 0. */
@@ -338,6 +336,16 @@ export class SimCluster {
 
   get nowMs(): number {
     return this.world.scheduler.nowMs();
+  }
+
+  /** Cuts these nodes off from all others, also from those that join later. Returns the function that heals that. */
+  cutOff(indexes: readonly number[]): Heal {
+    const names = indexes.map((index) => this.names[index]!);
+    const others = [...new Set([...this.names, ...JOINING_NAMES])];
+    return this.world.network.partition(
+      names,
+      others.filter((name) => !names.includes(name)),
+    );
   }
 
   // Recovery from faults.

@@ -115,12 +115,16 @@ export function knownWithout(cluster: SimCluster, lost: number): ReadonlyMap<str
 export function holdingsOf(cluster: SimCluster): Holdings {
   const known = new Map<string, ReadonlyMap<string, Seen>>();
   for (const index of cluster.present) {
-    if (!cluster.isStarted(index)) continue;
-    // The contents of a corrupt disk are unknown until it is healed.
-    const held = attempt(CorruptionError, () => knownAt(cluster, [index]));
+    const held = heldAt(cluster, index);
     if (held !== undefined) known.set(cluster.names[index]!, held);
   }
   return { atMs: cluster.nowMs, known, downCount: cluster.present.length - known.size };
+}
+
+/** The versions of each key on one node. They are unknown while it is down, or its disk is corrupt. */
+export function heldAt(cluster: SimCluster, index: number): ReadonlyMap<string, Seen> | undefined {
+  if (!cluster.isStarted(index)) return undefined;
+  return attempt(CorruptionError, () => knownAt(cluster, [index]));
 }
 
 function knownAt(cluster: SimCluster, indexes: readonly number[]): ReadonlyMap<string, Seen> {

@@ -4,7 +4,14 @@
  * also mask one another.
  */
 import type { Prng } from "../base/prng.ts";
-import { FAULT_KINDS, type Fault, type FaultKind, FIREWALL_RULES, SYNC_KINDS } from "./plan.ts";
+import {
+  FAULT_KINDS,
+  type Fault,
+  type FaultKind,
+  FIREWALL_RULES,
+  LONG_KINDS,
+  SYNC_KINDS,
+} from "./plan.ts";
 import { drawTrigger, TRIGGERS } from "./triggers.ts";
 
 export interface FaultDraws {
@@ -54,11 +61,39 @@ const RARE_SYNCS = ["manifest-sync", "flush-install", "compaction-install", "dir
 const RARE_SYNC_CHANCE = 0.3;
 /** The chance that a timed fault repeats instead of striking once. */
 const EVERY_CHANCE = 0.05;
+/** The chance of each long fault besides the one that a long run always has. */
+const SECOND_LONG_CHANCE = 0.3;
+const HOUR_MS = 3_600_000;
 
 export function drawFaults(prng: Prng, draws: FaultDraws): Fault[] {
-  const timed = FAULT_KINDS.flatMap((kind) => drawTimed(kind, prng.fork(kind), draws));
+  const timed = FAULT_KINDS.flatMap((kind) =>
+    LONG_KINDS.includes(kind) ? [] : drawTimed(kind, prng.fork(kind), draws),
+  );
   const triggered = drawTriggered(prng.fork("triggered"), draws);
   return [...timed, ...triggered, ...drawRareSync(prng.fork("rare sync"), draws)];
+}
+
+/** Each long fault comes at most once. An outage and a partition may strike the same node, one after the other. */
+export function drawLongFaults(prng: Prng, gcDelayMs: number, draws: FaultDraws): Fault[] {
+  const kinds = draws.kinds.filter((kind) => LONG_KINDS.includes(kind));
+  if (kinds.length === 0) return [];
+  const certain = prng.pick(kinds);
+  const shared = shuffle(prng, draws.nodes);
+  return kinds.flatMap((kind): Fault[] => {
+    const own = prng.fork(kind);
+    if (!own.chance(SECOND_LONG_CHANCE) && kind !== certain && !draws.areAll) return [];
+    const order = own.chance(0.5) ? shared : shuffle(own, draws.nodes);
+    const fault = { kind, nodes: order.slice(0, 1), chance: `${own.u32()}` };
+    if (kind === "wrong clock") {
+      const offsetMs = own.pick([-1, 1]) * own.between(HOUR_MS, 3 * HOUR_MS);
+      const when = { atMs: own.below(draws.durationMs / 2) };
+      return [{ ...fault, when, forMs: own.between(1000, gcDelayMs), offsetMs }];
+    }
+    const forMs = own.between(2 * gcDelayMs, 3 * gcDelayMs);
+    const when = { atMs: own.between(0, Math.max(0, draws.durationMs - forMs - gcDelayMs / 2)) };
+    const count = kind === "long partition" ? own.between(1, Math.max(1, draws.nodes >> 1)) : 1;
+    return [{ ...fault, when, forMs, nodes: order.slice(0, count) }];
+  });
 }
 
 function drawRareSync(prng: Prng, draws: FaultDraws): Fault[] {
@@ -102,7 +137,9 @@ function drawTimed(kind: FaultKind, prng: Prng, draws: FaultDraws): Fault[] {
 }
 
 function drawTriggered(prng: Prng, draws: FaultDraws): Fault[] {
-  const kinds = draws.kinds.filter((kind) => kind !== "all crash" && !(kind in LASTING_CHANCES));
+  const kinds = draws.kinds.filter(
+    (kind) => kind !== "all crash" && !(kind in LASTING_CHANCES) && !LONG_KINDS.includes(kind),
+  );
   if (kinds.length === 0) return [];
   const deadly = kinds.filter((kind) => DEADLY.includes(kind));
   return Array.from({ length: prng.between(0, draws.triggeredMax) }, (_, i) => {

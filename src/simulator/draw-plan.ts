@@ -3,11 +3,13 @@
  *
  *   fixed      five nodes, mostly, that stay; clocks seconds apart; tombstones are kept for days
  *   changing   three to five nodes with joins, departures and lost disks; tombstones are collected after seconds
+ *   long       outages of several times gc-delay and wrong clocks, with a fixed or a changing layout; some keys are
+ *              written only once, and the buckets differ in their replication factor
  */
 import { Prng } from "../base/prng.ts";
 import type { Flags } from "./cluster-config.ts";
 import { drawCounter } from "./counting.ts";
-import { drawFaults } from "./draw-faults.ts";
+import { type FaultDraws, drawFaults, drawLongFaults } from "./draw-faults.ts";
 import {
   CHANGE_KINDS,
   type Change,
@@ -15,10 +17,13 @@ import {
   FAULT_KINDS,
   type FaultKind,
   GRAY_KINDS,
+  LONG_KINDS,
   PLAN_FORMAT,
   type Plan,
+  type PlannedBucket,
+  type PlannedCounter,
 } from "./plan.ts";
-import { DEFAULT_WORKLOAD, type Workload, drawClient } from "./workload.ts";
+import { BUCKETS, DEFAULT_WORKLOAD, type Workload, drawClient } from "./workload.ts";
 
 export interface DrawOptions {
   /** The number of founding nodes. */
@@ -26,7 +31,7 @@ export interface DrawOptions {
   readonly racks?: number;
   readonly clients?: number;
   readonly durationMs?: number;
-  /** Clients that increment shared counters, only with a fixed layout. If omitted, the seed decides. */
+  /** Clients that increment shared counters, only in a run that loses no disk. If omitted, the seed decides. */
   readonly counters?: number;
   /** Overrides the workload's value. */
   readonly keysPerBucket?: number;
@@ -34,6 +39,8 @@ export interface DrawOptions {
   readonly faults?: readonly FaultKind[];
   /** If empty, the layout is fixed. If omitted, the seed decides. */
   readonly changes?: readonly ChangeKind[];
+  /** Whether the run is one for the long faults. If omitted, `faults` decides, or else the seed. */
+  readonly isLong?: boolean;
   readonly knobs?: Flags;
   readonly workload?: Workload;
 }
@@ -41,28 +48,109 @@ export interface DrawOptions {
 const CHANGING_CHANCE = 0.5;
 /** The share of fixed-layout runs that have only gray failures, and are checked for progress. */
 const GRAY_CHANCE = 0.15;
-/** The longest fault, as a share of the run. */
+/** The share of runs that are long. */
+const LONG_CHANCE = 0.25;
+const GC_DELAY_MS = 7000;
+/** The longest outage, and some time before and after it. */
+const LONG_RUN_MS = 4 * GC_DELAY_MS;
+/** The changes that lose no disk. The bounds of a counter allow for no lost increment. */
+const ORDERLY_CHANGES: readonly ChangeKind[] = ["join", "leave", "reweigh"];
+/** The longest brief fault, as a share of the run. */
 const LONG_SHARE = 0.3;
 /** The least that the relations of the settings allow. */
 const CHANGING_SETTINGS: Flags = {
   requestTimeoutMaxMs: "2s",
   hintTtlMs: "3s",
   driftMaxMs: "1s",
-  gcDelayMs: "7s",
+  gcDelayMs: `${GC_DELAY_MS / 1000}s`,
   scrubIntervalMs: "3s",
   hintBytesMax: "64KiB",
 };
 const FIXED_SETTINGS: Flags = { hintBytesMax: "64KiB" };
-/**
- * By design, a node that was down for longer than max-absence, here 7 s, is refused. A disk that accepts no writes also
- * blocks the liveness mark, and a crash may follow.
- */
-const ABSENCES = { diskForMsMax: 2000, forMsMax: 3500 };
+/** Where tombstones are collected, only the long faults outlast gc-delay. */
+const BRIEF_FAULTS = { diskForMsMax: 2000, forMsMax: 3500 };
 /** Two clocks are never further apart than `drift-max`: beyond it merges are refused, by design. */
 const CLOCK_OFFSET_MS_MAX = { fixed: 4800, changing: 400 };
 
 export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan {
   const prng = new Prng(`plan/${seed}`);
+  return isLongRun(prng.fork("long run"), options)
+    ? drawLongPlan(seed, prng, options)
+    : drawBriefPlan(seed, prng, options);
+}
+
+function isLongRun(prng: Prng, options: DrawOptions): boolean {
+  const { isLong, faults, knobs, durationMs = LONG_RUN_MS } = options;
+  if (isLong !== undefined) return isLong;
+  if (faults !== undefined) return faults.some((kind) => LONG_KINDS.includes(kind));
+  // The caller's settings may contradict the short gc-delay.
+  return knobs === undefined && durationMs >= LONG_RUN_MS && prng.chance(LONG_CHANCE);
+}
+
+/** Its clients are slower than those of other runs, so that it costs about as much. */
+function drawLongPlan(seed: number | string, prng: Prng, options: DrawOptions): Plan {
+  const own = prng.fork("long");
+  const size = own.pick([3, 4, 5, 5]);
+  const drawnChanges = own.pick([[], [], ORDERLY_CHANGES, ORDERLY_CHANGES, CHANGE_KINDS]);
+  const { nodes = size, changes = drawnChanges, durationMs = LONG_RUN_MS } = options;
+  const keepsDisks = changes.every((kind) => ORDERLY_CHANGES.includes(kind));
+  const counters = keepsDisks ? (options.counters ?? own.fork("counters").pick([0, 2])) : 0;
+  const workload = options.workload ?? {
+    ...workloadOf(prng.fork("workload"), {}, true),
+    buckets: [...BUCKETS, ...drawOtherCopies(own.fork("copies"), nodes, changes)],
+    onceShare: 0.3,
+    pauseMsMax: 200,
+  };
+  const settings = drawSettings(prng.fork("knobs"), true);
+  const knobs = { ...settings, passOverAfterMs: own.pick(["2s", "5m"]), ...options.knobs };
+  const plan = drawBriefPlan(seed, prng, {
+    clients: 4,
+    ...options,
+    nodes,
+    changes,
+    durationMs,
+    workload,
+  });
+  const draws: FaultDraws = {
+    nodes,
+    durationMs,
+    ...BRIEF_FAULTS,
+    clockOffsetMsMax: CLOCK_OFFSET_MS_MAX.changing,
+    kinds: options.faults ?? FAULT_KINDS,
+    areAll: options.faults !== undefined,
+    timedChance: 0.1,
+    triggeredMax: 4,
+  };
+  return {
+    ...plan,
+    knobs,
+    counters: drawCounters(prng.fork("counting"), counters, durationMs),
+    faults: [
+      ...drawLongFaults(own.fork("faults"), GC_DELAY_MS, draws),
+      ...drawFaults(prng.fork("faults"), draws),
+    ],
+  };
+}
+
+/** Their tombstones can be collected while a node is away, even in a small cluster. */
+function drawOtherCopies(
+  prng: Prng,
+  nodes: number,
+  changes: readonly ChangeKind[],
+): PlannedBucket[] {
+  const counts = nodes >= 4 && changes.length === 0 ? [1, 2, 4] : [1, 2];
+  return counts
+    .filter(() => prng.chance(0.5))
+    .map((n) => ({ ...prng.pick(BUCKETS), name: `copies${n}`, n }));
+}
+
+function drawCounters(prng: Prng, count: number, durationMs: number): PlannedCounter[] {
+  return Array.from({ length: count }, (_, i) =>
+    drawCounter(prng.fork(`${i}`), `count${i + 1}`, durationMs),
+  );
+}
+
+function drawBriefPlan(seed: number | string, prng: Prng, options: DrawOptions): Plan {
   const isChanging =
     options.changes === undefined
       ? prng.fork("kind").chance(CHANGING_CHANCE)
@@ -89,16 +177,12 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
     clients: Array.from({ length: clients }, (_, i) =>
       drawClient(prng.fork(`client/${i}`), `c${i + 1}`, workload, durationMs),
     ),
-    ...(counters > 0 && {
-      counters: Array.from({ length: counters }, (_, i) =>
-        drawCounter(counting.fork(`${i}`), `count${i + 1}`, durationMs),
-      ),
-    }),
+    ...(counters > 0 && { counters: drawCounters(counting, counters, durationMs) }),
     changes: isChanging ? drawChanges(prng.fork("changes"), options.changes ?? CHANGE_KINDS) : [],
     faults: drawFaults(prng.fork("faults"), {
       nodes,
       durationMs,
-      ...(isChanging ? ABSENCES : { diskForMsMax: longMs, forMsMax: longMs }),
+      ...(isChanging ? BRIEF_FAULTS : { diskForMsMax: longMs, forMsMax: longMs }),
       clockOffsetMsMax: CLOCK_OFFSET_MS_MAX[isChanging ? "changing" : "fixed"],
       kinds: options.faults ?? (isGray ? GRAY_KINDS : FAULT_KINDS),
       areAll: options.faults !== undefined || isGray,

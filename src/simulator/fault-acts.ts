@@ -57,6 +57,10 @@ export class FaultActs {
       case "clock step":
       case "clock drift":
         return this.setClock(fault, victims[0]!);
+      case "long outage":
+        return this.keepDown(fault, victims[0]!);
+      case "wrong clock":
+        return this.bootWithWrongClock(fault, victims[0]!);
       default:
         return this.cutOff(fault, victims);
     }
@@ -99,6 +103,14 @@ export class FaultActs {
       else cluster.powerLoss(index);
       this.backLater(index, prng.between(100, RETURN_MS_MAX));
     }
+  }
+
+  private keepDown({ forMs }: Fault, index: number): void {
+    const { cluster, troubles } = this;
+    cluster.powerLoss(index);
+    troubles.held.add(index);
+    cluster.after(forMs, () => troubles.held.delete(index));
+    this.backLater(index, forMs);
   }
 
   private backLater(index: number, forMs: number): void {
@@ -170,6 +182,25 @@ export class FaultActs {
     // The quartz itself is off by milliseconds only.
     const wrongMs = clock.wallMs() - (WALL_START_MS + cluster.nowMs);
     clock.step(Math.round(offsetMs - wrongMs));
+  }
+
+  /** Half of the operators restart the node when they have corrected its clock. */
+  private bootWithWrongClock({ forMs, offsetMs = 0, chance }: Fault, index: number): void {
+    const { cluster, troubles } = this;
+    const machine = cluster.machines[index]!;
+    cluster.powerLoss(index);
+    machine.clock.step(offsetMs);
+    cluster.restart(index);
+    troubles.held.add(index);
+    troubles.wrongClockCount++;
+    troubles.disturbed(index, forMs);
+    cluster.after(forMs, () => {
+      machine.clock.step(-offsetMs);
+      if (cluster.isUp(index) && new Prng(`clock/${chance}`).chance(0.5)) cluster.crash(index);
+      troubles.held.delete(index);
+      troubles.wrongClockCount--;
+      troubles.bringBack(index);
+    });
   }
 
   // Disks.
@@ -249,6 +280,8 @@ export class FaultActs {
     switch (kind) {
       case "isolate":
         return network.isolate(names[0]!, cluster.names);
+      case "long partition":
+        return cluster.cutOff(victims);
       case "one way":
         return network.block(names[0]!, names[1] ?? others[0]!);
       case "cut link":

@@ -1,7 +1,7 @@
 /** Checks a finished run against every invariant that its history and the disks can show. */
 import { wallMsOfHlc } from "../causality/hlc.ts";
 import { type Holdings, checkAcknowledged } from "../checkers/acknowledged.ts";
-import { Amnesty } from "../checkers/amnesty.ts";
+import { Amnesty, checkQuarantine } from "../checkers/amnesty.ts";
 import { checkAtMostOnce } from "../checkers/at-most-once.ts";
 import {
   checkAnswered,
@@ -42,12 +42,13 @@ export interface Evidence {
 export function judge(evidence: Evidence): { violations: Violation[]; burnt: number } {
   const { cluster, history, book, changes, troubles, waits, looks, finals } = evidence;
   nameDots(history, book);
+  const quarantined = quarantinedDots(cluster);
   const amnesty = new Amnesty(history, {
     gcDelayMs: cluster.config.gcDelayMs,
     clockErrorMs: cluster.config.driftMaxMs,
     timeOfCounter: (counter) => wallMsOfHlc(counter) - WALL_START_MS,
     losses: changes.losses,
-    quarantined: quarantinedDots(cluster),
+    quarantined,
   });
   const burnt = amnesty.forgive(history);
   const violations = [
@@ -55,10 +56,10 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkAcknowledged(history, {
       looks,
       amnesty,
-      lossesMs: changes.losses.map(({ atMs }) => atMs),
+      losses: changes.losses,
       departures: changes.departures,
-      outagesMs: changes.outages.beganMs,
     }),
+    ...checkQuarantine(quarantined, changes.losses),
     ...checkAtMostOnce(history, book),
     ...checkDots(history, book),
     ...checkClocks(history),
@@ -129,7 +130,7 @@ const needsAllReplicas = (level: string): boolean => level === "ALL" || level.in
  */
 function checkAvailable({ plan, history, changes, isScripted }: Evidence): Violation[] {
   if (plan.faults.length > 0 || isScripted || changes.losses.length > 0) return [];
-  if (changes.outages.beganMs.length > 0) return [];
+  if (changes.outages.count > 0) return [];
   const refused = changes.refused.map((message) => ({
     invariant: "availability",
     message,

@@ -4,11 +4,14 @@
  *
  * A run in which nothing works proves nothing. So no more nodes are down at once than the plan allows, and never half
  * of them, except in a fault meant to do that. A node that is already down, or held by another action, is not touched.
- * A fault that is not allowed at its time is skipped.
+ * A fault that is not allowed at its time is skipped. The long faults are rare, so they wait until they are allowed.
+ *
+ * A wrong clock is harmless only while its node hears a majority. It therefore strikes only a quiet cluster, and
+ * meanwhile the only other faults are those that kill a minority.
  */
 import { FaultActs } from "./fault-acts.ts";
 import type { Happening } from "./happenings.ts";
-import type { Fault, Plan } from "./plan.ts";
+import { type Fault, LONG_KINDS, type Plan } from "./plan.ts";
 import type { SimCluster } from "./cluster.ts";
 import { Troubles } from "./troubles.ts";
 
@@ -19,6 +22,7 @@ const KILLS: ReadonlySet<Fault["kind"]> = new Set([
   "torn",
   "stuck disk",
   "sync error",
+  "long outage",
 ]);
 const CUTS: ReadonlySet<Fault["kind"]> = new Set([
   "partition",
@@ -28,8 +32,10 @@ const CUTS: ReadonlySet<Fault["kind"]> = new Set([
   "flap",
   "cut link",
   "firewall",
+  "long partition",
 ]);
 const CUTS_AT_ONCE_MAX = 2;
+const WAIT_MS = 100;
 
 interface Trap {
   readonly fault: Fault;
@@ -94,7 +100,10 @@ export class Nemesis {
   private strike(fault: Fault, at?: number): void {
     if (this.isOver) return;
     const victims = this.victimsOf(fault, at);
-    if (!this.mayStrike(fault, victims)) return;
+    if (!this.mayStrike(fault, victims)) {
+      if (LONG_KINDS.includes(fault.kind)) this.cluster.after(WAIT_MS, () => this.strike(fault));
+      return;
+    }
     const names = victims.map((index) => this.cluster.names[index]!).join(" ");
     this.troubles.begins(fault.kind, names + (at === undefined ? "" : reasonOf(fault)));
     this.acts.begin(fault, victims);
@@ -114,6 +123,9 @@ export class Nemesis {
   private mayStrike({ kind }: Fault, victims: readonly number[]): boolean {
     const { cluster, troubles } = this;
     const [first] = victims;
+    if (troubles.wrongClockCount > 0 && !KILLS.has(kind)) return false;
+    if (kind === "wrong clock")
+      return first !== undefined && this.minority() > 0 && troubles.isQuiet();
     if (kind === "all crash") return troubles.held.size === 0;
     if (CUTS.has(kind) && troubles.cutsNow() >= this.cutsAtOnceMax()) return false;
     if (CUTS.has(kind) || kind === "link") return true;

@@ -9,12 +9,10 @@ const LOOK_EVERY_MS = 100;
 /** A change that may have to wait for the nodes gets the first limit, and any other the second. */
 const WAIT_MS = 8000;
 const COMPLETE_MS_MAX = 40_000;
-/** The names of nodes that join later are cut off in advance. */
-const NAMES = Array.from({ length: 32 }, (_, i) => `n${i + 1}`);
 
 export class Outages {
-  /** When each outage began. */
-  readonly beganMs: number[] = [];
+  /** The outages that have begun. */
+  count = 0;
   readonly violations: Violation[] = [];
   private readonly cluster: SimCluster;
   private readonly troubles: Troubles;
@@ -32,7 +30,7 @@ export class Outages {
     change: () => Promise<void>,
   ): Promise<void> {
     const { cluster, troubles } = this;
-    this.beganMs.push(cluster.nowMs);
+    this.count++;
     const names = away.map((index) => cluster.names[index]!);
     troubles.tell(`${names.join(" and ")} ${outage.how}`);
     const end = this.begin(outage, away);
@@ -57,11 +55,9 @@ export class Outages {
   /** Returns the function that ends the outage. */
   private begin({ how }: Outage, away: readonly number[]): () => void {
     const { cluster, troubles } = this;
-    const names = away.map((index) => cluster.names[index]!);
     const disturbances = away.map((index) => troubles.disturbed(index, Infinity));
     for (const index of away) troubles.held.add(index);
-    const others = NAMES.filter((name) => !names.includes(name));
-    const heal = how === "cut off" ? cluster.world.network.partition(names, others) : undefined;
+    const heal = how === "cut off" ? cluster.cutOff(away) : undefined;
     if (how === "dead") for (const index of away) cluster.crash(index);
     return () => {
       heal?.();

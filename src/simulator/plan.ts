@@ -46,6 +46,9 @@ export const FAULT_WORDS = {
   flood: "a node gets three times the writes that it can take",
   firewall:
     "a node loses its datagrams or its links, in one direction or both, with some or all nodes",
+  "long outage": "a node is down for two to three times gc-delay",
+  "long partition": "a minority of the nodes is cut off for two to three times gc-delay",
+  "wrong clock": "a machine boots with its clock hours off, which is corrected later",
 } as const;
 export type FaultKind = keyof typeof FAULT_WORDS;
 export const FAULT_KINDS = Object.keys(FAULT_WORDS) as FaultKind[];
@@ -57,6 +60,9 @@ export const GRAY_KINDS: readonly FaultKind[] = [
   "cut link",
   "flood",
 ];
+
+/** These need a run that is several times as long as gc-delay (`draw-plan.ts`). */
+export const LONG_KINDS: readonly FaultKind[] = ["long outage", "long partition", "wrong clock"];
 
 /** What a firewall in front of one node can drop. A call is a link that one side opens. */
 export const FIREWALL_RULES = ["datagrams in", "datagrams out", "calls in", "calls out"] as const;
@@ -179,7 +185,7 @@ const faultSchema = z.strictObject({
     .optional(),
   /** For a firewall: what it drops between the first node and the other ones. The default is `calls in`. */
   drops: z.array(z.enum(FIREWALL_RULES)).optional(),
-  /** For a clock step: how far the clock is from the right time afterwards. */
+  /** For a clock step or a wrong clock: how far the clock is from the right time afterwards. */
   offsetMs: z.number().optional(),
   /** For clock drift: parts per million that it runs fast or, negative, slow. */
   driftPpm: z.number().min(-500_000).max(500_000).optional(),

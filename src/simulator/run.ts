@@ -17,7 +17,7 @@ import { Changes } from "./changes.ts";
 import { COUNT_BUCKETS, Counting } from "./counting.ts";
 import { ClientRun } from "./clients.ts";
 import { SimCluster } from "./cluster.ts";
-import { differencesIn, hasAnythingDead, hasLosses, holdingsOf } from "./contents.ts";
+import { differencesIn, hasAnythingDead, hasLosses } from "./contents.ts";
 import { judge } from "./judge.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
@@ -25,7 +25,7 @@ import { checkRecovered } from "./recovery.ts";
 import { makeBuckets, readAll, storyOf } from "./run-parts.ts";
 import type { Troubles } from "./troubles.ts";
 import type { Figures, Verdict } from "./verdict.ts";
-import type { Holdings } from "../checkers/acknowledged.ts";
+import { DisksWatch, spaced } from "./disks-watch.ts";
 import { drawColdDisks } from "./disks.ts";
 
 export interface RunOptions {
@@ -45,11 +45,6 @@ const LOOK_AT_HINTS_EVERY_MS = 500;
 const CLIENTS_END_MS = 10_000;
 const CHANGES_END_MS = 120_000;
 const EQUAL_MS_MAX = 60_000;
-/** An inspection of hints or disks visits every node, so a cluster with more nodes gets fewer of them. */
-const INSPECTED_NODES = 10;
-
-const spaced = (everyMs: number, nodes: number): number =>
-  everyMs * Math.max(1, nodes / INSPECTED_NODES);
 
 export function runPlan(plan: Plan, options: RunOptions = {}): Verdict {
   return new Run(plan, options).run();
@@ -252,47 +247,5 @@ class Run {
       virtualMs: Math.round(cluster.nowMs),
       events: cluster.world.scheduler.trace.eventCount,
     };
-  }
-}
-
-const NOTICE_EVERY_MS = 5;
-const LOOK_EVERY_MS = 200;
-const LOOKS_MAX = 1000;
-
-/**
- * Takes snapshots of all disks of a simulated cluster during a run, for `checkers/acknowledged.ts`. It does so as soon
- * as a node restarts, before repair hides any loss, and also periodically, because a hint could leave one disk before
- * it is on the next.
- */
-class DisksWatch {
-  readonly looks: Holdings[] = [];
-  private readonly cluster: SimCluster;
-  private started: ReadonlySet<number> = new Set();
-  private nextMs = 0;
-  private isOver = false;
-
-  constructor(cluster: SimCluster) {
-    this.cluster = cluster;
-  }
-
-  begin(): void {
-    if (this.isOver || this.looks.length >= LOOKS_MAX) return;
-    this.look();
-    this.cluster.after(NOTICE_EVERY_MS, () => this.begin());
-  }
-
-  /** Call this when all nodes are up and the cluster is quiescent. */
-  end(): void {
-    this.isOver = true;
-  }
-
-  private look(): void {
-    const { cluster } = this;
-    const started = new Set(cluster.present.filter((index) => cluster.isStarted(index)));
-    const hasRestart = [...started].some((index) => !this.started.has(index));
-    this.started = started;
-    if (!hasRestart && cluster.nowMs < this.nextMs) return;
-    this.nextMs = cluster.nowMs + spaced(LOOK_EVERY_MS, cluster.present.length);
-    this.looks.push(holdingsOf(cluster));
   }
 }

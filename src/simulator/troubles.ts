@@ -36,6 +36,8 @@ export class Troubles {
   readonly coverage = new Map<string, number>();
   /** Nodes that are down or must not be touched, because a fault or change is acting on them. */
   readonly held = new Set<number>();
+  /** The number of machines whose clock is hours off. */
+  wrongClockCount = 0;
   private readonly cluster: SimCluster;
   private readonly disturbances: Disturbance[] = [];
   /** Cut and bad links. */
@@ -85,6 +87,14 @@ export class Troubles {
   cutsNow(): number {
     const { nowMs } = this.cluster;
     return this.cuts.filter(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs < untilMs).length;
+  }
+
+  /** Are all nodes running, unimpaired and connected? */
+  isQuiet(): boolean {
+    const { cluster } = this;
+    const isWell = (i: number): boolean =>
+      cluster.isStarted(i) && !this.wasDisturbed(i, cluster.nowMs);
+    return this.held.size === 0 && this.cutsNow() === 0 && cluster.present.every(isWell);
   }
 
   /** Was the node impaired at any time between `sinceMs` and now? */

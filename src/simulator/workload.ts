@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import type { Prng } from "../base/prng.ts";
+import { copiesOf } from "../checkers/history.ts";
 import { bucketSchema, type PlannedBucket, type PlannedClient, type Step } from "./plan.ts";
 
 const share = z.number().min(0).max(1);
@@ -48,6 +49,8 @@ export const workloadSchema = z.strictObject({
   keysPerBucket: z.int().min(1).max(10_000).default(3),
   /** The share of operations that go to the first key of their bucket, whatever else is drawn. */
   hotKeyShare: share.default(0),
+  /** The share of puts that go to a new key, which is never written again. No later write then hides its loss. */
+  onceShare: share.default(0),
   /** The share of operations that are reads. */
   readShare: share.default(0.45),
   /** The share of writes that are deletes. */
@@ -95,8 +98,10 @@ export function drawClient(
   const usesSessions = prng.chance(workload.sessionShare);
   const steps: Step[] = [];
   for (let atMs = 0; atMs < durationMs && steps.length < STEPS_PER_CLIENT_MAX;) {
-    const step = drawStep(prng.fork(`step/${steps.length}`), workload);
-    steps.push(step);
+    const own = prng.fork(`step/${steps.length}`);
+    const step = drawStep(own, workload);
+    const isOnce = step.kind === "put" && own.fork("once").chance(workload.onceShare);
+    steps.push(isOnce ? { ...step, key: `${name}-${steps.length}` } : step);
     atMs += step.afterMs + OPERATION_MS;
   }
   return { name, usesSessions, steps };
@@ -138,7 +143,11 @@ function drawRetries(prng: Prng, { timeoutsMs }: Workload): Step["retries"] {
   }));
 }
 
-function levelsOf(workload: Workload, bucket: number, kind: Step["kind"]): readonly string[] {
-  if (workload.buckets[bucket]!.strict) return workload.strictLevels;
-  return kind === "get" ? workload.readLevels : workload.writeLevels;
+/** Leaves out the levels that need more replicas than the bucket has. */
+function levelsOf(workload: Workload, index: number, kind: Step["kind"]): readonly string[] {
+  const bucket = workload.buckets[index]!;
+  const sloppy = kind === "get" ? workload.readLevels : workload.writeLevels;
+  const fits = (level: string): boolean =>
+    (level.match(/\d+/g) ?? []).every((count) => Number(count) <= copiesOf(bucket));
+  return (bucket.strict ? workload.strictLevels : sloppy).filter(fits);
 }

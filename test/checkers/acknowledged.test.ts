@@ -68,12 +68,48 @@ describe("what acknowledgements are worth", () => {
     expect(messages([look(300, KNOWS, OLDER, OLDER)], leaving(100, 200))).toHaveLength(1);
   });
 
+  const lost = (atMs: number, held: Seen = KNOWS, untilMs = atMs) => ({
+    losses: [{ atMs, untilMs, held: new Map([[KEY, held]]) }],
+  });
+  /** A look at a cluster in which all nodes serve in one layout. */
+  const calm = (of: Holdings): Holdings => ({ ...of, replicasOf: () => ["n1", "n2", "n3"] });
+  const whole = calm(look(250, KNOWS, KNOWS, KNOWS));
+  const short = look(300, KNOWS, KNOWS, OLDER);
+
   test("as many copies may go as disks were lost since, and no more", () => {
-    const looks = [look(300, KNOWS, KNOWS, OLDER)];
-    expect(messages(looks, { lossesMs: [200] })).toEqual([]);
-    expect(messages(looks, { lossesMs: [9] })).toHaveLength(1);
-    expect(messages(looks, { lossesMs: [301] })).toHaveLength(1);
-    expect(messages([look(300, KNOWS, OLDER, OLDER)], { lossesMs: [200] })).toHaveLength(1);
+    expect(messages([short], lost(200))).toEqual([]);
+    expect(messages([short], lost(9))).toHaveLength(1);
+    expect(messages([short], lost(301))).toHaveLength(1);
+    expect(messages([look(300, KNOWS, OLDER, OLDER)], lost(200))).toHaveLength(1);
+  });
+
+  test("a lost disk excuses only the writes that it may have had", () => {
+    expect(messages([short], lost(200, OLDER))).toHaveLength(1);
+    const unknown = { losses: [{ atMs: 200, untilMs: 200, held: undefined }] };
+    expect(messages([short], unknown)).toEqual([]);
+  });
+
+  test("a lost disk and a departure excuse nothing once all replicas have the write again", () => {
+    expect(messages([whole, short], lost(200))).toHaveLength(1);
+    expect(messages([whole, short], { departures: [{ fromMs: 100, untilMs: 200 }] })).toHaveLength(
+      1,
+    );
+    expect(messages([calm(look(250, KNOWS, KNOWS, OLDER)), short], lost(200))).toEqual([]);
+    expect(messages([look(250, KNOWS, KNOWS, KNOWS), short], lost(200))).toEqual([]);
+    // The corrupt table was still in use.
+    expect(messages([whole, short], lost(200, KNOWS, 260))).toEqual([]);
+  });
+
+  test("beside an absent member a key that moves needs a majority, until all its replicas have it", () => {
+    const absent = (atMs: number, moves: boolean): Holdings => ({
+      ...look(atMs, KNOWS, KNOWS, undefined),
+      movesBesideAbsent: () => moves,
+    });
+    expect(messages([absent(100, true), short])).toEqual([]);
+    expect(messages([absent(100, true), look(300, KNOWS, OLDER, OLDER)])).toHaveLength(1);
+    expect(messages([absent(100, false), short])).toHaveLength(1);
+    expect(messages([absent(9, true), short])).toHaveLength(1);
+    expect(messages([absent(100, true), whole, short])).toHaveLength(1);
   });
 
   test("reads, and writes without an answer, promise nothing", () => {

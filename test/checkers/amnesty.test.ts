@@ -1,6 +1,7 @@
 /** What a cluster forgets with good reason, and the same without one. */
 import { describe, expect, test } from "bun:test";
-import { Amnesty, type AmnestyOptions } from "../../src/checkers/amnesty.ts";
+import { checkAcknowledged } from "../../src/checkers/acknowledged.ts";
+import { Amnesty, type AmnestyOptions, checkQuarantine } from "../../src/checkers/amnesty.ts";
 import { checkQuorumReads, checkSessions } from "../../src/checkers/order.ts";
 import type { Operation, Seen } from "../../src/checkers/history.ts";
 import { A, B, LWW, Story, seen, version } from "../support/story.ts";
@@ -158,10 +159,21 @@ describe("where the amnesty draws its lines", () => {
     expect(covers(dead, 1019)).toBe(false);
     expect(covers(dead, 1010, { clockErrorMs: 10 })).toBe(true);
     expect(covers(dead, 1009, { clockErrorMs: 10 })).toBe(false);
-    expect(covers(dead, 9999, {}, `${A}.8999`)).toBe(true);
-    expect(covers(dead, 9999, {}, `${A}.9000`)).toBe(false);
-    expect(covers(dead, 9999, { clockErrorMs: 10 }, `${A}.9019`)).toBe(true);
-    expect(covers(dead, 9999, { clockErrorMs: 10 }, `${A}.9020`)).toBe(false);
+  });
+
+  test("a delete kills no version that was assigned after it", () => {
+    const covered = (fields: Partial<Operation>, counter: number, clockErrorMs = 0): boolean =>
+      covers(
+        (story) => void story.add({ kind: "delete", startMs: 20, endMs: 30, ...fields }),
+        99_999,
+        { clockErrorMs },
+        `${A}.${counter}`,
+      );
+    expect([covered({}, 30), covered({}, 31)]).toEqual([true, false]);
+    expect([covered({}, 40, 10), covered({}, 41, 10)]).toEqual([true, false]);
+    // Without a response, the delete may take effect much later.
+    expect(covered({ outcome: "info" }, 5000)).toBe(true);
+    expect(covered({ kind: "put", ttlMs: 100 }, 31)).toBe(false);
   });
 
   test("nothing dies of a failed deletion, of a value that stays, or of what was done to another key", () => {
@@ -225,15 +237,47 @@ describe("where the amnesty draws its lines", () => {
   });
 });
 
-test("S1: only an old write that no replica has acknowledged may end in the quarantine", () => {
-  const blamed = (primary: number, quarantined: string[], startMs: number): string[] => {
-    const story = new Story();
-    story.put("x", `${A}.1`, seen({ [A]: 1 }), { ok: 1, primary });
-    const amnesty = amnestyOf(story, { quarantined: new Set(quarantined) });
-    return story.blame([], seen({}), { startMs, endMs: startMs + 10 }, amnesty);
+test("an old delete does not excuse the loss of a later write", () => {
+  const blamed = (isDeletedAgain: boolean): string[] => {
+    const story = deleted();
+    const session = { session: "s" };
+    story.put("y", `${B}.50`, seen({ [B]: 50 }), { startMs: 50, ...session });
+    if (isDeletedAgain) story.delete(`${B}.70`, seen({ [B]: 70 }), { startMs: 70 });
+    story.get([], seen({}), { startMs: 3000, ...session });
+    const amnesty = amnestyOf(story, { clockErrorMs: 100 });
+    const looks = [{ atMs: 3000, known: new Map(), downCount: 0 }];
+    return [
+      ...checkSessions(story.history, amnesty),
+      ...checkQuorumReads(story.history, amnesty),
+      ...checkAcknowledged(story.history, { looks, amnesty }),
+    ].map(({ invariant }) => invariant);
   };
-  expect(blamed(0, [`${A}.1`], 5000)).toEqual([]);
-  expect(blamed(0, [`${A}.2`], 5000)).toEqual(["S1"]);
-  expect(blamed(1, [`${A}.1`], 5000)).toEqual(["S1"]);
-  expect(blamed(0, [`${A}.1`], 500)).toEqual(["S1"]);
+  expect(blamed(false)).toEqual(["session", "quorum read", "S1"]);
+  expect(blamed(true)).toEqual([]);
+});
+
+describe("the quarantine", () => {
+  const lossAt = (atMs: number) => ({ atMs, known: new Map([["b/k", seen({ [A]: 101 })]]) });
+
+  test("S1: it may hold an old write that no replica has acknowledged, if a disk was lost since", () => {
+    const blamed = ({ primary = 0, dot = `${A}.101`, readMs = 5000, losses = [lossAt(200)] }) => {
+      const story = new Story();
+      story.put("x", `${A}.101`, seen({ [A]: 101 }), { ok: 1, primary, startMs: 100 });
+      const amnesty = amnestyOf(story, { quarantined: new Set([dot]), losses });
+      return story.blame([], seen({}), { startMs: readMs }, amnesty);
+    };
+    expect(blamed({})).toEqual([]);
+    expect(blamed({ losses: [] })).toEqual(["S1"]);
+    expect(blamed({ losses: [lossAt(99)] })).toEqual(["S1"]);
+    expect(blamed({ dot: `${A}.102` })).toEqual(["S1"]);
+    expect(blamed({ primary: 1 })).toEqual(["S1"]);
+    expect(blamed({ readMs: 500 })).toEqual(["S1"]);
+  });
+
+  test("it stays empty while no disk is lost", () => {
+    const held = new Set([`${A}.1`]);
+    expect(checkQuarantine(held, []).map(({ invariant }) => invariant)).toEqual(["no quarantine"]);
+    expect(checkQuarantine(held, [lossAt(200)])).toEqual([]);
+    expect(checkQuarantine(new Set(), [])).toEqual([]);
+  });
 });

@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { checkAcknowledged } from "../../src/checkers/acknowledged.ts";
+import { checkQuarantine } from "../../src/checkers/amnesty.ts";
 import {
   checkAnswered,
   checkDamage,
@@ -403,6 +404,12 @@ const CLUSTERS: readonly Planted[] = [
       }
       return checkProgress(story.history);
     },
+  },
+  {
+    invariant: "no quarantine",
+    what: "a value is quarantined although no disk was lost",
+    run: (isBad) =>
+      checkQuarantine(new Set([`${A}.1`]), isBad ? [] : [{ atMs: 0, known: new Map() }]),
   },
   {
     invariant: "healthy majority",

@@ -7,7 +7,7 @@ const key = new Uint8Array(32).fill(7);
 
 test("sealed clusters keep every promise through crashes, cuts, loss, bad disks and wrong clocks", () => {
   for (const seed of [3]) {
-    const plan = drawPlan(seed, { changes: [] });
+    const plan = drawPlan(seed, { changes: [], isLong: false });
     const { violations, story, figures } = runPlan(plan, { key });
     if (violations.length > 0) throw new Error(`seed ${seed}\n${story}`);
     expect(figures.ok).toBeGreaterThan(figures.operations / 10);
@@ -15,7 +15,7 @@ test("sealed clusters keep every promise through crashes, cuts, loss, bad disks 
 }, 60_000);
 
 test("nodes and disks come and go in a sealed cluster", () => {
-  const { violations, story, figures } = runPlan(drawPlan(10), { key });
+  const { violations, story, figures } = runPlan(drawPlan(10, { isLong: false }), { key });
   if (violations.length > 0) throw new Error(story);
   expect(figures.ok).toBeGreaterThan(figures.operations / 10);
 }, 60_000);

@@ -20,6 +20,7 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   "monotonic writes": "a key ends with the writes of a session in order",
   "writes follow reads": "a key ends with what a session had read before it wrote",
   "no resurrection": "a deleted value does not come back",
+  "no quarantine": "no value is quarantined unless a disk was lost",
   "no step back": "a quorum read is never older than an earlier one",
   expiry: "no read returns an expired value",
   "causal cycle": "nothing depends on what comes after it",
