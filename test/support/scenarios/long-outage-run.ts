@@ -4,6 +4,7 @@
  */
 import { messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { WALL_START_MS } from "../../../src/simulated-world/clock.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { contentsOf } from "../../../src/simulator/contents.ts";
 import { SHOP } from "../linked-clusters.ts";
@@ -298,6 +299,9 @@ export function allOffForAWeek(variant: Variant): void {
   for (const place of places.filter((_, at) => at % 4 === 1)) three.put(near, place, "new");
   for (const side of sides) for (const node of side.present) side.powerLoss(node);
   cluster.world.run(WEEK_MS);
+  // The clocks have drifted apart by a minute, and NTP sets them at boot.
+  for (const { clock } of sides.flatMap(({ machines }) => machines))
+    clock.step(Math.round(WALL_START_MS + cluster.nowMs - clock.wallMs()));
   cluster.restart(first);
   cluster.waitFor("the first node starts", () => cluster.isStarted(first), REST_MS_MAX);
   cluster.world.run(prng.pick([1000, 2 * GC_DELAY_MS]));
