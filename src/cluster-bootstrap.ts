@@ -199,7 +199,8 @@ export class ClusterBootstrap implements PeerHandler {
     this.#formation.formed(local);
     // No mechanism exists yet, so none can take a timestamp from a wrong clock.
     this.#clocks = new ClockCheck(local, peers);
-    await this.#clocks.compare();
+    // A fork knows only the addresses of the original cluster yet, and compares once its members have met.
+    if (directory.identity.fork === undefined) await this.#clocks.compare();
     local.trusted.isInUse = true;
     const cluster = new ClusterNode(
       local,
