@@ -3,7 +3,7 @@
  * seeds until one is broken. Then the seeds that found the bugs run without a bug, and have to pass. Without
  * `--seed`, a bug of `hutch sim` is first tried on its saved plan, because a rare one can take a hundred seeds.
  *
- *   --only NAME,NAME   these bugs               --seed 1       where the seeds begin
+ *   --only NAME,NAME   these bugs               --seed 1       where the seeds begin, if not at the bug's own
  *   --minutes 10       of CPU time for each bug --jobs 2       processes
  *   --seeds 1          how many seeds at most; with `--only` and `--seed` this repeats one run, and tells all of it
  *
@@ -33,7 +33,6 @@ const bugs = values.only === undefined ? BUGS : values.only.split(",").map(bugOf
 const seeds = Number(values.seeds);
 const jobs = Number(values.jobs);
 const common = {
-  firstSeed: Number(values.seed ?? 1),
   seeds,
   // Most bugs are found by their first seed, so processes go to different bugs before they share one.
   jobs: Math.ceil(jobs / bugs.length),
@@ -84,7 +83,8 @@ const brokenPlans: string[] = [];
 const caught: { bug: PlantedBug; result: Catch }[] = [];
 await inParallel(bugs, jobs, async (bug) => {
   if (await isFoundByPlan(bug)) return;
-  const result = await hunt({ ...common, bug: bug.name });
+  const firstSeed = Number(values.seed ?? bug.firstSeed ?? 1);
+  const result = await hunt({ ...common, bug: bug.name, firstSeed });
   caught.push({ bug, result });
   console.log(rowOf(bug, result));
 });

@@ -81,6 +81,8 @@ export const OWN_RUN_NAMES = [
   "old values",
   "horizon",
   "long outages",
+  "horizon waiters",
+  "rare situations",
   "ingestion",
   "shipping",
   "faulty node",
@@ -95,6 +97,8 @@ export interface PlantedBug {
   readonly edits: readonly Edit[];
   /** Left out: the runs of `hutch sim`. */
   readonly foundBy?: OwnRun;
+  /** Where the search begins, for a run whose seed selects the scenario. The default is 1. */
+  readonly firstSeed?: number;
 }
 
 /** What a store of one node promises, and what several promise together. */
@@ -289,6 +293,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
   {
     name: "hint-deleted-early",
     what: "A hint is removed when it is sent, not when it is acknowledged.",
+    foundBy: "rare situations",
     edits: [
       {
         file: "cluster/handoff/hint-sender.ts",
@@ -342,7 +347,7 @@ const FURTHER: readonly PlantedBug[] = [
   {
     name: "hint-to-leaver",
     what: "A hint goes to a node that is leaving, also where that owns its key in no layout.",
-    foundBy: "hasty operators",
+    foundBy: "rare situations",
     edits: [
       {
         file: "cluster/handoff/hint-sender.ts",
@@ -477,6 +482,7 @@ const FURTHER: readonly PlantedBug[] = [
   {
     name: "full-sync-passes",
     what: "A sync that fails for want of space counts as passing.",
+    foundBy: "rare situations",
     edits: [
       {
         file: "ports/disk.ts",
@@ -545,6 +551,7 @@ const FURTHER: readonly PlantedBug[] = [
   {
     name: "repair-stops-early",
     what: "An exchange of copies ends after its first page; pages are made small here, because runs have few keys.",
+    foundBy: "rare situations",
     edits: [
       {
         file: "cluster/anti-entropy/range-compare.ts",

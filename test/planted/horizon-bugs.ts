@@ -4,6 +4,8 @@ import type { PlantedBug } from "./bugs.ts";
 const ROUND = "cluster/horizon/horizon-round.ts";
 const KEEPER = "cluster/horizon/horizon-keeper.ts";
 const ANSWERS = "cluster/horizon/horizon-answers.ts";
+const HORIZON = "cluster/node/horizon.ts";
+const IMPORT = "cluster/replicated/import-state.ts";
 
 export const HORIZON_BUGS: readonly PlantedBug[] = [
   {
@@ -62,6 +64,71 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
         file: "cluster/handoff/hint-sender.ts",
         find: "? this.lastRefusedCount : 0",
         replace: "? 0 : 0",
+      },
+    ],
+  },
+  {
+    name: "collected-without-horizon",
+    what: "A replica agrees to collect a tombstone after gc-delay alone.",
+    foundBy: "horizon waiters",
+    edits: [
+      {
+        file: "cluster/tombstones/collect-answers.ts",
+        find: "node.horizon.reachedMs",
+        replace: "Infinity",
+      },
+    ],
+  },
+  {
+    name: "horizon-awaited-beside-release",
+    what: "Collection waits for the horizon although a member runs a release, which never advances it.",
+    foundBy: "horizon waiters",
+    edits: [{ file: HORIZON, find: " && !this.hasOlderMember", replace: "" }],
+  },
+  {
+    name: "current-member-counts-as-release",
+    what: "The horizon is not awaited although every member takes part in its rounds.",
+    foundBy: "horizon waiters",
+    edits: [{ file: KEEPER, find: "< HORIZON_VERSION", replace: "<= HORIZON_VERSION" }],
+  },
+  {
+    name: "upgrade-unnoticed",
+    what: "The rounds do not resume after the last member of a release is upgraded.",
+    foundBy: "horizon waiters",
+    edits: [
+      { file: KEEPER, find: "horizon.hasOlderMember = ", replace: "horizon.hasOlderMember ||= " },
+    ],
+  },
+  {
+    name: "floor-passes-horizon",
+    what: "A floor that is assumed or learned is capped by gc-delay alone.",
+    foundBy: "horizon waiters",
+    edits: [
+      {
+        file: "cluster/tombstones/partition-facts.ts",
+        find: "Math.min(oldest, hlcOfWallMs(reachedMs))",
+        replace: "oldest",
+      },
+    ],
+  },
+  {
+    name: "import-counts-fallbacks",
+    what: "Fallback nodes count towards the quorum of an import.",
+    foundBy: "horizon waiters",
+    edits: [
+      { file: IMPORT, find: "set.countPossible(true).primary", replace: "Infinity" },
+      { file: IMPORT, find: '("QUORUM", n, true)', replace: '("QUORUM", n, false)' },
+    ],
+  },
+  {
+    name: "rejected-value-leaves-context",
+    what: "The causal context of a quarantined value is merged, and removes the value that it replaced.",
+    foundBy: "horizon waiters",
+    edits: [
+      {
+        file: "cluster/tombstones/suspects.ts",
+        find: "valueCount(remaining) > 0",
+        replace: "valueCount(remaining) >= 0",
       },
     ],
   },

@@ -42,6 +42,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     name: "syncing-waits-for-own-vote",
     what: "A syncing replica waits for a verdict that needs its vote as a serving replica.",
     foundBy: "old values",
+    firstSeed: 3,
     edits: [
       {
         file: "cluster/anti-entropy/exchange-calls.ts",
@@ -72,6 +73,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     name: "restore-needs-quarantine",
     what: "A restored node stays syncing when its deleted keys do not fit into the quarantine.",
     foundBy: "old values",
+    firstSeed: 24,
     edits: [
       {
         file: "cluster/tombstones/suspects.ts",
@@ -96,6 +98,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     name: "restored-peer-trusted",
     what: "A replica that catches up takes deleted keys from a replica that was restored from a snapshot.",
     foundBy: "old values",
+    firstSeed: 4,
     edits: [
       {
         file: "cluster/anti-entropy/range-compare.ts",

@@ -17,6 +17,7 @@ import { runFirstAttempts } from "../support/scenarios/first-attempt-run.ts";
 import { runFlood } from "../support/scenarios/flood-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
 import { runHorizon } from "../support/scenarios/horizon-run.ts";
+import { runHorizonWaiters } from "../support/scenarios/horizon-waiters-run.ts";
 import { runHotKey } from "../support/scenarios/hot-run.ts";
 import { runIngestion } from "../support/scenarios/ingest-run.ts";
 import { runKindChanges } from "../support/scenarios/kind-change-run.ts";
@@ -31,6 +32,7 @@ import { MirrorRun } from "../support/scenarios/mirror-run.ts";
 import { runOldValues } from "../support/scenarios/old-values-run.ts";
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { runQuotas } from "../support/scenarios/quota-run.ts";
+import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
@@ -119,6 +121,8 @@ export const OWN_RUNS = {
   "old values": (seed) => runOldValues(seed),
   horizon: (seed) => runHorizon(seed),
   "long outages": (seed) => runLongOutages(seed),
+  "horizon waiters": (seed) => runHorizonWaiters(seed),
+  "rare situations": (seed) => runRareSituations(seed),
   ingestion: (seed) => runIngestion(seed),
   shipping: (seed) => runShipping(seed),
   "faulty node": (seed) => runFaultyNode(seed),

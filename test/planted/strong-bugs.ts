@@ -115,7 +115,7 @@ export const STRONG: readonly PlantedBug[] = [
   {
     name: "retry-unknown",
     what: "A write without an Idempotency-Key is offered to a second node when the first does not answer.",
-    foundBy: "strong",
+    foundBy: "strong scenarios",
     edits: [
       {
         file: "cluster/strong/leader-route.ts",
@@ -163,7 +163,7 @@ export const STRONG: readonly PlantedBug[] = [
   {
     name: "one-layout",
     what: "While the ring changes, only the old owners are asked.",
-    foundBy: "strong",
+    foundBy: "strong scenarios",
     edits: [
       {
         file: "cluster/strong/owners.ts",

@@ -8,10 +8,12 @@ import {
   HorizonRun,
   ROUNDS_MS,
 } from "../support/scenarios/horizon-run.ts";
+import { HORIZON_WAITER_SCENARIOS } from "../support/scenarios/horizon-waiters-run.ts";
 
-test.each(HORIZON_SCENARIOS.map((scenario) => [scenario.name, scenario] as const))(
-  "%s",
-  (_, scenario) => expect(() => scenario(1)).not.toThrow(),
+const SCENARIOS = [...HORIZON_SCENARIOS, ...HORIZON_WAITER_SCENARIOS];
+
+test.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))("%s", (_, scenario) =>
+  expect(() => scenario(1)).not.toThrow(),
 );
 
 function heldUpAt({ cluster }: HorizonRun, index: number) {
@@ -78,17 +80,4 @@ test("the horizon is on disk, so an outage after a restart of all nodes delays n
   for (const index of run.replicas) cluster.restart(index);
   cluster.world.run(GC_DELAY_MS + 5000);
   expect(run.recordAt(near)).toBeEmpty();
-});
-
-test("an import of an old version is refused where only fallback nodes could acknowledge it", () => {
-  const run = new HorizonRun("import", 5);
-  const { cluster, replicas, fallbacks } = run;
-  run.write(replicas[0]!, "PUT", "ALL");
-  const body = cluster.request(replicas[0]!, "/v1/export/plain").text;
-  for (const index of replicas.slice(1)) cluster.crash(index);
-  cluster.world.run(3000);
-  const init = { method: "POST", body, headers: { "Content-Type": "application/x-ndjson" } };
-  const { text } = cluster.request(fallbacks[0]!, "/v1/import/plain?mode=merge", init);
-  expect(text).toContain('"unavailable"');
-  expect(fallbacks.flatMap((index) => cluster.hintsAt(index))).toBeEmpty();
 });

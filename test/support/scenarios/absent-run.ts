@@ -7,6 +7,7 @@ import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { drawOutagePlan } from "../../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
+import { announceRelease } from "../announce-release.ts";
 
 const FLAGS = {
   passOverAfterMs: "1s",
@@ -33,7 +34,8 @@ export function runAbsent(seed: number, words = 0): string {
 
 export function runAbsentScenarios(seed: number): string {
   try {
-    cutOffMember(seed);
+    cutOffMember(seed, "current");
+    cutOffMember(seed, "release");
     staleCoordinator(seed);
     missingMajority(seed);
     onlyReplica(seed);
@@ -44,8 +46,8 @@ export function runAbsentScenarios(seed: number): string {
   }
 }
 
-/** A member is cut off, accepts writes, and misses a join and deletes. */
-function cutOffMember(seed: number): void {
+/** A member is cut off, accepts writes, and misses a join and deletes. A release holds back no horizon. */
+function cutOffMember(seed: number, version: "current" | "release"): void {
   const cluster = formed(`cut off/${seed}`, 3);
   const [away, near] = [seed % 3, (seed + 1) % 3];
   for (const key of KEYS) expectStatus(write(cluster, near, `old-${key}`, "ALL"), 204, key);
@@ -53,6 +55,7 @@ function cutOffMember(seed: number): void {
   cluster.world.run(4000);
   for (const key of KEYS) expectStatus(write(cluster, away, `own-${key}`, "ONE"), 204, key);
   joinWithout(cluster, away);
+  if (version === "release") announceRelease(cluster, away);
   const { passedOver } = cluster.json<{ passedOver?: string[] }>(near, "/v1/cluster/layout");
   if (passedOver?.join() !== NAMES[away]) throw new Error(`the layout reports ${passedOver}`);
   for (const key of KEYS) {

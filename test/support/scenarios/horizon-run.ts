@@ -3,7 +3,6 @@
  * anti-entropy and the delivery of hints to serving nodes are off, so only a round can complete a write.
  */
 import { utf8 } from "../../../src/base/bytes.ts";
-import { messageOf } from "../../../src/base/errors.ts";
 import { hlcOfWallMs, wallMsOfHlc } from "../../../src/causality/hlc.ts";
 import { plainValue } from "../../../src/causality/payload.ts";
 import { newestDot } from "../../../src/causality/provenance.ts";
@@ -14,6 +13,7 @@ import { NativeActors } from "../../../src/cluster/node/native-actors.ts";
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { firstFailure } from "./first-failure.ts";
 
 export const GC_DELAY_MS = 10_000;
 /** Four rounds, so the horizon passes a write within this time if nothing holds it back. */
@@ -253,12 +253,4 @@ export const HORIZON_SCENARIOS = [
 ];
 
 /** Returns what is wrong, "" for nothing. */
-export function runHorizon(seed: number): string {
-  for (const scenario of HORIZON_SCENARIOS)
-    try {
-      scenario(seed);
-    } catch (thrown) {
-      return `${scenario.name}: ${messageOf(thrown)}`;
-    }
-  return "";
-}
+export const runHorizon = (seed: number): string => firstFailure(HORIZON_SCENARIOS, seed);

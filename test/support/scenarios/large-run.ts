@@ -256,11 +256,32 @@ export class LargeRun {
 
 /** "" for nothing wrong. */
 export function runLarge(seed: number | string): string {
-  for (const scenario of [missedTicket, lateMark, lastChunks, onlyCopyOfKeys]) {
+  for (const scenario of [slowUpload, missedTicket, lateMark, lastChunks, onlyCopyOfKeys]) {
     const wrong = scenario(seed);
     if (wrong !== "") return wrong;
   }
   return new LargeRun(seed).run();
+}
+
+/** An upload pauses for several sweeps, during which no key refers to its chunks. */
+function slowUpload(seed: number | string): string {
+  const flags = { ...SHORT_DELAYS, gcDelayMs: `${GC_DELAY_MS}ms` };
+  const cluster = new SimCluster(`slow/${seed}`, { nodes: 3, flags }).form();
+  cluster.request(0, `/v1/buckets/${BUCKET}`, { method: "PUT", body: `{"valueBytesMax":"1GiB"}` });
+  const { coordinator } = cluster.clusterOf(0);
+  const half = "a".repeat(3 * CHUNK_BYTES);
+  const body = async function* (): AsyncGenerator<Uint8Array> {
+    yield utf8(half);
+    await cluster.machines[0]!.clock.sleep(4 * SWEEP_MS);
+    yield utf8(half);
+  };
+  const request = writeRequest("put", coordinator);
+  cluster.world.runUntil(
+    coordinator.writeLarge(BUCKET, utf8("film"), request, body(), CHUNK_BYTES),
+    GIVE_UP_MS,
+  );
+  const { text } = cluster.request(1, `/v1/kv/${BUCKET}/film`);
+  return text === half + half ? "" : "the value of a slow upload cannot be read";
 }
 
 /** The node that sweeps has missed the last version of a ticket, and with it that there are more chunks. */

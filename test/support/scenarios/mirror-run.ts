@@ -64,7 +64,7 @@ export class MirrorRun {
   run(): string {
     const { cluster } = this;
     cluster.form();
-    const missed = this.#missedWhileCutOff();
+    const missed = this.#missedOfUnreachable() || this.#missedWhileCutOff();
     if (missed !== "") return missed;
     for (const mirror of this.mirrors) this.#begin(this.#follow(mirror));
     for (let i = 0; i < WRITERS; i++) this.#begin(this.#write());
@@ -79,30 +79,53 @@ export class MirrorRun {
     return this.#difference();
   }
 
+  /** The only replica of some keys takes writes while the client's node cannot reach it. No other node reports them later. */
+  #missedOfUnreachable(): string {
+    const { cluster } = this;
+    const [bucket, away] = ["single", NODES - 1];
+    cluster.request(0, `/v1/buckets/${bucket}`, { method: "PUT", body: `{"n":1}` });
+    const early = new Mirror();
+    this.#begin(this.#hear(early, 0, "", bucket));
+    cluster.world.run(NOTICE_MS);
+    const keys = Array.from({ length: BURST_MAX }, (_, i) => `away${i}`).filter(
+      (key) => cluster.ownersOf(bucket, key)[0] === away,
+    );
+    cluster.world.network.isolate(cluster.names[away]!, cluster.names);
+    for (const key of keys)
+      cluster.request(away, `/v1/kv/${bucket}/${key}`, { method: "PUT", body: "x" });
+    cluster.world.run(3 * NOTICE_MS);
+    return this.#missedSince(early.marker, keys, bucket);
+  }
+
   /** A client hears a node that is cut off, goes elsewhere with its last id, and has to be told what the others took. */
   #missedWhileCutOff(): string {
     const { cluster } = this;
     const [alone, ...others] = cluster.names;
     const early = new Mirror();
-    this.#begin(this.#hear(early, 0, ""));
+    this.#begin(this.#hear(early, 0, "", "b"));
     cluster.world.run(NOTICE_MS);
     cluster.world.network.partition([alone!], others);
     const keys = Array.from({ length: BURST_MAX }, (_, i) => `cut${i}`);
     const put = { method: "PUT", body: "x" };
     const written = keys.filter((key) => cluster.request(1, `/v1/kv/b/${key}`, put).status === 204);
     cluster.world.run(2 * NOTICE_MS);
-    const { marker } = early;
+    return this.#missedSince(early.marker, written, "b");
+  }
+
+  /** The network heals, and a client resumes at another node. */
+  #missedSince(marker: string, written: readonly string[], bucket: string): string {
+    const { cluster } = this;
     cluster.heal();
     cluster.quiesce();
     const late = new Mirror();
-    this.#begin(this.#hear(late, 1, marker));
+    this.#begin(this.#hear(late, 1, marker, bucket));
     cluster.world.run(NOTICE_MS);
     const missed = written.filter((key) => !late.etags.has(key));
     return missed.length === 0 ? "" : `with the id ${marker} nobody tells of ${missed.join()}`;
   }
 
-  async #hear(mirror: Mirror, node: number, since: string): Promise<void> {
-    const path = `/v1/watch/b?since=${encodeURIComponent(since)}`;
+  async #hear(mirror: Mirror, node: number, since: string, bucket: string): Promise<void> {
+    const path = `/v1/watch/${bucket}?since=${encodeURIComponent(since)}`;
     for await (const text of listen(this.cluster, node, path, LINES))
       for (const line of text.trim().split("\n")) mirror.take(JSON.parse(line) as Line);
   }

@@ -211,6 +211,42 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
       ? "an acknowledged write is gone"
       : "";
   },
+  "a write without an Idempotency-Key is applied once, although the leader's response is late": (
+    name,
+  ) => {
+    const scene = new Scene(name);
+    const { cluster, leader } = scene;
+    const [asked, other] = scene.others;
+    scene.put(leader, "0");
+    const path = cluster.world.network.path(cluster.names[leader]!, cluster.names[asked]!);
+    path.faults = { delayMs: 2 * cluster.config.replicaTimeoutMs };
+    const sent = { method: "PATCH", body: `{"increment":1}`, headers: { "X-Timeout": "8s" } };
+    cluster.request(asked, "/v1/kv/s/key", sent);
+    path.faults = {};
+    cluster.quiesce();
+    const count = scene.get(other);
+    return count === "1" ? "" : `one increment has made the count ${count}`;
+  },
+  "a write during a layout change needs a majority of the new replicas too": (name) => {
+    const scene = new Scene(name);
+    const { cluster } = scene;
+    for (const index of cluster.present)
+      cluster.clusterOf(index).ring.handover.run = async () => false;
+    const joined = cluster.add();
+    const isChanging = (index: number): boolean =>
+      cluster.isStarted(index) && cluster.clusterOf(index).view.isChanging;
+    cluster.waitFor("the join begins", () => cluster.present.every(isChanging), 60_000);
+    const { view } = cluster.clusterOf(0);
+    const newReplicasOf = (key: string) => view.nextOwners(scene.addressOf(key).partition, 3);
+    const key = Array.from({ length: 100 }, (_, number) => `k${number}`).find(
+      (one) => !newReplicasOf(one).includes(view.self),
+    )!;
+    if (scene.put(0, "one", {}, key).status !== 204) return "a write is refused while all are up";
+    // Nodes 0 and 2 are a majority of the old replicas, and only node 2 is among the new ones.
+    for (const index of [1, joined]) cluster.crash(index);
+    cluster.world.run(3000);
+    return scene.put(0, "two", {}, key).status === 204 ? "one of three has acknowledged it" : "";
+  },
   "a new owner knows what the old ones have promised": (name) => {
     const scene = new Scene(name);
     const { cluster } = scene;
