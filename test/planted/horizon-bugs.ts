@@ -113,11 +113,10 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "import-counts-fallbacks",
-    what: "Fallback nodes count towards the quorum of an import.",
+    what: "Fallback nodes count towards the quorum of an import whose versions the horizon may have passed.",
     foundBy: "horizon waiters",
     edits: [
-      { file: IMPORT, find: "set.countPossible(true).primary", replace: "Infinity" },
-      { file: IMPORT, find: '("QUORUM", n, true)', replace: '("QUORUM", n, false)' },
+      { file: IMPORT, find: "horizon.mayHavePassed(record)", replace: "horizon.mayHavePassed([])" },
     ],
   },
   {
@@ -131,5 +130,38 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
         replace: "valueCount(remaining) >= 0",
       },
     ],
+  },
+  {
+    name: "memo-forgotten-without-horizon",
+    what: "The memo of a removed counter is forgotten after gc-delay alone.",
+    foundBy: "long outages",
+    firstSeed: 7,
+    edits: [
+      {
+        file: HORIZON,
+        find: "this.isAwaited ? this.times.earlierMs : Infinity",
+        replace: "Infinity",
+      },
+    ],
+  },
+  {
+    name: "linked-memo-forgotten",
+    what: "A linked bucket forgets its memos by the horizon of one cluster.",
+    foundBy: "long outages",
+    firstSeed: 9,
+    edits: [
+      {
+        file: "cluster/replica/replica.ts",
+        find: "isLinked ? 0 : hlcOfWallMs",
+        replace: "hlcOfWallMs",
+      },
+    ],
+  },
+  {
+    name: "chunks-freed-without-horizon",
+    what: "The chunks of an upload are freed after gc-delay alone, while a hint holds its manifest.",
+    foundBy: "long outages",
+    firstSeed: 3,
+    edits: [{ file: "cluster/large/chunk-sweep.ts", find: " && isDelivered", replace: "" }],
   },
 ];

@@ -85,7 +85,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
   {
     name: "minority-outvotes-rebuilding",
     what: "One replica that has missed writes outvotes the rebuilding majority that has them.",
-    foundBy: "old values",
+    foundBy: "restored majority",
     edits: [
       {
         file: "cluster/tombstones/provenance-verdict.ts",

@@ -7,6 +7,7 @@ import {
   runOldValues,
   runPassedOver,
   runRestore,
+  runRestoredMajority,
 } from "../support/scenarios/old-values-run.ts";
 
 const RESTORES = [
@@ -43,6 +44,10 @@ test("a restored replica keeps the keys that a passed-over member has never had"
 
 test("a majority that returns from a long outage keeps the writes that the third replica has missed", () => {
   expect(runLongOutage(1)).toBe("");
+}, 60_000);
+
+test("a majority that is restored from snapshots keeps the writes that the third replica has missed", () => {
+  expect(runRestoredMajority(1)).toBe("");
 }, 60_000);
 
 test.each([30, 56, 2750055, 2750074])(

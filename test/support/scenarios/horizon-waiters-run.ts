@@ -73,7 +73,7 @@ function floorStaysBehind(seed: number): void {
     throw new Error("the write has not reached all replicas");
 }
 
-/** An import is refused where only fallback nodes could acknowledge it. */
+/** An import of an old version is refused where only fallback nodes could acknowledge it. */
 function importNeedsReplicas(seed: number): void {
   const run = new HorizonRun(seed, 5);
   const { cluster, replicas, fallbacks } = run;

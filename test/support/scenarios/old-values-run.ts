@@ -230,6 +230,25 @@ export function runLongOutage(seed: number): string {
   });
 }
 
+/** Nor does it outvote two replicas that are restored from snapshots with those writes. */
+export function runRestoredMajority(seed: number): string {
+  return failureOf({}, () => {
+    const cluster = formed(`restored majority/${seed}`, NODES);
+    const kept = writeAll(cluster, "kept");
+    const [lacking, ...restored] = cluster.ownersOf("b", kept[0]!);
+    const images = restored.map((node) => cluster.machines[node]!.disk.image.copy());
+    for (const node of restored) restart(cluster, node);
+    // Every partition gets a floor.
+    deleteAndCollect(cluster, writeAll(cluster, "deleted", 4 * KEY_COUNT));
+    for (const node of restored) cluster.crash(node);
+    dropAll(cluster, lacking!);
+    for (const [at, node] of restored.entries()) cluster.machines[node]!.replaceDisk(images[at]!);
+    for (const node of restored) cluster.restart(node);
+    cluster.quiesce(REST_MS_MAX);
+    expectReads(cluster, kept, 200);
+  });
+}
+
 function failureOf(plan: object, run: () => void): string {
   try {
     run();
