@@ -139,8 +139,9 @@ function drawOtherCopies(
   changes: readonly ChangeKind[],
 ): PlannedBucket[] {
   const counts = nodes >= 4 && changes.length === 0 ? [1, 2, 4] : [1, 2];
+  // Only an operator can end the damage to an only replica (docs/decisions/healing.md).
   return counts
-    .filter(() => prng.chance(0.5))
+    .filter((n) => prng.chance(0.5) && (n > 1 || !changes.includes("damage")))
     .map((n) => ({ ...prng.pick(BUCKETS), name: `copies${n}`, n }));
 }
 

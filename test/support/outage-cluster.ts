@@ -103,11 +103,18 @@ export class OutageCluster {
   }
 
   /** @param result the value after all sides have merged */
-  patch(node: number, place: string, change: object, result: unknown, headers: Headers = {}): void {
+  patch(
+    node: number,
+    place: string,
+    change: object,
+    result: unknown,
+    headers: Headers = {},
+  ): Answer {
     const answer = this.request(node, "PATCH", place, headers, JSON.stringify(change));
     // A value that has become empty has no body.
     if (answer.status !== 204) expectStatus(answer, 200, `PATCH ${place}`);
     this.expect(place, JSON.stringify(result));
+    return answer;
   }
 
   delete(node: number, place: string, headers: Headers = {}): void {

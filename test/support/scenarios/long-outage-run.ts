@@ -167,16 +167,17 @@ export function deletedBehindHints(variant: Variant): void {
   const hinted = { "X-Consistency": "w=3" };
   cluster.crash(down);
   cluster.world.run(NOTICE_MS);
-  for (const place of places) split.put(near, place, "deleted later", hinted);
-  split.patch(near, counter, { increment: 10 }, 10, hinted);
-  split.put(near, expiring, "replaced later", hinted);
+  // The replica that was down may coordinate the later writes, so they need their contexts.
+  const written = new Map(places.map((place) => [place, split.put(near, place, "old", hinted)]));
+  written.set(counter, split.patch(near, counter, { increment: 10 }, 10, hinted));
+  const replaced = contextOf(split.put(near, expiring, "old", hinted));
   if (!split.minority.some((node) => cluster.clusterOf(node).local.hints.targets().length > 0))
     throw new Error("the minority holds no hint");
   split.cut(split.minority);
   cluster.restart(down);
   cluster.world.run(NOTICE_MS);
-  for (const place of [...places, counter]) split.delete(near, place, QUORUM);
-  split.put(near, expiring, "expires", { "X-TTL": "1s" });
+  for (const [place, answer] of written) split.delete(near, place, contextOf(answer));
+  split.put(near, expiring, "expires", { ...replaced, "X-TTL": "1s" });
   split.expect(expiring, undefined);
   split.end();
 }
