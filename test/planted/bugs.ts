@@ -79,7 +79,7 @@ export const OWN_RUN_NAMES = [
   "absent strong",
   "absent scenarios",
   "old values",
-  "restored majority",
+  "restored replicas",
   "horizon",
   "long outages",
   "horizon waiters",

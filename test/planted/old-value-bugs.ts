@@ -85,7 +85,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
   {
     name: "minority-outvotes-rebuilding",
     what: "One replica that has missed writes outvotes the rebuilding majority that has them.",
-    foundBy: "restored majority",
+    foundBy: "restored replicas",
     edits: [
       {
         file: "cluster/tombstones/provenance-verdict.ts",
@@ -97,8 +97,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
   {
     name: "restored-peer-trusted",
     what: "A replica that catches up takes deleted keys from a replica that was restored from a snapshot.",
-    foundBy: "old values",
-    firstSeed: 4,
+    foundBy: "restored replicas",
     edits: [
       {
         file: "cluster/anti-entropy/range-compare.ts",

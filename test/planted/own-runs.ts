@@ -29,7 +29,11 @@ import { runManyBuckets } from "../support/scenarios/many-buckets-run.ts";
 import { MergingRun } from "../support/scenarios/merging-run.ts";
 import { MerkleCrashRun } from "../support/scenarios/merkle-crash-run.ts";
 import { MirrorRun } from "../support/scenarios/mirror-run.ts";
-import { runOldValues, runRestoredMajority } from "../support/scenarios/old-values-run.ts";
+import {
+  runFetchFromRestored,
+  runOldValues,
+  runRestoredMajority,
+} from "../support/scenarios/old-values-run.ts";
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
@@ -119,7 +123,7 @@ export const OWN_RUNS = {
   "absent strong": (seed) => runStrongBesideAbsent(seed),
   "absent scenarios": (seed) => runAbsentScenarios(seed),
   "old values": (seed) => runOldValues(seed),
-  "restored majority": (seed) => runRestoredMajority(seed),
+  "restored replicas": (seed) => runFetchFromRestored(seed) || runRestoredMajority(seed),
   horizon: (seed) => runHorizon(seed),
   "long outages": (seed) => runLongOutages(seed),
   "horizon waiters": (seed) => runHorizonWaiters(seed),

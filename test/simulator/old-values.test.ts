@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import {
   runDamage,
+  runFetchFromRestored,
   runLongOutage,
   runMiss,
   runOldValues,
@@ -48,6 +49,10 @@ test("a majority that returns from a long outage keeps the writes that the third
 
 test("a majority that is restored from snapshots keeps the writes that the third replica has missed", () => {
   expect(runRestoredMajority(1)).toBe("");
+}, 60_000);
+
+test("a replica that catches up takes no deleted key from its only peer, a restored one", () => {
+  expect(runFetchFromRestored(1)).toBe("");
 }, 60_000);
 
 test.each([30, 56, 2750055, 2750074])(

@@ -14,10 +14,13 @@ import { decodeRecord } from "../../../src/causality/record.ts";
 import { bucketNameOf } from "../../../src/ring/partition.ts";
 import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { Changes } from "../../../src/simulator/changes.ts";
+import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { recordsAt } from "../../../src/simulator/contents.ts";
 import { type DrawOptions, drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { Nemesis } from "../../../src/simulator/nemesis.ts";
+import { WriteBatch } from "../../../src/storage/store.ts";
+import { announceRelease } from "../announce-release.ts";
 
 const BUCKET = "films";
 const CHUNKS = `~${BUCKET}`;
@@ -256,33 +259,76 @@ export class LargeRun {
 
 /** "" for nothing wrong. */
 export function runLarge(seed: number | string): string {
-  for (const scenario of [slowUpload, missedTicket, lateMark, lastChunks, onlyCopyOfKeys]) {
+  for (const scenario of [
+    slowUpload,
+    staleTicket,
+    missedTicket,
+    lateMark,
+    lastChunks,
+    onlyCopyOfKeys,
+    onlyCopyOnRelease,
+  ]) {
     const wrong = scenario(seed);
     if (wrong !== "") return wrong;
   }
   return new LargeRun(seed).run();
 }
 
-/** An upload pauses for several sweeps, during which no key refers to its chunks. */
-function slowUpload(seed: number | string): string {
-  const flags = { ...SHORT_DELAYS, gcDelayMs: `${GC_DELAY_MS}ms` };
-  const cluster = new SimCluster(`slow/${seed}`, { nodes: 3, flags }).form();
+/** Three nodes with the bucket of large values. */
+function withBucket(name: string, own: Flags = {}): SimCluster {
+  const flags = { ...SHORT_DELAYS, gcDelayMs: `${GC_DELAY_MS}ms`, ...own };
+  const cluster = new SimCluster(name, { nodes: 3, flags }).form();
   cluster.request(0, `/v1/buckets/${BUCKET}`, { method: "PUT", body: `{"valueBytesMax":"1GiB"}` });
+  return cluster;
+}
+
+/** Uploads `half` twice as the key `film`, and calls `pause` in between. */
+function uploadHalves(cluster: SimCluster, half: string, pause: () => Promise<void>): void {
   const { coordinator } = cluster.clusterOf(0);
-  const half = "a".repeat(3 * CHUNK_BYTES);
   const body = async function* (): AsyncGenerator<Uint8Array> {
     yield utf8(half);
-    await cluster.machines[0]!.clock.sleep(4 * SWEEP_MS);
+    await pause();
     yield utf8(half);
   };
   const request = writeRequest("put", coordinator);
-  cluster.world.runUntil(
-    coordinator.writeLarge(BUCKET, utf8("film"), request, body(), CHUNK_BYTES),
-    GIVE_UP_MS,
-  );
+  const writing = coordinator.writeLarge(BUCKET, utf8("film"), request, body(), CHUNK_BYTES);
+  cluster.world.runUntil(writing, GIVE_UP_MS);
+}
+
+/** An upload pauses for several sweeps, during which no key refers to its chunks. */
+function slowUpload(seed: number | string): string {
+  const cluster = withBucket(`slow/${seed}`);
+  const half = "a".repeat(3 * CHUNK_BYTES);
+  uploadHalves(cluster, half, () => cluster.sleep(4 * SWEEP_MS));
   const { text } = cluster.request(1, `/v1/kv/${BUCKET}/film`);
   return text === half + half ? "" : "the value of a slow upload cannot be read";
 }
+
+/** The node that sweeps keeps an early version of a ticket. A member runs a release, so no round repairs that. */
+function staleTicket(seed: number | string): string {
+  const cluster = withBucket(`stale/${seed}`, { repairIntervalMs: "1h" });
+  announceRelease(cluster, 0);
+  let makeStale = async (): Promise<void> => {};
+  uploadHalves(cluster, "a".repeat(16 * CHUNK_BYTES), async () => {
+    await cluster.sleep(100);
+    const sweeper = sweeperOf(cluster, 0);
+    const { local } = cluster.clusterOf(sweeper);
+    const [key, early] = [...recordsAt(cluster, sweeper)].find(([one]) => isTicket(one))!;
+    makeStale = () => {
+      const [batch, place] = [new WriteBatch(), local.locate(key)];
+      local.replica.writer.put(batch, place, local.store.get(key)!.value, early);
+      return local.replica.writer.apply(batch, [place]);
+    };
+  });
+  cluster.world.run(200);
+  cluster.world.runUntil(makeStale());
+  cluster.request(0, `/v1/kv/${BUCKET}/film`, { method: "DELETE" });
+  cluster.world.run(4 * GC_DELAY_MS);
+  return chunksIn(cluster).size === 0 ? "" : "chunks of the deleted value are left";
+}
+
+const isTicket = (key: Uint8Array): boolean =>
+  bucketNameOf(key) === CHUNKS && key[2 + CHUNKS.length + 1] === 0;
 
 /** The node that sweeps has missed the last version of a ticket, and with it that there are more chunks. */
 export function missedTicket(seed: number | string): string {
@@ -316,9 +362,7 @@ function growingUploads(
   name: string,
   happen: (cluster: SimCluster, sweeper: number) => Promise<void>,
 ): string {
-  const flags = { ...SHORT_DELAYS, gcDelayMs: `${GC_DELAY_MS}ms`, repairIntervalMs: "1h" };
-  const cluster = new SimCluster(name, { nodes: 3, flags }).form();
-  cluster.request(0, `/v1/buckets/${BUCKET}`, { method: "PUT", body: `{"valueBytesMax":"1GiB"}` });
+  const cluster = withBucket(name, { repairIntervalMs: "1h" });
   const { coordinator } = cluster.clusterOf(0);
   let happened = 0;
   for (let number = 0; number < 6; number++) {
@@ -387,11 +431,10 @@ export function lastChunks(seed: number | string): string {
 /**
  * One node alone has the keys, and is cut off for longer than `gc-delay`. The others know of no version that needs the chunks, and have to keep them all the same.
  */
-export function onlyCopyOfKeys(seed: number | string): string {
-  const flags = { ...SHORT_DELAYS, gcDelayMs: `${GC_DELAY_MS}ms` };
-  const cluster = new SimCluster(`only/${seed}`, { nodes: 3, flags }).form();
+export function onlyCopyOfKeys(seed: number | string, isRelease = false): string {
+  const cluster = withBucket(`only/${seed}`);
+  if (isRelease) announceRelease(cluster, 0);
   const { names, world } = cluster;
-  cluster.request(0, `/v1/buckets/${BUCKET}`, { method: "PUT", body: `{"valueBytesMax":"1GiB"}` });
   const { coordinator } = cluster.clusterOf(0);
   const all = Array.from({ length: 60 }, (_, i) => `film${i}`);
   const keys = all.filter((key) => cluster.ownersOf(BUCKET, key)[0] === 0).slice(0, 6);
@@ -420,6 +463,11 @@ export function onlyCopyOfKeys(seed: number | string): string {
   return lost.length === 0 ? "" : `${lost.join()} cannot be read any more`;
 }
 
+/** That node runs a release, so no horizon protects the chunks. */
+function onlyCopyOnRelease(seed: number | string): string {
+  return onlyCopyOfKeys(seed, true);
+}
+
 /** Of the youngest upload: the node that looks after its ticket. */
 function sweeperOf(cluster: SimCluster, asked: number): number {
   const { view } = cluster.clusterOf(asked);
@@ -427,8 +475,7 @@ function sweeperOf(cluster: SimCluster, asked: number): number {
   for (const index of cluster.present)
     for (const [key, value] of recordsAt(cluster, index)) {
       const [entry] = decodeRecord(value);
-      const isTicket = bucketNameOf(key) === CHUNKS && key[2 + CHUNKS.length + 1] === 0;
-      if (isTicket && entry!.counterMax > newest.counter)
+      if (isTicket(key) && entry!.counterMax > newest.counter)
         newest = { counter: entry!.counterMax, partition: key[0]! * 256 + key[1]! };
     }
   const [first] = view.walk(newest.partition);

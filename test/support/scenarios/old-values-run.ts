@@ -249,6 +249,11 @@ export function runRestoredMajority(seed: number): string {
   });
 }
 
+/** Most nodes fetch their partitions while the only other replica of some is a restored one. */
+export function runFetchFromRestored(seed: number): string {
+  return runRestore(seed, { n: 2, restored: [0], fetching: [1, 2, 3] });
+}
+
 function failureOf(plan: object, run: () => void): string {
   try {
     run();
