@@ -102,7 +102,9 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     const isRebuilding = directory.isCopied;
     if (isRebuilding) directory.renewIncarnation();
     const { syncStuckMs } = config;
-    const alive = new AliveMark(disk, clock, ports.logger, ALIVE_EVERY_MS, syncStuckMs);
+    // A rollback under the running node is noticed long before a tombstone may be collected.
+    const aliveEveryMs = Math.min(ALIVE_EVERY_MS, config.gcDelayMs / 10);
+    const alive = new AliveMark(disk, clock, ports.logger, aliveEveryMs, syncStuckMs);
     const parts = { config, ports, directory, store, retention, alive, isRebuilding };
     return await assemble(parts, bootstrap, layouts);
   } catch (error) {

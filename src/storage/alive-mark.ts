@@ -1,6 +1,6 @@
 /**
- * ALIVE records when this node was last alive. A line is appended every ten seconds and at a clean stop. The last
- * intact line counts.
+ * ALIVE records when this node was last alive. A line is appended every ten seconds (more often if `gc-delay` is
+ * short) and at a clean stop. The last intact line counts.
  *
  *   line = Unix ms in digits, space, CRC-32 of the digits in eight hex digits, newline
  *
