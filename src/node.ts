@@ -98,14 +98,11 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     if (store.stats().lostRanges > 0) directory.renewIncarnation();
     const layouts = await layoutsOf(store, ports.logger, bootstrap, formed?.layouts);
     refuseGone(layouts, hex(directory.identity.nodeId));
-    // A copied or restored directory holds an earlier state.
-    const isRebuilding = directory.isCopied;
-    if (isRebuilding) directory.renewIncarnation();
     const { syncStuckMs } = config;
     // A rollback under the running node is noticed long before a tombstone may be collected.
     const aliveEveryMs = Math.min(ALIVE_EVERY_MS, config.gcDelayMs / 10);
     const alive = new AliveMark(disk, clock, ports.logger, aliveEveryMs, syncStuckMs);
-    const parts = { config, ports, directory, store, retention, alive, isRebuilding };
+    const parts = { config, ports, directory, store, retention, alive };
     return await assemble(parts, bootstrap, layouts);
   } catch (error) {
     bootstrap?.close();
@@ -198,8 +195,6 @@ interface NodeParts {
   readonly store: Store;
   readonly retention: Retention;
   readonly alive: AliveMark;
-  /** The directory is a copy, or was restored. */
-  readonly isRebuilding: boolean;
 }
 
 /** The parts that serve requests: those of a cluster node, or the subset that a single node needs. */
@@ -244,7 +239,9 @@ async function assemble(
     }),
   );
   const app = appOn(services);
-  begin(parts, local, cluster);
+  parts.alive.start();
+  if (cluster !== undefined) local.state.expectAllAmendments();
+  local.state.start();
   mechanisms.start();
   await recoverBucketsAtStart(local);
   return {
@@ -280,20 +277,6 @@ function coreAlone(parts: NodeParts): Core {
   const links = new Links(local, coordinator, tombstones);
   const mechanisms = new MechanismList([coordinator, tombstones, links]);
   return { local, coordinator, links, mechanisms, tombstones };
-}
-
-function begin(
-  { config, directory, alive, isRebuilding }: NodeParts,
-  local: LocalNode,
-  cluster: ClusterNode | undefined,
-): void {
-  alive.start();
-  if (cluster === undefined) directory.settle();
-  else {
-    // Without syncs, a crash loses the last acknowledged writes.
-    if (config.fsync === "os" && !directory.wasClean) local.forget();
-    cluster.membership.isRebuilding = isRebuilding;
-  }
 }
 
 function appOptionsOf(
@@ -340,11 +323,11 @@ const WORKERS_WAIT_MS = 2000;
  */
 async function closeNode(
   { ports, directory, store, alive }: NodeParts,
-  { amnesia, replica }: LocalNode,
+  { state, replica }: LocalNode,
 ): Promise<void> {
-  await amnesia.close();
+  await state.close();
   alive.check();
-  const isClean = (await store.close()) && replica.name.mayOutlive;
+  const isClean = (await store.close()) && replica.name.mayOutlive && !state.owesComparison;
   // Workers that are in the middle of a compaction end with the process.
   await Promise.race([ports.workers.close(), ports.clock.sleep(WORKERS_WAIT_MS)]);
   await alive.stop(isClean);

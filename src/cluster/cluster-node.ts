@@ -71,7 +71,7 @@ export class ClusterNode {
     const membership = new NodeMembership(node, peers, datagrams, antiEntropy, layouts, buckets);
     const coordinator = new Coordinator(node, buckets, membership.guard, layouts);
     this.links = new Links(node, coordinator, this.tombstones);
-    const restorer = new Restorer(node, antiEntropy, layouts, buckets, coordinator);
+    const restorer = new Restorer(node, antiEntropy, layouts, buckets);
     this.healer = new Healer(node, restorer);
     this.others = new OtherNodes(node, membership.gossip);
     this.strain = new Strain(node, membership.delay);

@@ -101,6 +101,7 @@ function emptyStore(): Store {
 /** Remembers for as long as the test has it. */
 export class TestDirectory implements NodeDirectory {
   readonly isCopied = false;
+  readonly wasClean = true;
   identity: NodeIdentity;
   previousGeneration = 0;
   renewals = 0;

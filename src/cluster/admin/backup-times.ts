@@ -14,7 +14,7 @@ import { WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
-const BACKUPS = new OwnTable("backup/");
+const BACKUPS = new OwnTable("backup/", { afterDamage: "kept", afterRestore: "kept" });
 const FORMAT: Message<number> = message(u64, 1);
 
 export class BackupTimes {

@@ -23,11 +23,11 @@ import { unattended } from "../../ports/logger.ts";
 import { type LostRange, WriteBatch } from "../../storage/store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { TreeId } from "./exchange-codec.ts";
-import { type LeafChange, MerkleJournal } from "./merkle-journal.ts";
+import { type LeafChange, MERKLE, MerkleJournal } from "./merkle-journal.ts";
 import { MerklePartition } from "./merkle-partition.ts";
 import { MerkleRebuilder } from "./merkle-rebuild.ts";
 import { type HeldForests, MerkleSaver } from "./merkle-saver.ts";
-import { MERKLE, forgetIn, loadForests, touchesPartition } from "./merkle-store.ts";
+import { forgetIn, loadForests, touchesPartition } from "./merkle-store.ts";
 import type { RecordObserver } from "../replica/record-writer.ts";
 
 /** The interval between saves, unless the journal fills up earlier. */
@@ -88,19 +88,19 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   }
 
   private load(): void {
-    const { store, directory } = this.node;
+    const { store, state } = this.node;
     const loaded = loadForests(store, this.journal, this.leafCount, this.basis);
     const { forests, behind, unusable, isDamaged } = loaded;
     this.isAnythingSaved = isDamaged;
     for (const [partition, saved] of forests) {
       const held = this.add(partition);
       // A copy may have been through `hutch repair`, which drops records that the saved trees still count.
-      if (directory.isCopied) held.mark = "needed";
+      if (state.hasStartedFromCopy) held.mark = "needed";
       else held.load(saved);
     }
     for (const partition of behind) this.add(partition);
     for (const partition of unusable) this.add(partition).mark = "needed";
-    this.counters.loaded = directory.isCopied ? 0 : forests.size;
+    this.counters.loaded = state.hasStartedFromCopy ? 0 : forests.size;
   }
 
   get basis(): number {

@@ -19,8 +19,10 @@ import { ByteWriter } from "../../base/byte-writer.ts";
 import type { Store, VisibleIterator, WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 
-export const SLOTS = new OwnTable("merkle/slot/");
-export const PAGES = new OwnTable("merkle/page/");
+/** The saved trees and their journal. Trees that cannot be loaded are rebuilt from the records. */
+export const MERKLE = new OwnTable("merkle/", { afterDamage: "dropped", afterRestore: "kept" });
+export const SLOTS = MERKLE.under("slot/");
+export const PAGES = MERKLE.under("page/");
 export const SLOT_COUNT = 256;
 const SLOT_KEYS = Array.from({ length: SLOT_COUNT }, (_, slot) => SLOTS.key(Uint8Array.of(slot)));
 /** At this size the slots become a page early, so that large batches do not stay in memory. */

@@ -28,14 +28,12 @@ import { attempt, CorruptionError } from "../../base/errors.ts";
 import { MerkleForest } from "../../merkle/merkle-forest.ts";
 import type { MerkleTree } from "../../merkle/merkle-tree.ts";
 import { type LostRange, type Snapshot, type Store, WriteBatch } from "../../storage/store.ts";
-import { OwnTable, partitionName, partitionNamed } from "../keyspace/own-table.ts";
-import type { LeafChange, MerkleJournal } from "./merkle-journal.ts";
+import { partitionName, partitionNamed } from "../keyspace/own-table.ts";
+import { type LeafChange, MERKLE, type MerkleJournal } from "./merkle-journal.ts";
 
 const VERSION = 2;
-/** All keys that this file writes. */
-export const MERKLE = new OwnTable("merkle/");
-const TREES = new OwnTable("merkle/tree/");
-const MARKS = new OwnTable("merkle/behind/");
+const TREES = MERKLE.under("tree/");
+const MARKS = MERKLE.under("behind/");
 /**
  * Per partition, one for each replication factor in use. A tree in memory takes a thousand times the bytes of its
  * shortest encoding.

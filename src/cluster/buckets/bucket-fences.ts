@@ -16,7 +16,7 @@ import { type Store, WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { type Attempt, type Ballot, STORED_VOTE } from "./fence-messages.ts";
 
-export const VOTES = new OwnTable("vote/");
+export const VOTES = new OwnTable("vote/", { afterDamage: "kept", afterRestore: "kept" });
 /**
  * The maximum number of buckets that change their kind at the same time. A further change waits, and then fails with
  * `unavailable`.

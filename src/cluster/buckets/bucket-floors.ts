@@ -15,7 +15,7 @@ import { type Field, type Message, message, struct, u64 } from "../../base/messa
 import { type Store, WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 
-export const FLOORS = new OwnTable("floor/");
+export const FLOORS = new OwnTable("floor/", { afterDamage: "rewritten", afterRestore: "kept" });
 /** Further buckets share the entry `OTHER_BUCKETS`, which makes a restore into them more cautious than necessary. */
 export const FLOORS_MAX = 20_000;
 /** The entry that counts for every bucket without one of its own. */

@@ -45,7 +45,7 @@ import { CHUNK_FORMAT, bucketOfChunks, chunkBucketOf, takesChunks } from "./chun
 import { checkProperties } from "./property-rules.ts";
 import { type BucketKind, kindOf } from "../../quorum/bucket-kind.ts";
 
-export const BUCKETS = new OwnTable("bucket/");
+export const BUCKETS = new OwnTable("bucket/", { afterDamage: "rewritten", afterRestore: "kept" });
 /** The maximum number of cached buckets that have never been written to. */
 const UNLISTED_BUCKETS_MAX = 10_000;
 

@@ -30,7 +30,7 @@ import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import type { Pace } from "../pacing/pace.ts";
 import { isExpected } from "../peers/topics.ts";
 import type { KeyOperations } from "./key-operations.ts";
-import { type DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import { type DeletionTable, LOST_STATE, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import { expectHintsDelivered } from "./undelivered-hints.ts";
 
 /** Each page costs a seek in every partition and a sync. */
@@ -50,10 +50,13 @@ export interface RunParts {
   readonly pace: Pace;
 }
 
+/** `stop` leaves the job to the next start of the node. `cancel` ends it, and so does a loss of the node's state. */
+type Interruption = "cancel" | "stop" | "lost-state";
+
 export class DeletionRun {
   readonly #parts: RunParts;
   readonly #job: { -readonly [Member in keyof PrefixDeletion]: PrefixDeletion[Member] };
-  #interruption: "cancel" | "stop" | undefined;
+  #interruption: Interruption | undefined;
   #wake: (() => void) | undefined;
   #lastProblem = "";
 
@@ -62,25 +65,34 @@ export class DeletionRun {
     this.#job = { ...job };
   }
 
-  /** `stop` leaves the job to the next start of the node, and `cancel` ends it. */
-  interrupt(how: "cancel" | "stop"): void {
+  interrupt(how: Interruption): void {
     this.#interruption ??= how;
     this.#wake?.();
   }
 
   /** Rejects if the job's state cannot be saved. */
-  async run(): Promise<void> {
+  async run(isResumed: boolean): Promise<void> {
     const job = this.#job;
+    if (isResumed) await this.#untilServing();
     await this.#waitForHints();
     while (job.state === "running") {
       const keptBefore = job.keptCount;
       await this.#deletePage();
       if (this.#interruption === "cancel") job.state = "cancelled";
+      if (this.#interruption === "lost-state")
+        Object.assign(job, { state: "failed", problem: LOST_STATE });
       // The next process finds the kept keys of this page again.
       if (this.#interruption === "stop") job.keptCount = keptBefore;
       await this.#parts.table.save({ ...job });
       if (this.#interruption === "stop") return;
     }
+  }
+
+  /** Only the other nodes can tell that this disk was rolled back, and they do so before the node serves. */
+  async #untilServing(): Promise<void> {
+    const { state } = this.#parts.node;
+    do await this.#pause(PAUSE_MS_MIN);
+    while (state.phase !== "serving" && this.#interruption === undefined);
   }
 
   async #deletePage(): Promise<void> {

@@ -25,10 +25,18 @@ import { WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
-const DELETIONS = new OwnTable("deletion/");
+export const DELETIONS = new OwnTable("deletion/", {
+  afterDamage: "rewritten",
+  afterRestore: "amended",
+});
 const TEXT_BYTES_MAX = 4096;
 /** A character takes at most three bytes. */
 export const PROBLEM_CHARACTERS_MAX = 1000;
+
+/** The problem of a job on a node that went back in time. */
+export const LOST_STATE =
+  "The node of this deletion has lost its latest state, in which the deletion may have been cancelled; " +
+  "begin it again if the keys should go";
 
 export const DELETION_ENTRY: Message<PrefixDeletion> = message(
   struct<PrefixDeletion>({
@@ -60,6 +68,22 @@ export class DeletionTable {
       else this.#jobs.set(job.id, job);
     });
     if (!isWhole || !isReadable) node.logger.warn("prefix_deletions_unreadable", {});
+    if (!isWhole) this.failRunning();
+    node.state.afterDamage(DELETIONS, () => this.rewrite());
+  }
+
+  /** A running job may have been cancelled since, in a state that is lost. `rewrite` makes its failure durable. */
+  failRunning(): void {
+    for (const job of this.#jobs.values())
+      if (job.state === "running")
+        this.#jobs.set(job.id, { ...job, state: "failed", problem: LOST_STATE });
+  }
+
+  async rewrite(): Promise<void> {
+    const batch = new WriteBatch();
+    for (const job of this.#jobs.values())
+      batch.put(DELETIONS.key(job.id), DELETION_ENTRY.encode(job));
+    if (batch.count > 0) await this.#node.store.apply(batch);
   }
 
   get(id: string): PrefixDeletion | undefined {

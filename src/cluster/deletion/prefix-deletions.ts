@@ -19,7 +19,7 @@ import type { Mechanism } from "../node/mechanism.ts";
 import { Pace } from "../pacing/pace.ts";
 import { isReadOnly } from "../request/impossible-write.ts";
 import { DeletionRun, type RunParts } from "./deletion-run.ts";
-import { DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import type { KeyOperations } from "./key-operations.ts";
 
 const ID_BYTES = 8;
@@ -35,10 +35,20 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
 
   constructor(node: LocalNode, keys: KeyOperations) {
     this.#parts = { node, keys, table: new DeletionTable(node), pace: new Pace(BURST_MS) };
+    node.state.afterRestore(DELETIONS, () => this.#failRunning());
+  }
+
+  async #failRunning(): Promise<void> {
+    const { table } = this.#parts;
+    const runs = [...this.#runs.values()];
+    for (const { run } of runs) run.interrupt("lost-state");
+    table.failRunning();
+    await Promise.all(runs.map(({ ended }) => ended));
+    await table.rewrite();
   }
 
   start(): void {
-    for (const job of this.all()) if (job.state === "running") this.#launch(job);
+    for (const job of this.all()) if (job.state === "running") this.#launch(job, true);
   }
 
   async stop(): Promise<void> {
@@ -77,7 +87,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
       this.#beginningCount--;
     }
     node.logger.info("prefix_deletion_began", { id: job.id, bucket });
-    if (state === "running" && !this.#isStopped) this.#launch(job);
+    if (state === "running" && !this.#isStopped) this.#launch(job, false);
     return job;
   }
 
@@ -121,16 +131,16 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     };
   }
 
-  #launch(job: PrefixDeletion): void {
+  #launch(job: PrefixDeletion, isResumed: boolean): void {
     const run = new DeletionRun(this.#parts, job);
-    this.#runs.set(job.id, { run, ended: this.#supervise(run, job.id) });
+    this.#runs.set(job.id, { run, ended: this.#supervise(run.run(isResumed), job.id) });
   }
 
   /** Never rejects. A job whose failure cannot be saved either goes on at the next start of the node. */
-  async #supervise(run: DeletionRun, id: string): Promise<void> {
+  async #supervise(running: Promise<void>, id: string): Promise<void> {
     const { node, table } = this.#parts;
     try {
-      await run.run().catch((thrown: unknown) => {
+      await running.catch((thrown: unknown) => {
         const problem = messageOf(thrown).slice(0, PROBLEM_CHARACTERS_MAX);
         return table.save({ ...table.get(id)!, state: "failed", problem });
       });

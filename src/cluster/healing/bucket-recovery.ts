@@ -30,11 +30,11 @@ const WARNING_NAMES_MAX = 50;
 
 /** Resolves before the node takes requests, so that no write treats a strong bucket as a plain one. */
 export async function recoverBucketsAtStart(node: LocalNode): Promise<void> {
-  const { buckets, directory, events, logger } = node;
+  const { buckets, state, logger } = node;
   const isAlone = node.view.planned.size <= 1;
   // In a cluster the healer rebuilds a damaged table.
-  if (buckets.isDamaged ? !isAlone : !directory.isCopied) return;
-  const serving = new Promise<void>((resolve) => events.serving.on(resolve));
+  if (buckets.isDamaged ? !isAlone : !state.hasStartedFromCopy) return;
+  const serving = new Promise<void>((resolve) => state.serves.on(resolve));
   try {
     const entries = await inferWithRetries(node);
     if (buckets.isDamaged) buckets.assume(entries);

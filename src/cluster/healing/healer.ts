@@ -14,7 +14,7 @@
  *
  * Until step 3 no request is served from a piece, even if a newer entry is already there: after the first of two
  * exchanges, this replica may still lack a write that it acknowledged. `covers` enforces this. System tables are
- * rewritten by their components (`OwnKeys`). With replication factor 1, and on a single node, there is no other
+ * amended by their mechanisms (`TableRecovery`). With replication factor 1, and on a single node, there is no other
  * replica: these keys stay lost, and requests for them fail with `data-corrupt`.
  *
  * Pieces are healed one at a time, at the pace of background work, and failures are retried with backoff. After a
@@ -32,6 +32,7 @@ import {
 } from "../../storage/store.ts";
 import { BUCKETS } from "../buckets/bucket-properties.ts";
 import { partitionsLost } from "../keyspace/lost-partitions.ts";
+import { OwnTable } from "../keyspace/own-table.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type LostPiece, piecesOf } from "./lost-pieces.ts";
 import type { Restorer } from "./restorer.ts";
@@ -208,8 +209,7 @@ export class Healer {
       if (this.isStopped) return;
       if (piece.kind !== "sole") await this.tryPiece(piece);
     }
-    if (this.awaitsBuckets)
-      await this.restorer.ownKeys.find(({ table }) => table === BUCKETS)?.restore?.();
+    if (this.awaitsBuckets) await this.node.state.amendmentAfterDamage(BUCKETS)?.();
   }
 
   private async tryPiece(piece: LostPiece): Promise<void> {
@@ -254,8 +254,10 @@ export class Healer {
   }
 
   private async restoreOwn(range: LostRange): Promise<void> {
-    for (const { table, restore } of this.restorer.ownKeys)
-      if (table.meets(range)) await restore?.();
+    // The bucket table goes last, because it has to wait for other nodes.
+    const tables = OwnTable.all.toSorted((a, b) => Number(a === BUCKETS) - Number(b === BUCKETS));
+    for (const table of tables)
+      if (table.meets(range)) await this.node.state.amendmentAfterDamage(table)?.();
   }
 
   /** Returns true if the entry must be deleted. */
@@ -267,8 +269,7 @@ export class Healer {
     const { restorer } = this;
     if (isOffered) await restorer.offer(key, value);
     if (isBucketKey(key)) return true;
-    const own = restorer.ownKeys.find(({ table }) => table.has(key));
-    return own !== undefined && own.keepsOld !== true;
+    return OwnTable.all.find((table) => table.has(key))?.keepsSurvivors === false;
   }
 
   /**

@@ -1,8 +1,8 @@
 /**
  * The source from which each key lost to disk corruption is restored (docs/decisions/healing.md).
  *
- * Bucket keys are fetched from the other replicas. System tables are not replicated: they are rewritten from memory,
- * learnt from other nodes, or recorded as lost.
+ * Bucket keys are fetched from the other replicas. System tables are not replicated, and each declares what
+ * happens to it (`keyspace/own-table.ts`).
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -11,45 +11,19 @@ import { bucketPrefix, internalKeyOf } from "../../ring/partition.ts";
 import type { LostRange } from "../../storage/store.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import { holdsPartition } from "../anti-entropy/held-trees.ts";
-import type { Coordinator } from "../coordinator/coordinator.ts";
-import { LEASE } from "../replicated/fallback-actor.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
-import type { OwnTable } from "../keyspace/own-table.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
 import { LAYOUT, saveLayouts } from "../layout/layout-store.ts";
-import { PROMISE } from "../layout/layout-vote.ts";
-import { LIVES } from "../membership/member-lives.ts";
-import { ANNOUNCED } from "../node/announced-versions.ts";
 import type { BucketExchange } from "../node/bucket-exchange.ts";
-import { HORIZON } from "../node/horizon.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { CEILING } from "../replica/clock-ceiling.ts";
-import { TERMS } from "../replica/terms.ts";
-import { ACCOUNTED, FACTS } from "../tombstones/partition-facts.ts";
-import { SUSPECTS } from "../tombstones/suspect-store.ts";
-import { MERKLE } from "../anti-entropy/merkle-store.ts";
-import { VOTES } from "../buckets/bucket-fences.ts";
-import { FLOORS } from "../buckets/bucket-floors.ts";
 import { BUCKETS } from "../buckets/bucket-properties.ts";
 import { chunkBucketOf } from "../buckets/chunk-bucket.ts";
-import { HINTS } from "../hints/hint-format.ts";
-import { MARKS } from "../hints/hint-needs-repair.ts";
 import { healBucketTable } from "./bucket-recovery.ts";
-
-/** A system table, and how to restore it. */
-export interface OwnKeys {
-  readonly table: OwnTable;
-  /** Surviving older entries may stay. Otherwise entries that `restore` has not rewritten are deleted. */
-  readonly keepsOld?: true;
-  /** Rewrites the table, or records that it is lost. Resolves when that is durable. */
-  readonly restore?: () => Promise<void>;
-}
 
 /** Errors that mean that an older local state is rejected for good. */
 const SETTLED: readonly string[] = ["suspect-state", "not-owner"];
 
 export class Restorer {
-  readonly ownKeys: readonly OwnKeys[];
   private readonly node: LocalNode;
   private readonly antiEntropy: AntiEntropy;
 
@@ -58,31 +32,11 @@ export class Restorer {
     antiEntropy: AntiEntropy,
     layouts: LayoutManager,
     exchange: BucketExchange,
-    coordinator: Coordinator,
   ) {
-    const { store, hints, replica } = node;
-    const { facts } = antiEntropy.side;
     this.node = node;
     this.antiEntropy = antiEntropy;
-    this.ownKeys = [
-      { table: FACTS, restore: () => facts.rewrite() },
-      { table: FLOORS, restore: () => node.floors.rewrite() },
-      { table: ACCOUNTED, restore: () => facts.rewrite() },
-      { table: LAYOUT, restore: () => saveLayouts(store, layouts.current) },
-      { table: PROMISE, restore: () => layouts.votes.abstain() },
-      { table: BUCKETS, restore: () => healBucketTable(node, exchange) },
-      { table: CEILING, restore: () => replica.writer.rewriteCeiling() },
-      { table: HORIZON, restore: () => node.horizon.save() },
-      { table: LEASE, restore: () => coordinator.replicated.fallbackActor.leaseAnew() },
-      { table: TERMS, restore: () => coordinator.strong.recall.forgotten() },
-      { table: MERKLE },
-      { table: HINTS, keepsOld: true, restore: () => hints.damaged([...node.view.planned.keys()]) },
-      { table: MARKS, keepsOld: true },
-      { table: VOTES, keepsOld: true },
-      { table: LIVES, keepsOld: true },
-      { table: ANNOUNCED },
-      { table: SUSPECTS, keepsOld: true },
-    ];
+    node.state.afterDamage(LAYOUT, () => saveLayouts(node.store, layouts.current));
+    node.state.afterDamage(BUCKETS, () => healBucketTable(node, exchange));
   }
 
   /** Does this node hold the partition in any active layout? */
@@ -139,9 +93,8 @@ export class Restorer {
 
   /** Call this in the turn in which the damage is found. A new incarnation is durable when it returns. */
   lost(partitions: readonly number[], ranges: readonly LostRange[]): void {
-    this.node.replica.name.renew();
+    this.node.state.lost("damage", partitions);
     this.antiEntropy.trees.damaged(ranges);
-    this.node.events.forgotten.tell(partitions);
   }
 
   /** Rebuilds the trees of a healed partition. */

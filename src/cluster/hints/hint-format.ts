@@ -58,7 +58,11 @@ export interface StoredHint {
 }
 
 /** By target and internal key. */
-export const HINTS = new OwnTable(new Uint8Array([0, 0, HINT_KEY_MARK]));
+export const HINTS = new OwnTable(
+  "hints/",
+  { afterDamage: "amended", afterRestore: "kept" },
+  new Uint8Array([0, 0, HINT_KEY_MARK]),
+);
 
 export function hintKey(target: NodeId, internalKey: Uint8Array): Uint8Array {
   const key = new Uint8Array(INTERNAL_KEY_AT + internalKey.length);

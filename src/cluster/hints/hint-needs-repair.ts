@@ -15,7 +15,10 @@ import { OwnTable } from "../keyspace/own-table.ts";
 import { type Message, message, u64 } from "../../base/message-table.ts";
 
 /** By node id. */
-export const MARKS = new OwnTable("needs-repair/");
+export const MARKS = new OwnTable("needs-repair/", {
+  afterDamage: "kept",
+  afterRestore: "amended",
+});
 /** The first loss, Unix ms. */
 const MARK: Message<number> = message(u64, 1);
 

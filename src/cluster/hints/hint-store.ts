@@ -14,7 +14,7 @@
  * - A hint is read, merged and written in one turn, and callers apply the batch before their next `await`.
  * - A refused or dropped hint marks its target for repair (`hint-needs-repair.ts`).
  */
-import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
+import { compareBytes } from "../../base/bytes.ts";
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import { nodeAt } from "../../causality/actor.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
@@ -41,7 +41,7 @@ import {
 } from "./hint-format.ts";
 import { NeedsRepair } from "./hint-needs-repair.ts";
 import type { SideEntry } from "../peers/peer-messages.ts";
-import { OwnTable } from "../keyspace/own-table.ts";
+import type { OwnTable } from "../keyspace/own-table.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { untilStorable } from "../replica/merging-format.ts";
 
@@ -468,7 +468,7 @@ export class HintStore {
 }
 
 function hintsOf(target: NodeId): OwnTable {
-  return new OwnTable(hintKey(target, EMPTY_BYTES));
+  return HINTS.under(Uint8Array.fromHex(target));
 }
 
 function joined(found: HintedRecord | undefined, { value, sequence }: StoreRead): HintedRecord {

@@ -17,17 +17,60 @@ export type VisitEntry = (rest: Uint8Array, value: Uint8Array) => boolean | void
 
 const ZERO = new Uint8Array([0]);
 
+/** What happens to a table when its node has lost data (docs/recovery.md). `ReplicaState` holds the amendments. */
+export interface TableRecovery {
+  /**
+   * Entries in a lost range may be older than the ones that were destroyed.
+   *
+   *   kept        they stay, because an older entry does no harm
+   *   dropped     they are deleted, because a missing entry does no harm
+   *   amended     they stay, and the table's mechanism records the loss
+   *   rewritten   they are deleted, after the table's mechanism has written the table again
+   */
+  readonly afterDamage: "kept" | "dropped" | "amended" | "rewritten";
+  /** The whole disk went back in time. A `kept` table is then merely behind, like the data beside it. */
+  readonly afterRestore: "kept" | "amended";
+}
+
 export class OwnTable {
+  static readonly #byName = new Map<string, OwnTable>();
+  readonly name: string;
+  readonly recovery: TableRecovery;
   /** Also the key of a single entry. */
   readonly start: Uint8Array;
   /** Exclusive. */
   readonly end: Uint8Array;
 
-  /** @param name such as `bucket/` or `layout`, or the byte prefix of all keys */
-  constructor(name: string | Uint8Array) {
-    const isSingle = typeof name === "string" && !name.endsWith("/");
-    this.start = typeof name === "string" ? systemKey(name) : name;
+  /**
+   * @param name such as `bucket/` or `layout`
+   * @param prefix the bytes with which all keys begin, if they are not the system key of the name
+   */
+  constructor(name: string, recovery: TableRecovery, prefix?: Uint8Array) {
+    this.name = name;
+    this.recovery = recovery;
+    if (!OwnTable.#byName.has(name)) OwnTable.#byName.set(name, this);
+    const isSingle = !name.endsWith("/");
+    this.start = prefix ?? systemKey(name);
     this.end = isSingle ? concatBytes(this.start, ZERO) : prefixSuccessor(this.start)!; // it has bytes below 0xff
+  }
+
+  /** Every table that a loaded module has declared. The order is that of the names, and not that of the imports. */
+  static get all(): readonly OwnTable[] {
+    return [...OwnTable.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  get isAmendedAfterDamage(): boolean {
+    return this.recovery.afterDamage === "amended" || this.recovery.afterDamage === "rewritten";
+  }
+
+  /** Are surviving entries of a lost range left in place? */
+  get keepsSurvivors(): boolean {
+    return this.recovery.afterDamage === "kept" || this.recovery.afterDamage === "amended";
+  }
+
+  /** The part of this table whose keys continue with `rest`. */
+  under(rest: string | Uint8Array): OwnTable {
+    return new OwnTable(this.name, this.recovery, this.key(rest));
   }
 
   key(rest: string | Uint8Array): Uint8Array {

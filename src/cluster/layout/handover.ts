@@ -84,7 +84,8 @@ export class Handover {
 
   /** Returns true when the new replicas have all data, and false if the handover must be retried or is obsolete. */
   async run(version: number, isWanted: () => boolean): Promise<boolean> {
-    if (!this.node.amnesia.hasCaughtUp || !(await this.areHintsDelivered(version))) return false;
+    if (this.node.state.phase !== "serving" || !(await this.areHintsDelivered(version)))
+      return false;
     const mayContinue = (): boolean => isWanted() && !this.isStopped;
     if (!(await this.stranded.copyHintsForAbsent(mayContinue))) return false;
     if (!(await this.stranded.pushFormerReplicas(mayContinue))) return false;

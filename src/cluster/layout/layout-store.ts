@@ -5,7 +5,7 @@ import { WriteBatch, type Store } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
 
-export const LAYOUT = new OwnTable("layout");
+export const LAYOUT = new OwnTable("layout", { afterDamage: "rewritten", afterRestore: "kept" });
 
 /** Takes the rest of the message. */
 export const layouts: Field<LayoutState> = {

@@ -56,7 +56,10 @@ import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
 import { isLarge } from "./layout-exchange.ts";
 
-export const PROMISE = new OwnTable("layout-promise");
+export const PROMISE = new OwnTable("layout-promise", {
+  afterDamage: "rewritten",
+  afterRestore: "kept",
+});
 const FORMAT = 1;
 const VOTE_TIMEOUT_MS = 2000;
 const BALLOTS_MAX = 5;
@@ -140,6 +143,7 @@ export class LayoutVotes {
 
   constructor(node: LocalNode) {
     this.node = node;
+    node.state.afterDamage(PROMISE, () => this.abstain());
   }
 
   /**

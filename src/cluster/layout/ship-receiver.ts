@@ -29,7 +29,7 @@ import {
 import { ShippedTable } from "./shipped-table.ts";
 
 /** By partition and replication factor. If an entry is corrupt, its shipment starts over. */
-const SHIPPED = new OwnTable("shipped/");
+const SHIPPED = new OwnTable("shipped/", { afterDamage: "kept", afterRestore: "kept" });
 /** A shipment whose sender is silent for this long is abandoned, with the records that are not in an SSTable yet. */
 const SILENCE_MS_MAX = 10_000;
 /** How long the merge of one page may take; the rest of it is left to the Merkle exchange. */

@@ -22,7 +22,7 @@ import {
 } from "../../base/message-table.ts";
 import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
 
-const LINKS = new OwnTable("link/");
+const LINKS = new OwnTable("link/", { afterDamage: "kept", afterRestore: "kept" });
 const VERSION = 1;
 const DAY_MS = 86_400_000;
 /** The interval between two checks from the beginning, with jitter so that the nodes do not all run one at once. */

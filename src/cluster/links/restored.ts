@@ -11,13 +11,15 @@
  */
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
-import { ownEntry, systemKey } from "../keyspace/replica-store.ts";
+import { OwnTable } from "../keyspace/own-table.ts";
+import { ownEntry } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type Message, message, u64 } from "../../base/message-table.ts";
 import { Routine } from "../pacing/routine.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
-const KEY = systemKey("link-restored");
+const RESTORED = new OwnTable("link-restored", { afterDamage: "rewritten", afterRestore: "kept" });
+const KEY = RESTORED.start;
 export const RESTORED_AT: Message<number> = message(u64, 1);
 const ASK_EVERY_MS = 2000;
 
@@ -33,7 +35,8 @@ export class Restored {
   constructor(node: LocalNode, owners: OwnersWord) {
     this.#node = node;
     this.#owners = owners;
-    this.#since = node.directory.isCopied ? node.tick() : this.#stored();
+    this.#since = node.state.hasStartedFromCopy ? node.tick() : this.#stored();
+    node.state.afterDamage(RESTORED, () => this.#save());
     owners.isIntact = () => this.#since === 0;
     this.#asking = new Routine(node.clock, ASK_EVERY_MS, () =>
       unattended(node.logger, "links_not_resumed", () => this.#ask()),
@@ -54,6 +57,11 @@ export class Restored {
   async start(): Promise<void> {
     if (this.#since === 0) return;
     this.#asking.start();
+    await this.#save();
+  }
+
+  async #save(): Promise<void> {
+    if (this.#since === 0) return;
     await this.#node.store.apply(new WriteBatch().put(KEY, RESTORED_AT.encode(this.#since)));
   }
 

@@ -7,9 +7,8 @@ import { HutchError } from "../../base/errors.ts";
 import { isLive } from "../../causality/restore-plan.ts";
 import { internalKeyOf } from "../../ring/partition.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
-import { decodeHint, hintKey } from "../hints/hint-format.ts";
+import { HINTS, decodeHint } from "../hints/hint-format.ts";
 import { ScanTurn } from "../keyspace/key-scan.ts";
-import { OwnTable } from "../keyspace/own-table.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { BucketScan } from "./bucket-scan.ts";
@@ -40,7 +39,9 @@ async function hasHint(
     !(isFound = counts(decodeHint(value).record));
   for (const target of node.hints.targets())
     for (let partition = 0; partition < node.identity.q; partition++) {
-      const range = new OwnTable(hintKey(target, internalKeyOf(partition, prefix, EMPTY_BYTES)));
+      const range = HINTS.under(Uint8Array.fromHex(target)).under(
+        internalKeyOf(partition, prefix, EMPTY_BYTES),
+      );
       await range.whenCached(node.store, HINTS_AHEAD, Infinity);
       const isWhole = range.read(node.store, visit);
       if (isFound) return true;

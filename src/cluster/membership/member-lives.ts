@@ -15,7 +15,7 @@ import { ownEntry } from "../keyspace/replica-store.ts";
 import { type Message, type ValueOf, message, struct, u64 } from "../../base/message-table.ts";
 
 /** By node id. */
-export const LIVES = new OwnTable("lives/");
+export const LIVES = new OwnTable("lives/", { afterDamage: "kept", afterRestore: "kept" });
 /** The latest generation and the one before it; 0 for none. */
 const LIVES_FIELDS = struct({ last: u64, before: u64 });
 type Lives = ValueOf<typeof LIVES_FIELDS>;

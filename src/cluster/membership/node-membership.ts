@@ -42,8 +42,6 @@ export class NodeMembership implements Mechanism {
   readonly delay: OwnDelay;
   readonly slowNodes: SlowNodes;
   readonly lives: MemberLives;
-  /** Set before the start: this node was restored or copied, and must fetch its missing data before it serves. */
-  isRebuilding = false;
   private readonly node: LocalNode;
   private readonly peers: PeerClient;
 
@@ -81,12 +79,10 @@ export class NodeMembership implements Mechanism {
 
   /** Starts gossip. The node is syncing until the other nodes have been asked. */
   start(): void {
-    const hasForgotten = this.isRebuilding;
     this.tellBuckets();
     this.gossip.start();
     this.guard.start();
-    if (hasForgotten) this.node.forget();
-    this.syncing.enter(hasForgotten ? "rebuilding" : "started", hasForgotten);
+    this.syncing.start();
   }
 
   async close(): Promise<void> {

@@ -19,7 +19,8 @@
  *
  * A node whose clock a majority contradicts stays syncing until the clock is right (`clocks/clock-check.ts`).
  *
- * A node that a layout change has passed over always fetches its partitions, because it got no handover.
+ * A node that a layout change has passed over always fetches its partitions, because it got no handover. So does one
+ * that has lost data (`node/replica-state.ts`).
  *
  * After a restart of the whole cluster this passes at once, because no node holds hints. A single-node cluster has
  * missed nothing, so it serves without a break.
@@ -118,6 +119,13 @@ export class Syncing {
     });
   }
 
+  /** A loss before this call has no session to end, and the first one covers it. */
+  start(): void {
+    const { state } = this.node;
+    state.mustCompare.on((cause) => this.enter(cause));
+    this.enter(state.phase === "rebuilding" ? "rebuilding" : "started");
+  }
+
   /** The version of this node's absence; 0 for none. */
   private get absentIn(): number {
     const { view, id } = this.node;
@@ -137,20 +145,13 @@ export class Syncing {
     this.askAfter(0, this.session);
   }
 
-  /**
-   * Starts syncing, because this node may have missed writes. Starts over if it is already syncing.
-   *
-   * @param hasForgotten the node has lost data, so regardless of hints it serves only after anti-entropy has restored
-   * it
-   */
-  enter(reason: string, hasForgotten = false): void {
+  /** Starts syncing, because this node may have missed writes. Starts over if it is already syncing. */
+  enter(reason: string): void {
     if (this.isStopped) return;
     this.session?.end();
     if (this.node.view.others.length === 0) return this.leave(0);
-    this.node.amnesia.isRebuilding ||= hasForgotten;
-    if (hasForgotten) this.node.events.rolledBack.tell();
     this.node.logger.info("syncing", { reason });
-    this.node.amnesia.hasCaughtUp = false;
+    this.node.state.fallBehind();
     this.gossip.setSelf({ phase: "syncing" });
     this.session = new SyncSession();
     this.askAfter(0, this.session);
@@ -160,14 +161,8 @@ export class Syncing {
   private leave(lastGeneration: number): void {
     this.session = undefined;
     this.knownGeneration = Math.max(this.knownGeneration, lastGeneration);
-    const { logger, amnesia, events } = this.node;
-    logger.info("serving");
-    amnesia.isRebuilding = false;
-    amnesia.hasCaughtUp = true;
-    this.gossip.setSelf({ phase: "serving" });
-    events.serving.tell();
-    // This comes last, because the write may fail. The next start then compares everything again.
-    amnesia.settle();
+    this.node.logger.info("serving");
+    this.node.state.caughtUp(() => this.gossip.setSelf({ phase: "serving" }));
   }
 
   /**
@@ -224,8 +219,7 @@ export class Syncing {
   /** True if the responses confirm the verdict of a single member. */
   private isConfirmed({ accuser, held }: SyncSession): boolean {
     if (accuser === undefined) return false;
-    const isHeldByOthers = [...held].some(([node, count]) => node !== accuser && count > 0);
-    return isHeldByOthers || this.node.amnesia.isRebuilding;
+    return [...held].some(([node, count]) => node !== accuser && count > 0);
   }
 
   /** Without a majority that is done, this node may be the faulty one, and keeps waiting. */
@@ -267,7 +261,7 @@ export class Syncing {
     session: SyncSession,
   ): boolean {
     session.lastGeneration = Math.max(session.lastGeneration, lastGeneration);
-    if (lastGeneration > this.knownGeneration && !this.node.amnesia.isRebuilding)
+    if (lastGeneration > this.knownGeneration && this.node.state.phase !== "rebuilding")
       this.rolledBack(node, lastGeneration);
     if (isIncomplete) session.wereHintsLost = true;
     if (count === 0) session.done.add(node);
@@ -279,27 +273,19 @@ export class Syncing {
     return count === 0;
   }
 
-  /**
-   * Other nodes have seen a generation that this disk does not know, so the writes coordinated then are lost. If this
-   * throws, they are asked again.
-   */
+  /** Other nodes have seen a generation that this disk does not know, so the writes coordinated then are lost. */
   private rolledBack(toldBy: NodeId, generation: number): void {
-    const { amnesia, directory, replica, logger } = this.node;
-    logger.error("rolled_back", { toldBy, generation });
-    directory.forget();
-    this.node.forget();
-    replica.name.renew();
-    // This holds even if the reporting node is gone when syncing starts over.
-    amnesia.isRebuilding = true;
+    this.node.logger.error("rolled_back", { toldBy, generation });
+    this.node.state.lost("reported-rollback");
   }
 
   private async pullIfNeeded(session: SyncSession): Promise<boolean> {
-    const { isRebuilding } = this.node.amnesia;
-    if (!isRebuilding && !session.wereHintsLost && this.absentIn === 0) return true;
+    const { phase, owesComparison } = this.node.state;
+    if (!owesComparison && !session.wereHintsLost && this.absentIn === 0) return true;
     // The node knows all its partitions and buckets only when it has acknowledged that version.
     if (this.node.view.state.trackers.of(this.node.id).ack < this.absentIn) return false;
     try {
-      if (!(await this.antiEntropy.catchUp(isRebuilding))) return false;
+      if (!(await this.antiEntropy.catchUp(phase === "rebuilding"))) return false;
       await this.tellRepaired(session);
       return true;
     } catch (thrown) {

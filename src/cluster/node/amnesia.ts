@@ -24,15 +24,13 @@ export class Amnesia {
   private readonly directory: NodeDirectory;
   private readonly clock: Clock;
   private readonly logger: Logger;
-  /** True if this node has fetched all its lost data from the others. `Syncing` sets it. */
-  hasCaughtUp = true;
-  /** True if this node has lost data or was restored, and has not served since. `Syncing` sets it. */
-  isRebuilding = false;
+  private readonly hasCaughtUp: () => boolean;
   private readonly unsaved = new Set<Detail>();
   private timer: Timer | undefined;
   private isClosed = false;
 
-  constructor(directory: NodeDirectory, clock: Clock, logger: Logger) {
+  constructor(directory: NodeDirectory, clock: Clock, logger: Logger, hasCaughtUp: () => boolean) {
+    this.hasCaughtUp = hasCaughtUp;
     this.directory = directory;
     this.clock = clock;
     this.logger = logger;
@@ -43,6 +41,12 @@ export class Amnesia {
     this.unsaved.add(detail);
     // Otherwise it waits for the retry timer, so that a full disk is not tried constantly.
     if (this.timer === undefined) void this.save(detail);
+  }
+
+  /** Like `note`, but tries at once in any case. */
+  begin(detail: Detail): void {
+    this.unsaved.add(detail);
+    void this.save(detail);
   }
 
   private async save(detail: Detail): Promise<void> {
@@ -58,7 +62,8 @@ export class Amnesia {
     }
   }
 
-  private markCopy(): void {
+  /** Makes each start treat the directory as a copy, until `settle`. */
+  markCopy(): void {
     try {
       this.directory.forget();
     } catch (thrown) {
@@ -73,7 +78,7 @@ export class Amnesia {
 
   /** To be called whenever the node has caught up. */
   settle(): void {
-    if (this.unsaved.size === 0 && this.hasCaughtUp) this.directory.settle();
+    if (this.unsaved.size === 0 && this.hasCaughtUp()) this.directory.settle();
   }
 
   /** Tries once more. The mark covers the details that the disk still refuses. */

@@ -22,7 +22,10 @@ import type { ViewHolder } from "../view/view-holder.ts";
 import type { NodeEvents } from "./node-events.ts";
 
 /** By node id. A lost entry only makes a version unknown. */
-export const ANNOUNCED = new OwnTable("announced/");
+export const ANNOUNCED = new OwnTable("announced/", {
+  afterDamage: "dropped",
+  afterRestore: "kept",
+});
 const ENTRY: Message<number> = message(u8, 1);
 /** The entry of a member that announced a version once, and has since gone back to a release that does not. */
 const DOWNGRADED = 0;

@@ -15,7 +15,7 @@ import { ownEntry } from "../keyspace/replica-store.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import type { NodeConfig } from "./node-config.ts";
 
-export const HORIZON = new OwnTable("horizon");
+export const HORIZON = new OwnTable("horizon", { afterDamage: "rewritten", afterRestore: "kept" });
 /** The result of one round, in Unix ms. */
 export const HORIZON_TIMES = struct({
   /** The horizon itself. */

@@ -23,8 +23,10 @@ import {
   partitionBitsOf,
 } from "../../ring/partition.ts";
 import { BucketFences } from "../buckets/bucket-fences.ts";
-import { BucketFloors } from "../buckets/bucket-floors.ts";
+import { BucketFloors, FLOORS } from "../buckets/bucket-floors.ts";
 import { type Bucket, Buckets, type KeyPlace } from "../buckets/bucket-properties.ts";
+import { HINTS } from "../hints/hint-format.ts";
+import { MARKS } from "../hints/hint-needs-repair.ts";
 import { HintStore } from "../hints/hint-store.ts";
 import { KeyCount } from "../keyspace/key-count.ts";
 import { type Store, originIdOf } from "../../storage/store.ts";
@@ -32,6 +34,7 @@ import { awaitsQuorum } from "../view/missing-quorum.ts";
 import { BackgroundPace } from "../pacing/background-pace.ts";
 import { Deadlines, readTimeout } from "../pacing/deadlines.ts";
 import type { Peers, StatusReply } from "../peers/peer-messages.ts";
+import { CEILING } from "../replica/clock-ceiling.ts";
 import { encodeState } from "../replica/join-states.ts";
 import { KeyAnswers } from "../replica/key-state.ts";
 import { RecordWriter } from "../replica/record-writer.ts";
@@ -46,13 +49,13 @@ import { NO_PEERS } from "../view/alone.ts";
 import { BucketCopies } from "../view/bucket-copies.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
-import { Amnesia } from "./amnesia.ts";
 import { AnnouncedVersions } from "./announced-versions.ts";
-import { Horizon } from "./horizon.ts";
+import { HORIZON, Horizon } from "./horizon.ts";
 import { LeftOver } from "./left-over.ts";
 import { OperationEpochs } from "./operation-epochs.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
 import { NodeEvents } from "./node-events.ts";
+import { ReplicaState } from "./replica-state.ts";
 import { Steadiness } from "./steadiness.ts";
 import { StandAside } from "../peers/stand-aside.ts";
 
@@ -110,8 +113,8 @@ export class LocalNode {
   /** The promises that this node has made as a replica of strong keys. */
   readonly terms: Terms;
   readonly keyCount: KeyCount;
-  /** Ensures that the next process knows about the data that this one has lost. */
-  readonly amnesia: Amnesia;
+  /** Whether the replica serves, and what follows when it may have lost data. */
+  readonly state: ReplicaState;
   readonly leftOver = new LeftOver();
   /** The client load on this node, including requests from other nodes. Background work yields to it. */
   readonly foreground = { inFlight: 0, operations: 0, awaitsQuorum: () => awaitsQuorum(this.view) };
@@ -163,9 +166,8 @@ export class LocalNode {
     this.hints = new HintStore(store, config, this.trusted.asClock(), logger);
     this.terms = new Terms(store);
     this.keyCount = new KeyCount(store, clock);
-    this.amnesia = new Amnesia(directory, clock, logger);
-    const { needsRepair } = this.hints;
-    needsRepair.onUnsaved = () => this.amnesia.note(needsRepair);
+    this.state = new ReplicaState(this);
+    this.subscribeTables();
     this.pace = new BackgroundPace(clock, this.foreground);
     this.deadlines = new Deadlines(clock);
   }
@@ -295,14 +297,21 @@ export class LocalNode {
     };
   }
 
-  /**
-   * Records that this node has lost data. It no longer vouches for older data, or for having all hints for other nodes.
-   */
-  forget(): void {
-    this.events.forgotten.tell(undefined);
-    this.events.rolledBack.tell();
-    for (const id of this.view.planned.keys())
-      if (id !== this.id) this.hints.needsRepair.mark(id, "forgotten");
+  /** The amendments of the system tables that belong to no mechanism. */
+  private subscribeTables(): void {
+    const { state, hints, replica } = this;
+    const { needsRepair } = hints;
+    needsRepair.onUnsaved = () => state.save(needsRepair);
+    replica.onRollback = () => state.lost("rolled-back-write");
+    state.afterDamage(FLOORS, () => this.floors.rewrite());
+    state.afterDamage(CEILING, () => replica.writer.rewriteCeiling());
+    state.afterDamage(HORIZON, () => this.horizon.save());
+    state.afterDamage(HINTS, () => hints.damaged([...this.view.planned.keys()]));
+    // The hints that this node has stored since are gone.
+    state.afterRestore(MARKS, () => {
+      for (const id of this.view.others) needsRepair.lose(id, "forgotten");
+      return needsRepair.saved();
+    });
   }
 
   defineMetrics(metrics: Metrics): void {
@@ -333,7 +342,7 @@ export class LocalNode {
   private clockStepped(): void {
     this.replica.name.taint();
     // Deferred, because the caller that read the clock is in the middle of an operation.
-    this.clock.after(0, () => this.forget());
+    this.clock.after(0, () => this.state.lost("clock-step"));
   }
 }
 

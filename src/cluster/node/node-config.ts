@@ -57,6 +57,8 @@ export interface NodeDirectory {
   readonly identity: NodeIdentity;
   /** The node started from data that was copied, or restored from a backup. */
   readonly isCopied: boolean;
+  /** The last process stopped cleanly, and these are the very files that it left. */
+  readonly wasClean: boolean;
   /** The generation of the previous start, according to this disk. */
   readonly previousGeneration: number;
   /** Takes a new incarnation, which is on disk when this returns. Throws if the disk refuses it. */

@@ -42,18 +42,12 @@ export class NodeEvents {
   }>();
   /** Gossip alone cannot verify the identity of a node, so a link has to. */
   readonly doubted = new Signal<Doubt>();
-  /** This node has caught up, and its responses count. The event fires each time that happens. */
-  readonly serving = new Signal();
   /** The active layouts have changed, so partitions may have other replicas. */
   readonly layoutsChanged = new Signal();
   /** The properties of a bucket have changed. */
   readonly bucketsChanged = new Signal();
-  /** This replica may have lost data of these partitions, or of all. It no longer vouches for older data. */
-  readonly forgotten = new Signal<readonly number[] | undefined>();
   /** Another node has reported tombstones that were collected in a partition without this node. */
   readonly floorLearned = new Signal<{ readonly partition: number; readonly gcFloor: number }>();
-  /** This node was rolled back to an earlier state, and does not know what it has told other nodes since. */
-  readonly rolledBack = new Signal();
   /** This process was paused for this many ms. Its view of other nodes and its queued work are stale. */
   readonly paused = new Signal<number>();
   /** A majority has found this node's wall clock wrong, or right again (`TrustedClock.isOutvoted`). */

@@ -9,7 +9,10 @@ import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
 import { type Message, message, u64 } from "../../base/message-table.ts";
 
-export const CEILING = new OwnTable("hlc-ceiling");
+export const CEILING = new OwnTable("hlc-ceiling", {
+  afterDamage: "rewritten",
+  afterRestore: "kept",
+});
 const FORMAT: Message<number> = message(u64, 1);
 /**
  * How far ahead the ceiling is set: about half a second of ticks. A smaller value means more writes of it, and a larger

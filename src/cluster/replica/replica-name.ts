@@ -39,6 +39,11 @@ export class ReplicaName {
     return !this.isOwed;
   }
 
+  /** True if no further dot is assigned under this actor, or if no other node knows it. */
+  isRetired(actor: Actor): boolean {
+    return this.actor !== actor || this.isOwed || this.next === undefined;
+  }
+
   taint(): void {
     // This matters only if other nodes know the actor.
     this.isOwed = this.next !== undefined;

@@ -131,6 +131,8 @@ export class Replica {
   gate: MergeGate | undefined = undefined;
   /** Is the key in a range that was lost to corruption and is not healed yet? Its local record is then ignored. */
   isLost: ((internalKey: Uint8Array) => boolean) | undefined = undefined;
+  /** Called when the disk has rolled back a write under the replica's own actor. */
+  onRollback = (): void => this.name.taint();
   private readonly store: Store;
   private readonly answers: KeyAnswers;
   private readonly limits: ReplicaLimits;
@@ -290,7 +292,7 @@ export class Replica {
   private taintOnRollback(durable: Promise<void>): void {
     if (durable === this.minting) return;
     this.minting = durable;
-    durable.catch(() => this.name.taint());
+    durable.catch(this.onRollback);
   }
 
   private replay(

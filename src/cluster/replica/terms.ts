@@ -25,7 +25,7 @@ import {
   varint,
 } from "../../base/message-table.ts";
 
-export const TERMS = new OwnTable("term/");
+export const TERMS = new OwnTable("term/", { afterDamage: "rewritten", afterRestore: "amended" });
 const FORMAT = 1;
 const SILENT = TERMS.key("silent");
 const SILENCE = new Uint8Array([FORMAT]);

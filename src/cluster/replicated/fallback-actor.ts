@@ -4,7 +4,7 @@
  * A fallback node hands its writes off and then drops them, so it must not keep using the same actor: a later dot would
  * imply that the dropped ones are superseded. Its incarnations have the highest bit set, which the node's own
  * incarnations never reach, and it takes a new one whenever a hint has been removed since its last write. They come
- * from a leased range that is on disk before the first of them is used. If the lease is lost with a damaged SSTable,
+ * from a leased range that is on disk before the first of them is used. If the lease is lost to damage or a restore,
  * they continue from the time in seconds, which no lease has reached.
  */
 import { attempt, CorruptionError } from "../../base/errors.ts";
@@ -16,7 +16,10 @@ import { ownEntry } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { type Message, message, u64 } from "../../base/message-table.ts";
 
-export const LEASE = new OwnTable("fallback-incarnation");
+export const LEASE = new OwnTable("fallback-incarnation", {
+  afterDamage: "rewritten",
+  afterRestore: "amended",
+});
 const LEASE_END: Message<number> = message(u64, 1);
 const LEASED_AT_ONCE = 1024;
 const FIRST = 0x80000000;
@@ -33,6 +36,8 @@ export class FallbackActor {
 
   constructor(node: LocalNode) {
     this.node = node;
+    node.state.afterDamage(LEASE, () => this.leaseAnew());
+    node.state.afterRestore(LEASE, () => this.leaseAnew());
   }
 
   /** The number of hints that have been removed so far, for any reason. */
@@ -56,11 +61,12 @@ export class FallbackActor {
     this.leaseEnd = end;
   }
 
-  /** Takes a new lease after damage has destroyed the stored one. Settles when it is on disk. */
-  async leaseAnew(): Promise<void> {
-    if (this.next === 0) this.next = this.afterLoss();
+  /** Takes a new lease, because the stored one is destroyed or may not be the last. Settles when it is on disk. */
+  private async leaseAnew(): Promise<void> {
+    this.next = Math.max(this.next || this.lastLeaseEnd(), this.afterLoss());
     this.leaseEnd = 0;
-    await this.prepare();
+    this.current = undefined;
+    await this.renew();
   }
 
   private lastLeaseEnd(): number {

@@ -9,11 +9,10 @@ import { messageOf } from "../../base/errors.ts";
 import { groupOf } from "../../causality/timeline.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { unattended } from "../../ports/logger.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { strongCopies } from "./hand-over-terms.ts";
 import { ROUND_MS_MAX, type StrongOwners } from "./owners.ts";
-import { type Promised, NO_PROMISE } from "../replica/terms.ts";
+import { type Promised, NO_PROMISE, TERMS } from "../replica/terms.ts";
 import { type KeptTerms, type StrongQuestion, TERMS_MAX } from "./strong-messages.ts";
 
 const RETRY_MS = 1000;
@@ -25,12 +24,16 @@ export class Recall {
   private isStopped = false;
 
   constructor(node: LocalNode, owners: StrongOwners) {
-    const { events } = node;
+    const { events, state } = node;
     this.node = node;
     this.owners = owners;
-    events.rolledBack.on(() => void this.forgotten());
+    // A single node has promised nothing to any other node.
+    state.afterRestore(TERMS, async () => {
+      if (node.view.others.length > 0) await this.forgotten();
+    });
+    state.afterDamage(TERMS, () => this.forgotten());
     events.bucketsChanged.on(() => this.look());
-    events.serving.on(() => this.look());
+    state.serves.on(() => this.look());
   }
 
   start(): void {
@@ -43,12 +46,10 @@ export class Recall {
   }
 
   /** Settles when the node's silence is recorded on disk. */
-  async forgotten(): Promise<void> {
+  private async forgotten(): Promise<void> {
     this.timer?.cancel();
     this.timer = undefined;
-    const { logger, terms } = this.node;
-    await unattended(logger, "silence_not_saved", () => terms.fallSilent());
-    this.look();
+    await this.node.terms.fallSilent().finally(() => this.look());
   }
 
   /** Starts the recovery if the node is silent and has strong buckets. */

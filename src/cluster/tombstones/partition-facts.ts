@@ -24,13 +24,16 @@ import type { LocalNode } from "../node/local-node.ts";
 import { type Message, type ValueOf, message, struct, u64, u8 } from "../../base/message-table.ts";
 
 /** By partition. */
-export const FACTS = new OwnTable("facts/");
+export const FACTS = new OwnTable("facts/", { afterDamage: "rewritten", afterRestore: "kept" });
 const VERSION = 1;
 const FIELDS = struct({ gcFloor: u64, ownedSince: u64, rank: u8 });
 const ENTRY: Message<ValueOf<typeof FIELDS>> = message(FIELDS, VERSION);
 const ENTRY_BYTES = 1 + FIELDS.bytesMin;
 /** The highest floor that the floors of the buckets account for. Older versions raise floors and leave this entry. */
-export const ACCOUNTED = new OwnTable("floors-accounted");
+export const ACCOUNTED = new OwnTable("floors-accounted", {
+  afterDamage: "rewritten",
+  afterRestore: "kept",
+});
 const ACCOUNTED_ENTRY: Message<number> = message(u64, 1);
 /** Not a replica: no bucket has so high a replication factor. */
 export const NO_RANK = 255;
@@ -86,10 +89,10 @@ export class PartitionFacts {
    * clock before it is collected, and precede the horizon. A new or restored node does not know the horizon.
    */
   private get floorMax(): number {
-    const { config, horizon, amnesia } = this.node;
+    const { config, horizon, state } = this.node;
     const oldest = this.hlcAt(-config.gcDelayMs);
     const { reachedMs } = horizon;
-    const isKnown = reachedMs > 0 && horizon.isAwaited && !amnesia.isRebuilding;
+    const isKnown = reachedMs > 0 && horizon.isAwaited && state.phase !== "rebuilding";
     return isKnown ? Math.min(oldest, hlcOfWallMs(reachedMs)) : oldest;
   }
 
@@ -133,7 +136,7 @@ export class PartitionFacts {
 
   /** 0 if this node does not hold the partition, or is rebuilding its data. */
   ownedSinceOf(partition: number): number {
-    return this.node.amnesia.isRebuilding ? 0 : this.ownedSinces[partition]!;
+    return this.node.state.phase === "rebuilding" ? 0 : this.ownedSinces[partition]!;
   }
 
   /**

@@ -25,7 +25,7 @@ export const SUSPECTS_COUNT_MAX = 10_000;
 export const SUSPECTS_BYTES_MAX = 64 * 1024 * 1024;
 export const SUSPECTS_KEPT_MS = 30 * 86_400_000;
 /** By internal key. */
-export const SUSPECTS = new OwnTable("suspect/");
+export const SUSPECTS = new OwnTable("suspect/", { afterDamage: "kept", afterRestore: "kept" });
 
 const record: Field<Record> = {
   bytesMin: 0,

@@ -299,7 +299,7 @@ export class Suspects implements MergeGate {
     const [doubtful, refuted] = [having("doubtful"), having("refuted")];
     const leaving = inDoubt.filter((entry) => doubtful.includes(entry) || refuted.includes(entry));
     if (leaving.length === 0) return "kept";
-    await this.withdraw(place, leaving, doubtful.length === 0 && node.amnesia.isRebuilding);
+    await this.withdraw(place, leaving, doubtful.length === 0 && node.state.phase === "rebuilding");
     return "withdrawn";
   }
 

@@ -14,7 +14,7 @@ import { areSameLayouts } from "../view/ownerships.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CollectAnswers } from "./collect-answers.ts";
 import { CollectionDue } from "./collection-due.ts";
-import { NO_RANK, PartitionFacts } from "./partition-facts.ts";
+import { ACCOUNTED, FACTS, NO_RANK, PartitionFacts } from "./partition-facts.ts";
 import { QuietMark } from "./quiet-mark.ts";
 import { Suspects } from "./suspects.ts";
 import { TombstoneCollector } from "./tombstone-collector.ts";
@@ -30,7 +30,7 @@ export class Tombstones implements Mechanism {
   private ranked: readonly Layout[] = [];
 
   constructor(node: LocalNode) {
-    const { identity, config, replica, events, amnesia } = node;
+    const { identity, config, replica, events, state } = node;
     this.node = node;
     this.copiesVersion = node.copies.version();
     this.facts = new PartitionFacts(node);
@@ -50,9 +50,11 @@ export class Tombstones implements Mechanism {
       this.tellOwnership();
       this.copiesMayDiffer();
     });
-    events.forgotten.on((partitions) => {
+    state.afterDamage(FACTS, () => this.facts.rewrite());
+    state.afterDamage(ACCOUNTED, () => this.facts.rewrite());
+    state.stopsVouching.on((partitions) => {
       this.facts.resetOwnedSince(partitions);
-      amnesia.note(this.facts);
+      state.save(this.facts);
     });
   }
 
@@ -73,7 +75,7 @@ export class Tombstones implements Mechanism {
     const version = this.node.copies.version();
     if (version === this.copiesVersion) return;
     this.copiesVersion = version;
-    this.node.events.forgotten.tell(undefined);
+    this.node.state.lost("copies-changed");
   }
 
   private tellOwnership(): void {

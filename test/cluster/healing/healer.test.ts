@@ -4,10 +4,9 @@ import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { CorruptionError, HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Healer } from "../../../src/cluster/healing/healer.ts";
-import type { OwnKeys } from "../../../src/cluster/healing/restorer.ts";
 import type { KeyRange } from "../../../src/cluster/keyspace/key-scan.ts";
 import { piecesOf } from "../../../src/cluster/healing/lost-pieces.ts";
-import { OwnTable } from "../../../src/cluster/keyspace/own-table.ts";
+import { FACTS } from "../../../src/cluster/tombstones/partition-facts.ts";
 import { systemKey } from "../../../src/cluster/keyspace/replica-store.ts";
 import { scrubAlone, scrubAndHeal } from "../../../src/cluster/admin/upkeep.ts";
 import { viewOfOne } from "../../../src/cluster/view/alone.ts";
@@ -55,7 +54,7 @@ class World {
   isAlone = false;
   own = new Set(Array.from({ length: Q }, (_, i) => i));
   sole: readonly KeyRange[] = [];
-  ownKeys: readonly OwnKeys[] = [];
+  rewriteFacts = async (): Promise<void> => undefined;
 
   /** A new life of the node; timers of the one before never fire. */
   async restart(): Promise<void> {
@@ -73,8 +72,8 @@ class World {
       get: () => (this.isAlone ? ALONE : WITH_ANOTHER),
     });
     const node = makeLocalNode({ store, clock: this.clock, random, views });
+    node.state.afterDamage(FACTS, () => this.rewriteFacts());
     const restorer = {
-      ownKeys: this.ownKeys,
       holds: (partition) => this.own.has(partition),
       soleIn: (partition) => (partition === 3 ? this.sole : []),
       fetchRange: (partition, range) => this.fetchRange(partition, range),
@@ -313,21 +312,17 @@ test("a flipped bit in the log: nothing is answered before it is healed, then ev
 test("what the node keeps for itself is restored before its part is healed; what is not written again is gone or stays, as its keeper wants", async () => {
   const world = new World();
   let isReady = false;
-  world.ownKeys = [
-    {
-      table: new OwnTable("facts/"),
-      restore: async () => {
-        if (!isReady) throw new HutchError("unavailable", "Cannot restore it yet");
-        await world.put(systemKey("facts/1"), "from memory");
-      },
-    },
-    { table: new OwnTable("notes/"), keepsOld: true },
-  ];
+  world.rewriteFacts = async () => {
+    if (!isReady) throw new HutchError("unavailable", "Cannot restore it yet");
+    await world.put(systemKey("facts/1"), "from memory");
+  };
   await world.start();
-  for (const name of ["facts/1", "facts/2", "notes/1"]) await world.put(systemKey(name), "older");
+  for (const name of ["facts/1", "facts/2", "needs-repair/1"])
+    await world.put(systemKey(name), "older");
   await world.opened.store.flush();
   await world.opened.store.compact();
-  for (const name of ["facts/0", "facts/3", "notes/2"]) await world.put(systemKey(name), "newer");
+  for (const name of ["facts/0", "facts/3", "needs-repair/2"])
+    await world.put(systemKey(name), "newer");
   await world.opened.store.flush();
   world.disk.unlink(world.tables().at(-1)!);
   await world.opened.store.scrub();
@@ -338,7 +333,7 @@ test("what the node keeps for itself is restored before its part is healed; what
   expect(world.healer.isSound).toBe(true);
   expect(world.stored(systemKey("facts/1"))).toBe("from memory");
   expect(world.stored(systemKey("facts/2"))).toBe("absent");
-  expect(world.stored(systemKey("notes/1"))).toBe("older");
+  expect(world.stored(systemKey("needs-repair/1"))).toBe("older");
 });
 
 test("a partition that this node does not hold any more is not fetched, and what was left of it goes", async () => {

@@ -16,14 +16,14 @@ function started() {
   DataDirectory.open(first, clock, random, "n1", 16).closeClean();
   const disk = first.kill();
   const directory = DataDirectory.open(disk, clock, random, "n1", 16);
-  const node = { isFull: false, saves: 0 };
+  const node = { isFull: false, saves: 0, hasCaughtUp: true };
   const detail = {
     saved: () => {
       node.saves++;
       return node.isFull ? Promise.reject(new Error("no space")) : Promise.resolve();
     },
   };
-  const amnesia = new Amnesia(directory, clock, silentLogger);
+  const amnesia = new Amnesia(directory, clock, silentLogger, () => node.hasCaughtUp);
   const isCopiedNext = (): boolean =>
     DataDirectory.open(disk.copy(), clock, random, "n1", 16).isCopied;
   const pass = async (ms: number): Promise<void> => {
@@ -54,13 +54,13 @@ test("killed before the store has taken it, the node starts with a copy; killed 
 });
 
 test("a mark of what was not fetched from the others yet stays until it is", async () => {
-  const { detail, amnesia, directory, isCopiedNext, pass } = started();
-  amnesia.hasCaughtUp = false;
+  const { node, detail, amnesia, directory, isCopiedNext, pass } = started();
+  node.hasCaughtUp = false;
   directory.forget();
   amnesia.note(detail);
   await pass(0);
   expect(isCopiedNext()).toBe(true);
-  amnesia.hasCaughtUp = true;
+  node.hasCaughtUp = true;
   amnesia.settle();
   expect(isCopiedNext()).toBe(false);
 });

@@ -278,7 +278,7 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     const { cluster, leader } = scene;
     const [a, b] = scene.others;
     const later = termIn(scene.first) + 20;
-    cluster.clusterOf(leader).local.events.rolledBack.tell();
+    cluster.clusterOf(leader).local.state.lost("clock-step");
     scene.promise(a, b, later);
     scene.promise(b, a, later);
     cluster.world.run(ROUND_MS_MAX);
