@@ -66,7 +66,7 @@ export const LOSSES = {
   /** A full disk has rolled back a write that was already sent to other replicas. */
   "rolled-back-write":
     { actor: "owed", responds: "yes", vouches: true, wentBack: false, isCopy: false },
-  /** The replication factor of a bucket has changed, so the node may replicate keys that it has not held so far. */
+  /** The replication factor of a bucket has grown, so the node replicates keys that it has not held so far. */
   "copies-changed":
     { actor: "kept", responds: "yes", vouches: false, wentBack: false, isCopy: false },
 } as const satisfies Record<string, Consequences>;

@@ -10,6 +10,7 @@ import { unattended } from "../../ports/logger.ts";
 import type { Layout } from "../../ring/layout.ts";
 import { replicaRank } from "../../ring/preference-list.ts";
 import { NO_PEERS } from "../view/alone.ts";
+import type { CopiesByBucket } from "../view/bucket-copies.ts";
 import { areSameLayouts } from "../view/ownerships.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CollectAnswers } from "./collect-answers.ts";
@@ -26,6 +27,7 @@ export class Tombstones implements Mechanism {
   readonly topics: Topics;
   private readonly node: LocalNode;
   private copiesVersion: number;
+  private copies: CopiesByBucket;
   /** The layouts for which `facts` has this node's ranks. */
   private ranked: readonly Layout[] = [];
 
@@ -33,6 +35,7 @@ export class Tombstones implements Mechanism {
     const { identity, config, replica, events, state } = node;
     this.node = node;
     this.copiesVersion = node.copies.version();
+    this.copies = node.copies.unusual();
     this.facts = new PartitionFacts(node);
     this.suspects = new Suspects(node, this.facts);
     const due = new CollectionDue(identity.q, config.gcDelayMs);
@@ -72,10 +75,13 @@ export class Tombstones implements Mechanism {
 
   /** After a change of the replication factor, this node may replicate keys that only other nodes have held so far. */
   private copiesMayDiffer(): void {
-    const version = this.node.copies.version();
+    const { copies, state } = this.node;
+    const version = copies.version();
     if (version === this.copiesVersion) return;
     this.copiesVersion = version;
-    this.node.state.lost("copies-changed");
+    const gained = copies.gainedSince(this.copies);
+    this.copies = copies.unusual();
+    if (gained.length > 0) state.lost("copies-changed", gained);
   }
 
   private tellOwnership(): void {

@@ -11,12 +11,15 @@ import type { ClusterView } from "./cluster-view.ts";
 import type { ViewHolder } from "./view-holder.ts";
 import type { ReplicaCount } from "../buckets/replica-count.ts";
 
+/** The buckets whose replication factor is not the default. */
+export type CopiesByBucket = ReadonlyMap<string, ReplicaCount>;
+
 export class BucketCopies {
   private readonly buckets: Buckets;
   private readonly views: ViewHolder;
   private readonly words = new Uint32Array(4);
   /** The cached result for the bucket table with this hash, and this layout state. */
-  private known: Known = { hash: -1, state: undefined, version: 0, all: [] };
+  private known: Known = { hash: -1, state: undefined, version: 0, all: [], unusual: new Map() };
 
   constructor(buckets: Buckets, views: ViewHolder) {
     this.buckets = buckets;
@@ -41,6 +44,25 @@ export class BucketCopies {
     return this.now().all;
   }
 
+  unusual(): CopiesByBucket {
+    return this.now().unusual;
+  }
+
+  /** The partitions in which this node replicates a bucket that it did not replicate with the factors `before`. */
+  gainedSince(before: CopiesByBucket): number[] {
+    const { view } = this.views;
+    const now = this.unusual();
+    const usual = DEFAULT_BUCKET_PROPERTIES.n;
+    const gained = new Set<number>();
+    for (const name of new Set([...before.keys(), ...now.keys()])) {
+      const [from, to] = [before.get(name) ?? usual, now.get(name) ?? usual];
+      if (from === to) continue;
+      const held = new Set(view.held(from));
+      for (const partition of view.held(to)) if (!held.has(partition)) gained.add(partition);
+    }
+    return [...gained];
+  }
+
   private now(): Known {
     const { hash } = this.buckets;
     const state = this.views.view.state;
@@ -59,19 +81,21 @@ export class BucketCopies {
     ]);
   }
 
-  private count(): Pick<Known, "version" | "all"> {
+  private count(): Pick<Known, "version" | "all" | "unusual"> {
     const usual = DEFAULT_BUCKET_PROPERTIES.n;
     const all = new Set([usual]);
+    const unusual = new Map<string, ReplicaCount>();
     let version = 0;
     for (const name of this.unusualBuckets()) {
       const copies = this.copiesOf(name);
       if (copies === usual) continue;
       all.add(copies);
+      unusual.set(name, copies);
       const bytes = utf8(`${name}/${copies}`);
       hashKey(bytes, 0, bytes.length, this.words);
       version = (version ^ this.words[0]!) >>> 0;
     }
-    return { version, all: [...all].sort((a, b) => a - b) };
+    return { version, all: [...all].sort((a, b) => a - b), unusual };
   }
 }
 
@@ -84,4 +108,5 @@ interface Known {
   readonly state: ClusterView["state"] | undefined;
   readonly version: number;
   readonly all: readonly ReplicaCount[];
+  readonly unusual: CopiesByBucket;
 }

@@ -75,3 +75,21 @@ test.each(CAUSES)("%s: the node does what the table says, and serves again", (ca
   cluster.quiesce();
   expect([state.phase, state.owesComparison]).toEqual(["serving", false]);
 });
+
+test("a replication factor costs a node its word only where it makes the node a new replica", () => {
+  const cluster = new SimCluster("loss/copies", { nodes: 4 }).form();
+  const { tombstones, view, local } = cluster.clusterOf(0);
+  const partitions = Array.from({ length: local.identity.q }, (_, partition) => partition);
+  const resetBy = (n: number): number[] => {
+    const before = partitions.map((partition) => tombstones.facts.ownedSinceOf(partition));
+    cluster.world.run(1000);
+    const init = { method: "PUT", body: JSON.stringify({ n }) };
+    expect(cluster.request(1, "/v1/buckets/b", init).status).toBeLessThan(300);
+    cluster.quiesce();
+    return partitions.filter((at) => tombstones.facts.ownedSinceOf(at) !== before[at]);
+  };
+  expect(resetBy(2)).toEqual([]);
+  const third = partitions.filter((partition) => view.preferredAt(partition, 2) === view.self);
+  expect(third).not.toBeEmpty();
+  expect(resetBy(3)).toEqual(third);
+});
