@@ -1,15 +1,15 @@
-/** The part of a node that Redis connections use (`redis/resp-connection.ts`). */
+/** The part of a node that Redis connections use (`redis/connection/resp-connection.ts`). */
 import type { Config } from "./config.ts";
 import type { HttpServices } from "./http/exchange/services.ts";
 import { CommandGate } from "./http/gate/command-gate.ts";
-import { DEFAULT_DATABASES } from "./redis/databases.ts";
+import { DEFAULT_DATABASES } from "./redis/connection/databases.ts";
 import type { CommandWorld } from "./redis/bucket-commands.ts";
-import type { RespNode } from "./redis/resp-connection.ts";
-import { OpenRuns } from "./redis/open-runs.ts";
-import { TurnWork } from "./redis/turn-work.ts";
-import { TurnEnd } from "./redis/turn-end.ts";
+import type { RespNode } from "./redis/connection/resp-connection.ts";
+import { OpenRuns } from "./redis/connection/open-runs.ts";
+import { TurnWork } from "./redis/limits/turn-work.ts";
+import { TurnEnd } from "./redis/connection/turn-end.ts";
 import { wholeBytesMax } from "./quorum/whole-value.ts";
-import { Channels } from "./redis/channels.ts";
+import { Channels } from "./redis/pubsub/channels.ts";
 import { NumberedCursors, type ScanCursors } from "./redis/scan-cursors.ts";
 import { Scripts } from "./redis/scripts.ts";
 

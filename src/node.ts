@@ -39,7 +39,7 @@ import type { Logger } from "./ports/logger.ts";
 import type { MemoryPressure } from "./ports/memory.ts";
 import { hostOfAddress } from "./base/this-machine.ts";
 import { clientAddressOf, nodeConfigOf } from "./node-config.ts";
-import type { RespNode } from "./redis/resp-connection.ts";
+import type { RespNode } from "./redis/connection/resp-connection.ts";
 import type { LayoutState } from "./ring/layout-state.ts";
 import { ALIVE_EVERY_MS, AliveMark } from "./storage/alive-mark.ts";
 import { DataDirectory } from "./storage/data-directory.ts";

@@ -1,4 +1,4 @@
-/** The port for clients of Redis: sockets of the machine for `redis/resp-connection.ts`. */
+/** The port for clients of Redis: sockets of the machine for `redis/connection/resp-connection.ts`. */
 import type { SocketClient, SocketOutlet } from "../ports/socket.ts";
 import type { Certificate } from "./certificate.ts";
 import { listenError } from "./listen-error.ts";

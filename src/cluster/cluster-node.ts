@@ -5,7 +5,7 @@ import type { Datagrams } from "../ports/transport.ts";
 import { OtherNodes } from "./admin/other-nodes.ts";
 import { Strain } from "./admin/strain.ts";
 import { SharedCursors } from "./listing/shared-cursors.ts";
-import { SharedScripts } from "./coordinator/shared-scripts.ts";
+import { SharedScripts } from "./broadcast/shared-scripts.ts";
 import { AntiEntropy } from "./anti-entropy/anti-entropy.ts";
 import type { ClockCheck } from "./clocks/clock-check.ts";
 import { Coordinator } from "./coordinator/coordinator.ts";
@@ -27,7 +27,7 @@ import type { PeerReply, PeerRequest } from "./peers/peer-messages.ts";
 import type { OwnLoad } from "./scale/own-load.ts";
 import { Tombstones } from "./tombstones/tombstones.ts";
 import type { ClusterView } from "./view/cluster-view.ts";
-import { SharedChannels } from "./coordinator/shared-channels.ts";
+import { SharedChannels } from "./broadcast/shared-channels.ts";
 
 export class ClusterNode {
   readonly local: LocalNode;

@@ -4,8 +4,8 @@ import { utf8Text } from "../base/bytes.ts";
 import { rfc3339 } from "../base/dates.ts";
 import { HutchError } from "../base/errors.ts";
 import { bytesOfText } from "../redis/byte-text.ts";
-import { type DumpedKey, dumpedKeys } from "../redis/rdb.ts";
-import { encodeValue } from "../redis/typed-value.ts";
+import { type DumpedKey, dumpedKeys } from "../redis/dump/rdb.ts";
+import { encodeValue } from "../redis/values/typed-value.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { Chunks } from "./text.ts";
 

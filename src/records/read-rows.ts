@@ -2,7 +2,7 @@
  * The records of a file or a body, whatever form it has: tables, JSON on lines or in arrays,
  * compressed or not.
  */
-import { isDump } from "../redis/rdb.ts";
+import { isDump } from "../redis/dump/rdb.ts";
 import { dumpRows } from "./dump-rows.ts";
 import { beginsTable } from "./heading.ts";
 import { JsonRows } from "./json-rows.ts";

@@ -13,7 +13,7 @@ import { encodingByMark } from "../base/byte-order-mark.ts";
 import { concatBytes } from "../base/bytes.ts";
 import { HutchError, messageOf } from "../base/errors.ts";
 import { byteText } from "../redis/byte-text.ts";
-import { isDump } from "../redis/rdb.ts";
+import { isDump } from "../redis/dump/rdb.ts";
 
 const AHEAD_CHARACTERS = 128 * 1024;
 /** A longer chunk is passed on in pieces, so that its reader can yield between them. */

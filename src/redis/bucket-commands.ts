@@ -26,27 +26,27 @@ import {
 } from "../quorum/operation.ts";
 import { levelConsistency } from "../quorum/parse-consistency.ts";
 import { bytesOfText } from "./byte-text.ts";
-import { type Parsed, keysOf, knownCommand } from "./command-table.ts";
-import { readExpiryOption } from "./expiry.ts";
+import { type Parsed, keysOf, knownCommand } from "./commands/command-table.ts";
+import { readExpiryOption } from "./commands/expiry.ts";
 import { ANY_VERSION, versionOf, wordsOfStep } from "./atomic-step.ts";
 import { type Call, type OtherKey, encodeCall } from "./call-message.ts";
-import { DecodedCollections } from "./decoded-collections.ts";
+import { DecodedCollections } from "./values/decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
-import { Meter } from "./meter.ts";
-import { PacedReads, type ReadGuard } from "./paced-reads.ts";
+import { Meter } from "./limits/meter.ts";
+import { PacedReads, type ReadGuard } from "./limits/paced-reads.ts";
 import { CommandError, Failure, OK, REPLY_BYTES_MAX, type Reply } from "./reply.ts";
-import { type Entry, Room, WritesElsewhere } from "./room.ts";
+import { type Entry, Room, WritesElsewhere } from "./limits/room.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 import type { Scripts } from "./scripts.ts";
-import { type StoredEntry, entryOf, visibleOf } from "./stored-entry.ts";
-import { TurnWork } from "./turn-work.ts";
-import { kindOf as valueKindOf } from "./typed-value.ts";
+import { type StoredEntry, entryOf, visibleOf } from "./values/stored-entry.ts";
+import { TurnWork } from "./limits/turn-work.ts";
+import { kindOf as valueKindOf } from "./values/typed-value.ts";
 import { type Words, lengthOf } from "./words.ts";
-import { decodedOnDemand, isLight, runForClient } from "./work.ts";
+import { decodedOnDemand, isLight, runForClient } from "./limits/work.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
-import type { ChannelScope } from "./channel-commands.ts";
-import type { Channels } from "./channels.ts";
+import type { ChannelScope } from "./pubsub/channel-commands.ts";
+import type { Channels } from "./pubsub/channels.ts";
 
 /** The interface that the commands need from a node. */
 export interface CommandStore {

@@ -21,8 +21,8 @@ import {
   varint,
 } from "../base/message-table.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
-import { FORMS, type Traits } from "./room.ts";
-import type { StoredEntry } from "./stored-entry.ts";
+import { FORMS, type Traits } from "./limits/room.ts";
+import type { StoredEntry } from "./values/stored-entry.ts";
 
 export interface Call {
   readonly key: string;

@@ -5,7 +5,7 @@
  * Matching goes back to the last star only, so its time is at most the product of both lengths.
  * That is too much for long ones, so each step pays a meter.
  */
-import type { Meter } from "./meter.ts";
+import type { Meter } from "./limits/meter.ts";
 
 /** Units of work for each character of a pattern. */
 const COMPILING_WORK = 6;

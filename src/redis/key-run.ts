@@ -12,10 +12,10 @@
  */
 import { HutchError } from "../base/errors.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
-import type { Parsed } from "./command-table.ts";
-import { Abandoned } from "./meter.ts";
+import type { Parsed } from "./commands/command-table.ts";
+import { Abandoned } from "./limits/meter.ts";
 import { CommandError, Failure, type Reply } from "./reply.ts";
-import { WritesElsewhere } from "./room.ts";
+import { WritesElsewhere } from "./limits/room.ts";
 import { repliesOfTurn } from "./run-words.ts";
 
 /** A further command begins the next run. */

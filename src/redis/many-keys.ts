@@ -8,18 +8,18 @@ import { FIRST_PAGE, type ListedKey } from "../quorum/operation.ts";
 import { wholePage } from "../quorum/whole-page.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
-import { MANY } from "./command.ts";
-import { expectWords } from "./command-table.ts";
+import { MANY } from "./commands/command.ts";
+import { expectWords } from "./commands/command-table.ts";
 import { fixedPrefixOf, matcherOf } from "./glob.ts";
-import { Meter } from "./meter.ts";
-import { TurnWork } from "./turn-work.ts";
+import { Meter } from "./limits/meter.ts";
+import { TurnWork } from "./limits/turn-work.ts";
 import { CommandError, OK, type Reply, Status, timeReply } from "./reply.ts";
 import { evaluateIn, scriptKeysOf } from "./run-words.ts";
 import { maySweep, planSweep } from "./sweeping-script.ts";
-import { kindOf } from "./typed-value.ts";
+import { kindOf } from "./values/typed-value.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
 import { Rename } from "./rename.ts";
-import { aboutChannels, publish } from "./channel-commands.ts";
+import { aboutChannels, publish } from "./pubsub/channel-commands.ts";
 
 type Run = (bucket: BucketCommands, words: Words) => Promise<Reply>;
 /** @param keys how many words at the start are its keys, or which are; left out where it may be about any */

@@ -11,14 +11,14 @@ import { ByteWriter } from "../base/byte-writer.ts";
 import { expectRoomFor } from "../quorum/whole-value.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import type { Call } from "./call-message.ts";
-import { Abandoned, Meter } from "./meter.ts";
+import { Abandoned, Meter } from "./limits/meter.ts";
 import { Failure, type Reply, decodeReply, encodeReply } from "./reply.ts";
-import { Room, type RoomSetting, WritesElsewhere } from "./room.ts";
+import { Room, type RoomSetting, WritesElsewhere } from "./limits/room.ts";
 import { repliesOfTurn } from "./run-words.ts";
-import { type StoredEntry, entryOf, storedOf } from "./stored-entry.ts";
-import type { TurnWork } from "./turn-work.ts";
-import { textLengthOf } from "./typed-value.ts";
-import { decodedOnDemand } from "./work.ts";
+import { type StoredEntry, entryOf, storedOf } from "./values/stored-entry.ts";
+import type { TurnWork } from "./limits/turn-work.ts";
+import { textLengthOf } from "./values/typed-value.ts";
+import { decodedOnDemand } from "./limits/work.ts";
 
 /** The effect on the key: it stays as it is, is deleted, or has a new value. */
 export type Change = "none" | "deleted" | StoredEntry;

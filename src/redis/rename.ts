@@ -11,8 +11,8 @@
 import { ANY_VERSION, TAKE, isUnknownStep, liveVersion } from "./atomic-step.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
-import type { StoredEntry } from "./stored-entry.ts";
-import { takenEntry } from "./taken-entry.ts";
+import type { StoredEntry } from "./values/stored-entry.ts";
+import { takenEntry } from "./values/taken-entry.ts";
 
 /** How often the copy finds that the target has changed. The last copy is written regardless. */
 const ATTEMPTS_MAX = 4;

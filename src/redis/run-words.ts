@@ -1,16 +1,16 @@
 /** Runs commands, scripts and atomic steps on the keys of a `Room`. */
 import { ANY_VERSION, STEP, type Step, TAKE, stepIn } from "./atomic-step.ts";
-import { knownCommand, parseCommand } from "./command-table.ts";
-import { countedKeys } from "./command.ts";
-import { expectCopyable } from "./key-commands.ts";
+import { knownCommand, parseCommand } from "./commands/command-table.ts";
+import { countedKeys } from "./commands/command.ts";
+import { expectCopyable } from "./commands/key-commands.ts";
 import { runScript } from "./lua/script.ts";
-import { Abandoned } from "./meter.ts";
-import { refusalInScript, refusalOf } from "./refused-commands.ts";
+import { Abandoned } from "./limits/meter.ts";
+import { refusalInScript, refusalOf } from "./commands/refused-commands.ts";
 import { CommandError, Failure, Refused, type Reply } from "./reply.ts";
-import type { Room } from "./room.ts";
-import { takenText } from "./taken-entry.ts";
+import type { Room } from "./limits/room.ts";
+import { takenText } from "./values/taken-entry.ts";
 import { Words } from "./words.ts";
-import { runForClient, runPaid } from "./work.ts";
+import { runForClient, runPaid } from "./limits/work.ts";
 
 /** Units of work for an exception. */
 const FAILURE_WORK = 200;

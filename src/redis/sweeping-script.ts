@@ -12,11 +12,11 @@
 import { Prng } from "../base/prng.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { runScript } from "./lua/script.ts";
-import { Abandoned, Meter } from "./meter.ts";
-import { scanRefusal } from "./refused-commands.ts";
+import { Abandoned, Meter } from "./limits/meter.ts";
+import { scanRefusal } from "./commands/refused-commands.ts";
 import type { Reply } from "./reply.ts";
 import { scriptKeysOf } from "./run-words.ts";
-import { TurnWork } from "./turn-work.ts";
+import { TurnWork } from "./limits/turn-work.ts";
 import type { Words } from "./words.ts";
 
 const LISTING_CALL = /call\s*\(\s*["'](?:scan|keys)["']/i;

@@ -6,9 +6,9 @@ import { byteText } from "../../src/redis/byte-text.ts";
 import { decodeCall, encodeCall } from "../../src/redis/call-message.ts";
 import { decodeOutcome } from "../../src/redis/minted-call.ts";
 import { Pairs, type Reply, Rows, Score, Status, encodeReply } from "../../src/redis/reply.ts";
-import { FORMS } from "../../src/redis/room.ts";
-import { decodeValue, encodeValue } from "../../src/redis/typed-value.ts";
-import { CommandReader, ProtocolError, writeResp } from "../../src/redis/resp.ts";
+import { FORMS } from "../../src/redis/limits/room.ts";
+import { decodeValue, encodeValue } from "../../src/redis/values/typed-value.ts";
+import { CommandReader, ProtocolError, writeResp } from "../../src/redis/connection/resp.ts";
 import { bytes, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
@@ -95,7 +95,7 @@ export const COMMAND_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "hash of a command",
-    covers: ["redis/typed-value.ts", "redis/typed-value.ts decodeValue"],
+    covers: ["redis/values/typed-value.ts", "redis/values/typed-value.ts decodeValue"],
     valid: fc
       .array(fc.tuple(text, text), { maxLength: 4 })
       .map((fields) => encodeValue({ kind: "hash", items: new Map(fields) }).bytes),
@@ -104,7 +104,7 @@ export const COMMAND_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "RESP",
-    covers: ["redis/resp.ts CommandReader"],
+    covers: ["redis/connection/resp.ts CommandReader"],
     valid: fc.array(text, { minLength: 1, maxLength: 4 }).map((words) => {
       const writer = new ByteWriter();
       writeResp(writer, words, 2);

@@ -1,13 +1,13 @@
 /** What nodes tell each other of how busy they are, and what they pass on to each other. */
 import fc from "fast-check";
 import { PASSED_ANSWER, PASSED_REQUEST } from "../../src/cluster/admin/other-nodes.ts";
-import { SCRIPT_NEWS } from "../../src/cluster/coordinator/shared-scripts.ts";
+import { SCRIPT_NEWS } from "../../src/cluster/broadcast/shared-scripts.ts";
 import { CURSOR_ANSWER, CURSOR_QUESTION } from "../../src/cluster/listing/shared-cursors.ts";
 import { REMEMBERED } from "../../src/cluster/node/remembered-versions.ts";
 import * as message from "../../src/cluster/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
-import { CHANNEL_ANSWER, CHANNEL_QUESTION } from "../../src/cluster/coordinator/shared-channels.ts";
+import { CHANNEL_ANSWER, CHANNEL_QUESTION } from "../../src/cluster/broadcast/shared-channels.ts";
 import { STRAIN_ANSWER } from "../../src/cluster/admin/strain.ts";
 import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../src/cluster/membership/slow-nodes.ts";
 
@@ -70,7 +70,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "script that was loaded",
-    covers: ["cluster/coordinator/shared-scripts.ts SCRIPT_NEWS"],
+    covers: ["cluster/broadcast/shared-scripts.ts SCRIPT_NEWS"],
     valid: body.map(SCRIPT_NEWS.encode),
     decode: SCRIPT_NEWS.decode,
     encode: SCRIPT_NEWS.encode,
@@ -88,7 +88,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "question about channels",
-    covers: ["cluster/coordinator/shared-channels.ts CHANNEL_QUESTION"],
+    covers: ["cluster/broadcast/shared-channels.ts CHANNEL_QUESTION"],
     valid: fc
       .oneof(
         fc.record({
@@ -116,7 +116,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer about channels",
-    covers: ["cluster/coordinator/shared-channels.ts CHANNEL_ANSWER"],
+    covers: ["cluster/broadcast/shared-channels.ts CHANNEL_ANSWER"],
     valid: fc
       .record({
         counts: fc.array(fc.nat(), { maxLength: 3 }),

@@ -208,7 +208,7 @@ const paths: readonly Decoder[] = [
   }),
   decoder({
     name: "dump of Redis",
-    covers: ["redis/rdb.ts dumpedKeys", "redis/packed-lists.ts listpackItems"],
+    covers: ["redis/dump/rdb.ts dumpedKeys", "redis/dump/packed-lists.ts listpackItems"],
     valid: fc.constant(DUMP),
     decode: (input) => membersIn(input, input.length + 1),
     refusals: ["bad-request"],

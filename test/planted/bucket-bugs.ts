@@ -25,12 +25,12 @@ export const BUCKETS: readonly PlantedBug[] = [
     replace: "const bucket = node.bucket(bucketName);\n    refuse",
   }),
   bug("vote-expires", "kind changes", "A voter lifts its fence without knowing the outcome.", {
-    file: "cluster/coordinator/kind-voter.ts",
+    file: "cluster/bucket-changes/kind-voter.ts",
     find: "    const outcome = await this.resolve(ballot);",
     replace: '    const outcome = await fences.lift(fence).then(() => "aborted");',
   }),
   bug("fence-outlives-proposer", "kind changes", "A fence without a vote never expires.", {
-    file: "cluster/coordinator/kind-voter.ts",
+    file: "cluster/bucket-changes/kind-voter.ts",
     find: "if (fence.vote === undefined) return fences.lift(fence);",
     replace: "if (fence.vote === undefined) return void fences;",
   }),

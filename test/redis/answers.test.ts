@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
-import { keysOf, parseCommand } from "../../src/redis/command-table.ts";
-import { writeResp } from "../../src/redis/resp.ts";
+import { keysOf, parseCommand } from "../../src/redis/commands/command-table.ts";
+import { writeResp } from "../../src/redis/connection/resp.ts";
 import { TestKeys } from "./test-keys.ts";
 
 /** Sets and hashes have no order that anybody may count on, and of several mistakes any may be named. */

@@ -1,6 +1,6 @@
 /** The sum of the replies of concurrent transactions and HTTP pipelines is bounded, and all of them are answered. */
 import { expect, spyOn, test } from "bun:test";
-import { GatheredReplies, SMALL_BYTES_MAX } from "../../src/redis/gathered-replies.ts";
+import { GatheredReplies, SMALL_BYTES_MAX } from "../../src/redis/connection/gathered-replies.ts";
 import { ReplyRoom, textBytesOf } from "../../src/redis/reply.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimRedis } from "../support/sim-redis.ts";

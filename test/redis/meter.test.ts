@@ -5,7 +5,7 @@ import { byteText, byteTextOfJson, bytesOfText, jsonTextOf } from "../../src/red
 import { BASE_LIBRARY } from "../../src/redis/lua/base-library.ts";
 import { LIBRARIES, ScriptRun } from "../../src/redis/lua/script-run.ts";
 import { LuaError, type LuaFunction, LuaTable, type LuaValue } from "../../src/redis/lua/values.ts";
-import { Abandoned, Meter, USUAL_WORK_MAX } from "../../src/redis/meter.ts";
+import { Abandoned, Meter, USUAL_WORK_MAX } from "../../src/redis/limits/meter.ts";
 import { Failure, OK, type Reply } from "../../src/redis/reply.ts";
 import { HEAVY_COMMANDS, HEAVY_SCRIPTS, HEAVY_SETUP } from "./heavy-scripts.ts";
 import { TestKeys } from "./test-keys.ts";

@@ -3,14 +3,14 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
-import { commandNamed } from "../../src/redis/command-table.ts";
-import { OpenRuns } from "../../src/redis/open-runs.ts";
-import { RespConnection } from "../../src/redis/resp-connection.ts";
+import { commandNamed } from "../../src/redis/commands/command-table.ts";
+import { OpenRuns } from "../../src/redis/connection/open-runs.ts";
+import { RespConnection } from "../../src/redis/connection/resp-connection.ts";
 import { NumberedCursors } from "../../src/redis/scan-cursors.ts";
 import { Scripts } from "../../src/redis/scripts.ts";
-import { SERVER_COMMANDS } from "../../src/redis/server-commands.ts";
-import { TurnEnd } from "../../src/redis/turn-end.ts";
-import { Channels } from "../../src/redis/channels.ts";
+import { SERVER_COMMANDS } from "../../src/redis/connection/server-commands.ts";
+import { TurnEnd } from "../../src/redis/connection/turn-end.ts";
+import { Channels } from "../../src/redis/pubsub/channels.ts";
 
 const VALUE = new Uint8Array(1024 * 1024).fill(0x61);
 

@@ -1,6 +1,6 @@
 /** Scripts through the port of a cluster: those that list keys, those that are refused, and many heavy ones at once. */
 import { describe, expect, spyOn, test } from "bun:test";
-import { TurnWork } from "../../src/redis/turn-work.ts";
+import { TurnWork } from "../../src/redis/limits/turn-work.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Parsed, SimRedis } from "../support/sim-redis.ts";
 

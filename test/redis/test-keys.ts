@@ -1,7 +1,7 @@
 /** Commands on keys in memory, through the bytes that it would take to its minter and to the disk. */
 import { decodeCall, encodeCall } from "../../src/redis/call-message.ts";
 import { decodeOutcome, runCall } from "../../src/redis/minted-call.ts";
-import { keysOf, parseCommand } from "../../src/redis/command-table.ts";
+import { keysOf, parseCommand } from "../../src/redis/commands/command-table.ts";
 import { scriptKeysOf } from "../../src/redis/run-words.ts";
 import { Words } from "../../src/redis/words.ts";
 import { CommandError, Failure } from "../../src/redis/reply.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { MemoryPressure } from "../../src/ports/memory.ts";
-import { MADE_BYTES_MAX, Meter, TURN_WORK_MAX } from "../../src/redis/meter.ts";
-import { TurnWork } from "../../src/redis/turn-work.ts";
+import { MADE_BYTES_MAX, Meter, TURN_WORK_MAX } from "../../src/redis/limits/meter.ts";
+import { TurnWork } from "../../src/redis/limits/turn-work.ts";
 
 function started() {
   const sleeping: (() => void)[] = [];

@@ -4,7 +4,7 @@ import { createStorageJobs } from "../../src/storage/jobs.ts";
 import { zstdCompression } from "../../src/bun/compression.ts";
 import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
-import { RespConnection } from "../../src/redis/resp-connection.ts";
+import { RespConnection } from "../../src/redis/connection/resp-connection.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import { hlcOfWallMs } from "../../src/causality/hlc.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";

@@ -1,6 +1,6 @@
 /** A client on the Redis port of a simulated node. Replies come parsed: errors as `Error`, maps and sets as lists. */
 import { byteText, bytesOfText } from "../../src/redis/byte-text.ts";
-import { RespConnection } from "../../src/redis/resp-connection.ts";
+import { RespConnection } from "../../src/redis/connection/resp-connection.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Command, type Parsed, encoded, parse } from "./resp-text.ts";
 import type { SocketOutlet } from "../../src/ports/socket.ts";

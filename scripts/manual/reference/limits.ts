@@ -25,7 +25,7 @@ import * as buckets from "../../../src/cluster/buckets/bucket-limits.ts";
 import * as properties from "../../../src/cluster/buckets/property-rules.ts";
 import { METERED_BUCKETS_MAX } from "../../../src/cluster/sizes/local-sizes.ts";
 import { CACHES_MAX } from "../../../src/cluster/cache/cache-counts.ts";
-import { QUEUE_BYTES_MAX } from "../../../src/cluster/coordinator/shared-channels.ts";
+import { QUEUE_BYTES_MAX } from "../../../src/cluster/broadcast/shared-channels.ts";
 import { HINTS_BYTES_MAX } from "../../../src/cluster/hints/hint-store.ts";
 import * as listing from "../../../src/cluster/listing/listing.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../../src/cluster/peers/peer-client.ts";
@@ -57,18 +57,21 @@ import { DEFAULT_BUCKET_PROPERTIES as bucket, FIRST_PAGE } from "../../../src/qu
 import { WHOLE_VALUE_BYTES_MAX } from "../../../src/quorum/whole-value.ts";
 import { HEADING_LENGTH_MAX } from "../../../src/records/heading.ts";
 import { CARRIED_BYTES_MAX } from "../../../src/redis/bucket-commands.ts";
-import { CHANNEL_BYTES_MAX, MESSAGE_BYTES_MAX } from "../../../src/redis/channel-commands.ts";
-import * as channels from "../../../src/redis/channels.ts";
+import {
+  CHANNEL_BYTES_MAX,
+  MESSAGE_BYTES_MAX,
+} from "../../../src/redis/pubsub/channel-commands.ts";
+import * as channels from "../../../src/redis/pubsub/channels.ts";
 import * as lua from "../../../src/redis/lua/operators.ts";
 import { SCRIPT_LENGTH_MAX } from "../../../src/redis/lua/script.ts";
 import * as manyKeys from "../../../src/redis/many-keys.ts";
-import * as gathered from "../../../src/redis/gathered-replies.ts";
-import * as transaction from "../../../src/redis/open-transaction.ts";
+import * as gathered from "../../../src/redis/connection/gathered-replies.ts";
+import * as transaction from "../../../src/redis/connection/open-transaction.ts";
 import { REPLY_BYTES_MAX } from "../../../src/redis/reply.ts";
-import { WORDS_MAX } from "../../../src/redis/resp-connection.ts";
+import { WORDS_MAX } from "../../../src/redis/connection/resp-connection.ts";
 import { CURSORS_MAX } from "../../../src/redis/scan-cursors.ts";
 import { SCRIPTS_MAX } from "../../../src/redis/scripts.ts";
-import * as subscriber from "../../../src/redis/subscriber.ts";
+import * as subscriber from "../../../src/redis/pubsub/subscriber.ts";
 import { ACTIVE_LAYOUTS_MAX } from "../../../src/ring/layout-history.ts";
 import { LAYOUT_MEMBERS_MAX } from "../../../src/ring/layout.ts";
 import { PARTITION_COUNT_MAX, PARTITION_COUNT_MIN } from "../../../src/ring/partition.ts";

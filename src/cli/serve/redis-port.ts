@@ -5,7 +5,7 @@ import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { Config } from "../../config.ts";
 import type { Node } from "../../node.ts";
-import { RespConnection } from "../../redis/resp-connection.ts";
+import { RespConnection } from "../../redis/connection/resp-connection.ts";
 import type { ClientSecurity } from "../console/client-security.ts";
 import { withPortAdvice } from "../console/terminal.ts";
 

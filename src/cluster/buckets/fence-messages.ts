@@ -1,4 +1,4 @@
-/** The messages and the stored vote of a change of kind (`coordinator/kind-change.ts`). All codes are frozen. */
+/** The messages and the stored vote of a change of kind (`bucket-changes/kind-change.ts`). All codes are frozen. */
 import {
   type Message,
   type ValueOf,

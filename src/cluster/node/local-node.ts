@@ -41,7 +41,7 @@ import { RecordWriter } from "../replica/record-writer.ts";
 import { ReplicaName } from "../replica/replica-name.ts";
 import { Replica } from "../replica/replica.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
-import { TurnWork } from "../../redis/turn-work.ts";
+import { TurnWork } from "../../redis/limits/turn-work.ts";
 import { TrustedClock } from "../replica/trusted-clock.ts";
 import { WriteStamps } from "../replica/write-stamps.ts";
 import { Terms } from "../replica/terms.ts";

@@ -130,9 +130,9 @@ export const TOPIC_KINDS = {
   pass: BODY,
   /** Asks for the position of a `SCAN` that the receiver has begun (`listing/shared-cursors.ts`). */
   cursor: BODY,
-  /** A client of Redis has loaded a script (`coordinator/shared-scripts.ts`). */
+  /** A client of Redis has loaded a script (`broadcast/shared-scripts.ts`). */
   script: BODY,
-  /** Messages for the subscribers of the receiver, and questions about them (`coordinator/shared-channels.ts`). */
+  /** Messages for the subscribers of the receiver, and questions about them (`broadcast/shared-channels.ts`). */
   channels: BODY,
   /** Is the receiver so slow that it should stand aside (`membership/slow-nodes.ts`)? */
   aside: BODY,
@@ -148,7 +148,7 @@ export const TOPIC_KINDS = {
   versions: BODY,
   /** Where does the receiver's bucket table differ from the sender's (`node/bucket-exchange.ts`)? */
   table: BODY,
-  /** A step in the change of a bucket's kind (`coordinator/kind-change.ts`). */
+  /** A step in the change of a bucket's kind (`bucket-changes/kind-change.ts`). */
   fence: BODY,
   /** How large are the receiver's replicas of some buckets (`sizes/bucket-sizes.ts`)? */
   sizes: BODY,

@@ -7,8 +7,8 @@ import { OVER_QUOTA_TYPE, quotaExceeded } from "../../quorum/quota-exceeded.ts";
 import { versionOf } from "../../redis/atomic-step.ts";
 import { decodeCall } from "../../redis/call-message.ts";
 import { runCall } from "../../redis/minted-call.ts";
-import { mayDropOthers, visibleOf } from "../../redis/stored-entry.ts";
-import type { TurnWork } from "../../redis/turn-work.ts";
+import { mayDropOthers, visibleOf } from "../../redis/values/stored-entry.ts";
+import type { TurnWork } from "../../redis/limits/turn-work.ts";
 import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, wholeBytesMax } from "../../quorum/whole-value.ts";
 

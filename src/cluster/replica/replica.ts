@@ -40,7 +40,7 @@ import type { SideEntry } from "../peers/peer-messages.ts";
 import { expectStorable, untilStorable } from "./merging-format.ts";
 import type { ReplicaName } from "./replica-name.ts";
 import { decideChange } from "./change-decision.ts";
-import type { TurnWork } from "../../redis/turn-work.ts";
+import type { TurnWork } from "../../redis/limits/turn-work.ts";
 import { runCommand } from "./command-write.ts";
 import type { WritePlan, RecordWriter } from "./record-writer.ts";
 import {

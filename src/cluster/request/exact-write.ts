@@ -12,7 +12,7 @@ import { type Dotted, recordOf } from "../../causality/record.ts";
 import { contextOf } from "../../causality/siblings.ts";
 import type { BucketProperties, Expiry, Sibling, WriteRequest } from "../../quorum/operation.ts";
 import { expectRoomFor } from "../../quorum/whole-value.ts";
-import { decodeValue, kindOf } from "../../redis/typed-value.ts";
+import { decodeValue, kindOf } from "../../redis/values/typed-value.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { extendedTo } from "../replica/change-decision.ts";
 import { type CommandWrite, runCommand } from "../replica/command-write.ts";

@@ -1,4 +1,4 @@
-/** The interface that the backup routes need from a node (`cluster/coordinator/key-restore.ts`). */
+/** The interface that the backup routes need from a node (`cluster/imports/key-restore.ts`). */
 import type { LargeValue } from "../../causality/large-value.ts";
 import type { BucketProperties, ExportedKey } from "../../quorum/operation.ts";
 import type {

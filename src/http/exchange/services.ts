@@ -10,7 +10,7 @@ import type { Logger } from "../../ports/logger.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Tracer } from "../../ports/tracer.ts";
-import type { ReadGuard } from "../../redis/paced-reads.ts";
+import type { ReadGuard } from "../../redis/limits/paced-reads.ts";
 import { Scripts } from "../../redis/scripts.ts";
 import type { AdminApi, LinkApi, OtherNodesApi, SelfApi } from "../api/admin-api.ts";
 import type { KvApi } from "../api/kv-api.ts";
@@ -29,7 +29,7 @@ import { LargeAnswers } from "../request/large-answers.ts";
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../request/limits.ts";
 import { RequestIds } from "../request/request-context.ts";
 import { Turns } from "../request/turns.ts";
-import { Channels } from "../../redis/channels.ts";
+import { Channels } from "../../redis/pubsub/channels.ts";
 import { Admission } from "../gate/admission.ts";
 
 export interface AppOptions {

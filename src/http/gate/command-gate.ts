@@ -8,7 +8,7 @@ import {
   type ObservedCommand,
   UNMETERED,
   operationOf,
-} from "../../redis/client-gate.ts";
+} from "../../redis/connection/client-gate.ts";
 import type { CommandMonitor } from "./command-monitor.ts";
 import { type BodyRoom, SMALL_BYTES_MAX } from "../request/body-room.ts";
 import type { RequestIds } from "../request/request-context.ts";

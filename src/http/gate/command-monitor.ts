@@ -6,7 +6,7 @@ import { HutchError, PROBLEM_KINDS } from "../../base/errors.ts";
 import { type Counter, Metrics } from "../../base/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
-import type { KeyOperation, ObservedCommand } from "../../redis/client-gate.ts";
+import type { KeyOperation, ObservedCommand } from "../../redis/connection/client-gate.ts";
 import { CommandError } from "../../redis/reply.ts";
 import type { Audit, Requester } from "./audit.ts";
 import { type HttpCounters, outcomeOf } from "../request/http-counters.ts";

@@ -9,9 +9,9 @@
  */
 import { attempt } from "../../base/errors.ts";
 import { bytesOfText } from "../../redis/byte-text.ts";
-import type { ChannelScope } from "../../redis/channel-commands.ts";
-import type { SubscriptionKind } from "../../redis/channels.ts";
-import { type Frame, type MessageSink, Subscriber } from "../../redis/subscriber.ts";
+import type { ChannelScope } from "../../redis/pubsub/channel-commands.ts";
+import type { SubscriptionKind } from "../../redis/pubsub/channels.ts";
+import { type Frame, type MessageSink, Subscriber } from "../../redis/pubsub/subscriber.ts";
 import { eventHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { streamOf } from "../exchange/streams.ts";

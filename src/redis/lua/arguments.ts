@@ -2,7 +2,7 @@
  * The arguments of a library function, each as the type that it wants; and sets of such functions. A call pays for the
  * number of its arguments, and `text` for one pass over a string. A function pays for all other work before it does it.
  */
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 import {
   LuaError,
   type LuaFunction,

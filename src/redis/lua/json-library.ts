@@ -1,6 +1,6 @@
 /** `cjson.encode` and `cjson.decode`. */
 import { byteTextOfJson, jsonTextOf } from "../byte-text.ts";
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 import { library } from "./arguments.ts";
 import { LuaError, LuaTable, type LuaValue, NULL, isText, typeOf } from "./values.ts";
 

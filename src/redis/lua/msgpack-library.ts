@@ -1,5 +1,5 @@
 /** `cmsgpack`: MessagePack as Redis reads and writes it, without the types `bin` and `ext`. */
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 import { type Arguments, library } from "./arguments.ts";
 import {
   PACKING_WORK,

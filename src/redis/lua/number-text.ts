@@ -1,5 +1,5 @@
 /** Numbers as `printf` of C writes them. C rounds an exact tie to the even digit, and JavaScript away from zero. */
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 
 /** Units of work (`meter.ts`) for the digits of a fraction. */
 export const DIGITS_WORK = 200;

@@ -1,5 +1,5 @@
 /** What the operators of Lua do with values of each type, and with their metatables. Long strings pay by length. */
-import { Abandoned } from "../meter.ts";
+import { Abandoned } from "../limits/meter.ts";
 import {
   LuaError,
   LuaTable,

@@ -4,7 +4,7 @@
  *
  * Backtracking may take exponentially long, so each step is paid to the run's `Meter`.
  */
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 import { LuaError, type LuaValue } from "./values.ts";
 
 /** Where a group lies; `end` is -1 while it is open, and `POSITION` for `()`. */

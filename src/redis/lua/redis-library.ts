@@ -1,7 +1,7 @@
 /** `redis.*` */
-import { Abandoned } from "../meter.ts";
+import { Abandoned } from "../limits/meter.ts";
 import { CommandError, Failure, Refused, type Reply, scoreText, timeReply } from "../reply.ts";
-import { Members, shaped } from "../resp-shapes.ts";
+import { Members, shaped } from "../connection/resp-shapes.ts";
 import { sha1Hex } from "../sha1.ts";
 import { type Arguments, type Member, library } from "./arguments.ts";
 import { ERROR_WORK } from "./base-library.ts";

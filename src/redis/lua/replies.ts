@@ -5,7 +5,7 @@
  *              after `redis.setresp(3)`: nothing -> nil, and {map=...}, {set=...}, {double=...}
  *   from Lua   the same back; a fraction is cut off, true is 1, and a list ends before its first nil
  */
-import { Abandoned } from "../meter.ts";
+import { Abandoned } from "../limits/meter.ts";
 import {
   Failure,
   Pairs,
@@ -17,8 +17,8 @@ import {
   flatItems,
   scoreText,
 } from "../reply.ts";
-import { Members } from "../resp-shapes.ts";
-import { REPLY_ITEM_WORK } from "../work.ts";
+import { Members } from "../connection/resp-shapes.ts";
+import { REPLY_ITEM_WORK } from "../limits/work.ts";
 import {
   ENTRY_WORK,
   LuaTable,

@@ -1,6 +1,6 @@
 /** One run of a script, with its globals. A library's table is made when the run first names it, for this run only. */
 import type { Prng } from "../../base/prng.ts";
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 import type { Library } from "./arguments.ts";
 import { BASE_LIBRARY } from "./base-library.ts";
 import { JSON_LIBRARY } from "./json-library.ts";

@@ -4,8 +4,8 @@
  * A script that ends with an error of its own keeps what it has written, as in Redis. A script that hutch ends, at a
  * limit or by refusing what Redis would do, throws `Abandoned` and stores nothing.
  */
-import { isWriting } from "../command-table.ts";
-import { Abandoned } from "../meter.ts";
+import { isWriting } from "../commands/command-table.ts";
+import { Abandoned } from "../limits/meter.ts";
 import { CommandError, type Reply } from "../reply.ts";
 import { ERROR_WORK } from "./base-library.ts";
 import { compile } from "./compile.ts";

@@ -1,6 +1,6 @@
 /** `string.*` */
 import { byteText, bytesOfText } from "../byte-text.ts";
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 import { type Arguments, library, libraryFunction } from "./arguments.ts";
 import { DIGITS_WORK, exponentText, fixedText, generalText } from "./number-text.ts";
 import { called, indexed, shown } from "./operators.ts";

@@ -3,7 +3,7 @@
  * changed; every table belongs to one run.
  */
 import type { Prng } from "../../base/prng.ts";
-import type { Meter } from "../meter.ts";
+import type { Meter } from "../limits/meter.ts";
 import { type Reply, scoreOf } from "../reply.ts";
 import { numberText } from "./number-text.ts";
 

@@ -5,7 +5,7 @@
 import { spyOn } from "bun:test";
 import { Duplex } from "node:stream";
 import "../../../src/bun/native-kernels.ts";
-import { RespConnection } from "../../../src/redis/resp-connection.ts";
+import { RespConnection } from "../../../src/redis/connection/resp-connection.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LinkedClusters } from "../../support/linked-clusters.ts";

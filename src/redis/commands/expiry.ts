@@ -1,0 +1,89 @@
+/** The expiry of a key: seconds or milliseconds, from now or since 1970. */
+import { type Command, reads, writes } from "./command.ts";
+import { CommandError, type Reply } from "../reply.ts";
+import type { Room } from "../limits/room.ts";
+import { SYNTAX_ERROR, type Words, integerOf } from "../words.ts";
+
+export type ExpiryUnit = "EX" | "PX" | "EXAT" | "PXAT";
+
+const UNITS: readonly string[] = ["EX", "PX", "EXAT", "PXAT"] satisfies readonly ExpiryUnit[];
+/** The last instant that a date can have. */
+const INSTANT_MAX = 8.64e15;
+
+/** Unix milliseconds. @param command for the message, in lower case */
+export function expiryAt(unit: ExpiryUnit, text: string, command: string, nowMs: number): number {
+  const atMs = instantOf(unit, text, nowMs);
+  if (integerOf(text) > 0n && atMs <= INSTANT_MAX) return atMs;
+  throw new CommandError(`ERR invalid expire time in '${command}' command`);
+}
+
+function instantOf(unit: ExpiryUnit, text: string, nowMs: number): number {
+  const amount = Number(integerOf(text));
+  const ms = unit.startsWith("E") ? amount * 1000 : amount;
+  return unit.endsWith("AT") ? ms : nowMs + ms;
+}
+
+/** The option that the word at `at` begins, such as `EX 60`. */
+export function readExpiryOption(words: Words, at: number, command: string, nowMs: number): number {
+  const unit = words.upper(at);
+  if (!UNITS.includes(unit)) throw new CommandError(SYNTAX_ERROR);
+  return expiryAt(unit as ExpiryUnit, words.text(at + 1), command, nowMs);
+}
+
+/** `EXPIRE key amount [NX | XX | GT | LT]` and its variants. A time in the past deletes the key. */
+function expire(name: string, unit: ExpiryUnit): Command {
+  return writes(name, 2, 3, (room, words) => {
+    const key = words.text(0);
+    const atMs = instantOf(unit, words.text(1), room.nowMs);
+    if (Math.abs(atMs) > INSTANT_MAX)
+      throw new CommandError(`ERR invalid expire time in '${name.toLowerCase()}' command`);
+    const entry = room.entry(key);
+    if (entry === undefined || !isWanted(words.upper(2), entry.expiresAtMs, atMs)) return 0;
+    if (atMs <= room.nowMs) room.remove(key);
+    else room.store(key, { ...entry, expiresAtMs: atMs });
+    return 1;
+  });
+}
+
+/** Whether the key gets its new expiry, given that and its current one (Infinity for none). */
+const CONDITIONS: Readonly<Record<string, (atMs: number, endsMs: number) => boolean>> = {
+  "": () => true,
+  NX: (_, endsMs) => endsMs === Infinity,
+  XX: (_, endsMs) => endsMs !== Infinity,
+  GT: (atMs, endsMs) => atMs > endsMs,
+  LT: (atMs, endsMs) => atMs < endsMs,
+};
+
+function isWanted(option: string, beforeMs: number, atMs: number): boolean {
+  const holds = CONDITIONS[option];
+  if (holds === undefined) throw new CommandError(`ERR Unsupported option ${option}`);
+  return holds(atMs, beforeMs || Infinity);
+}
+
+const NOT_THERE = -2;
+const NEVER = -1;
+
+function left(name: string, answer: (expiresAtMs: number, nowMs: number) => number): Command {
+  return reads(name, 1, 1, (room: Room, words: Words): Reply => {
+    const entry = room.entry(words.text(0));
+    if (entry === undefined) return NOT_THERE;
+    return entry.expiresAtMs === 0 ? NEVER : answer(entry.expiresAtMs, room.nowMs);
+  });
+}
+
+export const EXPIRY_COMMANDS: readonly Command[] = [
+  expire("EXPIRE", "EX"),
+  expire("PEXPIRE", "PX"),
+  expire("EXPIREAT", "EXAT"),
+  expire("PEXPIREAT", "PXAT"),
+  left("TTL", (expiresAtMs, nowMs) => Math.floor((expiresAtMs - nowMs + 500) / 1000)),
+  left("PTTL", (expiresAtMs, nowMs) => expiresAtMs - nowMs),
+  left("EXPIRETIME", (expiresAtMs) => Math.floor((expiresAtMs + 500) / 1000)),
+  left("PEXPIRETIME", (expiresAtMs) => expiresAtMs),
+  writes("PERSIST", 1, 1, (room, words) => {
+    const entry = room.entry(words.text(0));
+    if (entry === undefined || entry.expiresAtMs === 0) return 0;
+    room.store(words.text(0), { ...entry, expiresAtMs: 0 });
+    return 1;
+  }),
+];

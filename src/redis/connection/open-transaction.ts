@@ -1,0 +1,171 @@
+/** The keys that a connection has watched, and the commands that it has queued between `MULTI` and `EXEC`. */
+import type { CommandQueue } from "./command-queue.ts";
+import type { GatheredReplies } from "./gathered-replies.ts";
+import { CommandError, Failure, OK, type Reply, Status } from "../reply.ts";
+import { WORD_BYTES } from "./resp.ts";
+import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
+import { type Outcome, Transaction, type Watched } from "./transaction.ts";
+
+/** Beyond them `EXEC` discards the transaction. */
+export const QUEUED_MAX = 10_000;
+export const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
+export const WATCHED_MAX = 100;
+const QUEUED = new Status("QUEUED");
+
+export type Queued = readonly string[];
+
+/** The interface that `EXEC` needs from its connection. */
+export interface TransactionHost {
+  readonly gathered: GatheredReplies;
+  /** The queue of the currently selected database. */
+  queue(): CommandQueue;
+  /** @throws CommandError, HutchError unless the client may empty the databases that it can select */
+  allToFlush(): readonly CommandQueue[];
+  /** Runs a command of the connection itself, such as `SELECT`; `undefined` for other commands. */
+  runOwn(words: Queued): Reply | undefined;
+  failureOf(thrown: unknown): Failure;
+}
+
+export class OpenTransaction {
+  #watched: Watched[] = [];
+  /** From `MULTI` on. */
+  #queued: Queued[] | undefined;
+  #bytes = 0;
+  /** One of the commands can never run, so none will. */
+  #isSpoilt = false;
+
+  get isOpen(): boolean {
+    return this.#queued !== undefined;
+  }
+
+  /** The bytes of the queued commands. */
+  get heldBytes(): number {
+    return this.#isSpoilt ? 0 : this.#bytes;
+  }
+
+  /** One of its commands, or its `WATCH`, was refused before it came here: `EXEC` must not run the others. */
+  spoil(): void {
+    this.#isSpoilt = true;
+    if (this.isOpen) this.#queued = [];
+  }
+
+  begin(): Reply {
+    if (this.isOpen) throw new CommandError("ERR MULTI calls can not be nested");
+    this.#queued = [];
+    return OK;
+  }
+
+  /** Replies when the versions are read. Where that fails, so does the next `EXEC`. */
+  async watch(queue: CommandQueue, keys: readonly string[]): Promise<Reply> {
+    if (this.isOpen) throw new CommandError("ERR WATCH inside MULTI is not allowed");
+    if (keys.length === 0)
+      throw new CommandError("ERR wrong number of arguments for 'watch' command");
+    const isNew = (key: string): boolean =>
+      !this.#watched.some((known) => known.queue === queue && known.key === key);
+    const added = [...new Set(keys)].filter(isNew);
+    if (this.#watched.length + added.length > WATCHED_MAX)
+      throw new CommandError(`ERR Cannot watch more than ${WATCHED_MAX} keys`);
+    const watched = added.map((key) => ({ queue, key, version: queue.versionOf(key) }));
+    this.#watched.push(...watched);
+    await Promise.all(watched.map(({ version }) => version));
+    return OK;
+  }
+
+  unwatch(): Reply {
+    this.#watched = [];
+    this.#isSpoilt &&= this.isOpen;
+    return OK;
+  }
+
+  /** @param mistake why the command can never run */
+  add(words: Queued, mistake: string | undefined): Reply {
+    this.#bytes += words.reduce((sum, word) => sum + word.length + WORD_BYTES, 0);
+    const isFull = this.#queued!.length >= QUEUED_MAX || this.#bytes > QUEUED_BYTES_MAX;
+    const refusal = isFull
+      ? `ERR Cannot queue more than ${QUEUED_MAX} commands or ${QUEUED_BYTES_MAX} bytes in a transaction`
+      : mistake;
+    this.#isSpoilt ||= refusal !== undefined;
+    if (this.#isSpoilt) this.#queued = [];
+    else this.#queued!.push(words);
+    return refusal === undefined ? QUEUED : new Failure(refusal);
+  }
+
+  reset(): void {
+    [this.#queued, this.#watched, this.#bytes, this.#isSpoilt] = [undefined, [], 0, false];
+  }
+
+  discard(): Reply {
+    if (!this.isOpen) throw new CommandError("ERR DISCARD without MULTI");
+    this.reset();
+    return OK;
+  }
+
+  async exec(host: TransactionHost): Promise<RespReply> {
+    const [queued, watched, isSpoilt] = [this.#queued, this.#watched, this.#isSpoilt];
+    if (queued === undefined) throw new CommandError("ERR EXEC without MULTI");
+    this.reset();
+    if (isSpoilt)
+      throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
+    // `SELECT` takes effect at once, before it is known whether the transaction will run.
+    if (watched.length > 0 && queued.some(([name]) => name!.toUpperCase() === "SELECT"))
+      throw new CommandError(
+        "EXECABORT Transaction discarded: send SELECT before WATCH, not after MULTI",
+      );
+    const outcomes = await transactionOf(queued, host).run(watched);
+    if (outcomes === undefined) return NO_LIST;
+    return outcomes.map((outcome, at) => {
+      const words = queued[at]!;
+      try {
+        if (outcome.status === "rejected") throw outcome.reason;
+        return shaped(words[0]!.toUpperCase(), words.length, outcome.value);
+      } catch (thrown) {
+        return host.failureOf(thrown);
+      }
+    });
+  }
+}
+
+function transactionOf(queued: readonly Queued[], host: TransactionHost): Transaction {
+  const transaction = new Transaction(host.gathered);
+  for (const words of queued) {
+    const own = ownOutcome(words, host);
+    // The commands after a `SELECT` that fails would write to the wrong database.
+    const isLost = own?.status === "rejected" && words[0]!.toUpperCase() === "SELECT";
+    try {
+      if (isLost) throw own.reason;
+      if (isFlushAll(words)) transaction.addFlushes(host.allToFlush());
+      else if (own === undefined) transaction.add(host.queue(), words);
+      else transaction.addOutcome(own);
+    } catch (thrown) {
+      throw new CommandError(
+        `EXECABORT Transaction discarded because of: ${host.failureOf(thrown).text}`,
+      );
+    }
+  }
+  return transaction;
+}
+
+export function isFlushAll(words: Queued): boolean {
+  return words.length <= 2 && words[0]!.toUpperCase() === "FLUSHALL";
+}
+
+/** Outside of `MULTI`. It runs after the client's earlier commands in each database, and before its later ones. */
+export async function flushAll(
+  queues: readonly CommandQueue[],
+  gathered: GatheredReplies,
+): Promise<Reply> {
+  const transaction = new Transaction(gathered);
+  transaction.addFlushes(queues);
+  const outcome = (await transaction.run())![0]!; // nothing is watched
+  if (outcome.status === "rejected") throw outcome.reason;
+  return outcome.value;
+}
+
+function ownOutcome(words: Queued, host: TransactionHost): Outcome | undefined {
+  try {
+    const value = host.runOwn(words);
+    return value === undefined ? undefined : { status: "fulfilled", value };
+  } catch (reason) {
+    return { status: "rejected", reason };
+  }
+}

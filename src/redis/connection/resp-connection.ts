@@ -1,0 +1,493 @@
+/**
+ * One client of Redis on a socket: its commands run as soon as they come (`command-queue.ts`), and
+ * its replies are sent in order. The user, the bucket and the version of the protocol belong to the
+ * connection.
+ */
+import { ByteWriter } from "../../base/byte-writer.ts";
+import { HutchError, messageOf } from "../../base/errors.ts";
+import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
+import { byteTextOf } from "../byte-text.ts";
+import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from "./client-gate.ts";
+import { mistakeIn } from "./command-queue.ts";
+import { commandNamed } from "../commands/command-table.ts";
+import { type DatabaseNode, Databases } from "./databases.ts";
+import { GatheredReplies } from "./gathered-replies.ts";
+import { CommandError, Failure, OK, Pairs, type Reply, Status } from "../reply.ts";
+import {
+  type CommandLimits,
+  CommandReader,
+  ProtocolError,
+  ReplyWriter,
+  type RespVersion,
+  WORD_BYTES,
+} from "./resp.ts";
+import type { TurnEnd } from "./turn-end.ts";
+import { SYNTAX_ERROR, Words, lengthOf } from "../words.ts";
+import { OpenTransaction, flushAll, isFlushAll } from "./open-transaction.ts";
+import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
+import { REDIS_VERSION, SERVER_COMMANDS } from "./server-commands.ts";
+import { subscriberReply } from "../pubsub/subscribe-commands.ts";
+import { Subscriber } from "../pubsub/subscriber.ts";
+
+/** The state that all connections of a node share. */
+export interface RespNode extends DatabaseNode {
+  readonly turnEnd: TurnEnd;
+  readonly commandBytesMax: number;
+  /** Whether commands require `AUTH` first. */
+  readonly wantsToken: boolean;
+  /** For a new connection, which closes it at its end. */
+  gateOf(clientAddress: string): ClientGate;
+}
+
+interface Answer {
+  reply: RespReply | undefined;
+  /** The protocol version when the command arrived. */
+  version: RespVersion;
+  readonly places: number;
+  /** The command's size, which the memory guard counts until the reply is sent. */
+  readonly commandBytes: number;
+  /** The size of a message for a subscriber, as `Subscriber` counts it. */
+  readonly messageBytes?: number;
+  /** Set for `EXEC`. */
+  readonly gathered?: GatheredReplies | undefined;
+}
+
+/** The slots for one client's commands in flight. Further commands wait. */
+const PLACES_MAX = 1024;
+/** The slots of a command that is not a write, because its reply may be a whole value. */
+const READING_PLACES = 4;
+/** One more slot for each this many bytes of the command, which are held until it has ended. */
+const PLACE_BYTES = 4096;
+/**
+ * The limit on the pending replies, estimated from earlier ones. No other client has a turn while
+ * they are built.
+ */
+const PENDING_BYTES = 4 * 1024 * 1024;
+/** The estimate before the first reply is known. */
+const ANSWER_BYTES = 256 * 1024;
+/** Replies are sent in pieces of about this size. */
+const PIECE_BYTES = 256 * 1024;
+/** The commands of one connection in each of its turns at an overloaded node. */
+const TURN_COMMANDS = 8;
+/** More do not fit into a value, unless the bucket takes longer ones. */
+export const WORDS_MAX = 256 * 1024;
+/** The limits for a client that has not authenticated yet. */
+const UNAUTHENTICATED_LIMITS: CommandLimits = { words: 10, bytes: 16 * 1024 };
+const NO_AUTH = new Failure("NOAUTH Authentication required.");
+const TOKEN_ENDED = new Failure("NOAUTH the token was revoked, or has expired");
+/** More than a line can have, so only a command in RESP is dropped. */
+const DROPPED_BYTES_MIN = 128 * 1024;
+/** Before a client has said who it is. */
+const OPEN_COMMANDS: ReadonlySet<string> = new Set(["AUTH", "HELLO", "QUIT", "RESET"]);
+/** A web page can make a browser send these, with commands behind them. */
+const HTTP_WORDS: readonly string[] = ["POST", "HOST:"];
+
+/**
+ * The buffer for outgoing replies. All connections share it, because no other work runs while it is
+ * in use.
+ */
+let scratch = new ByteWriter(PIECE_BYTES);
+
+type OwnCommand = (client: RespConnection, words: Words) => Reply;
+
+export class RespConnection implements SocketClient {
+  /** The commands that concern the connection itself. */
+  static readonly #ownCommands: Readonly<Record<string, OwnCommand>> = {
+    HELLO: (client, words) => client.#hello(words),
+    AUTH: (client, words) => client.#admit(words.text(words.length - 1)),
+    SELECT: (client, words) => {
+      client.#databases.select(words);
+      return OK;
+    },
+    UNWATCH: (client) => client.#transaction.unwatch(),
+    QUIT: (client) => {
+      client.#isEnding = true;
+      client.#subscriber.close();
+      return OK;
+    },
+    RESET: (client) => {
+      client.#transaction.reset();
+      client.#subscriber.close();
+      client.#version = 2;
+      client.#gate.logOut();
+      client.#setAdmitted(!client.#node.wantsToken);
+      client.#databases.reset();
+      return new Status("RESET");
+    },
+  };
+  readonly #node: RespNode;
+  readonly #outlet: SocketOutlet;
+  readonly #reader: CommandReader;
+  readonly #replyWriter = new ReplyWriter();
+  readonly #answers: Answer[] = [];
+  #version: RespVersion = 2;
+  #isAdmitted = false;
+  readonly #gate: ClientGate;
+  readonly #databases: Databases;
+  readonly #subscriber: Subscriber;
+  readonly #transaction = new OpenTransaction();
+  #isPaused = false;
+  #isAdvancing = false;
+  /** Whether it waits for its turn at an overloaded node. */
+  #isWaiting = false;
+  /** The slots that `#answers` occupy. */
+  #places = 0;
+  #commandBytes = 0;
+  #placesMax = (READING_PLACES * PENDING_BYTES) / ANSWER_BYTES;
+  #isEnding = false;
+  #hasInputEnded = false;
+  /** Why the reader drops the command that is arriving. */
+  #dropReason: HutchError | undefined;
+
+  constructor(node: RespNode, outlet: SocketOutlet) {
+    this.#node = node;
+    this.#outlet = outlet;
+    this.#reader = new CommandReader(UNAUTHENTICATED_LIMITS);
+    this.#setAdmitted(!node.wantsToken);
+    this.#gate = node.gateOf(outlet.address ?? "");
+    this.#databases = new Databases(node, this.#gate);
+    this.#subscriber = new Subscriber(this.#databases.channels, {
+      get isFull() {
+        return outlet.isFull;
+      },
+      push: (message, messageBytes) => {
+        this.#answers.push({
+          reply: new Pushes([message]),
+          version: this.#version,
+          places: 0,
+          commandBytes: 0,
+          messageBytes,
+        });
+        this.#advanceSoon();
+      },
+      cutOff: () => {
+        this.closed();
+        outlet.terminate();
+      },
+    });
+  }
+
+  /** The connection ends after the reply to the last complete command. */
+  ended(): void {
+    this.#hasInputEnded = true;
+    this.#advanceSoon();
+  }
+
+  closed(): void {
+    this.#subscriber.end();
+    this.#gate.close();
+  }
+
+  receive(chunk: Uint8Array): void {
+    if (this.#isEnding) return;
+    this.#reader.add(chunk);
+    this.#gate.received(chunk.length);
+    // The socket may hand over any amount in one turn of the loop, before the memory guard is asked.
+    if (this.#reader.heldBytes > PIECE_BYTES) this.#setPaused(true);
+    this.#advanceSoon();
+  }
+
+  drained(): void {
+    this.#advance();
+  }
+
+  /** Advances once for all input that arrives in the same turn of the loop. */
+  #advanceSoon(): void {
+    if (this.#isAdvancing) return;
+    this.#isAdvancing = true;
+    this.#node.turnEnd.add(() => {
+      this.#isAdvancing = false;
+      this.#advance();
+    });
+  }
+
+  /** Sent replies free slots for commands, and some of those complete at once. */
+  #advance(admitted = 0): void {
+    const isMore = this.#takeCommands(admitted);
+    let hasSent = false;
+    while (this.#flush()) hasSent = true;
+    this.#holdUnanswered(isMore ? 0 : this.#reader.heldBytes);
+    // Others have a turn before the next ones.
+    if (isMore && hasSent) this.#advanceSoon();
+    const isOver = this.#isEnding || (this.#hasInputEnded && !isMore);
+    if (isOver && this.#answers.length === 0) this.#outlet.end();
+    else if (this.#places >= this.#placesMax || this.#outlet.isFull) this.#setPaused(true);
+    else if (!isMore && this.#places <= this.#placesMax / 2) this.#setPaused(false);
+  }
+
+  #setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    if (isPaused) this.#outlet.pause();
+    else this.#outlet.resume();
+  }
+
+  /**
+   * Tells the memory guard how much the connection holds. A long command without enough memory is
+   * dropped while it arrives.
+   */
+  #holdUnanswered(arrivedBytes: number): void {
+    try {
+      this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + arrivedBytes);
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError)) throw thrown;
+      // A short command is refused once it is complete, when its name is known.
+      if (arrivedBytes < DROPPED_BYTES_MIN) return;
+      this.#dropReason = thrown;
+      this.#reader.drop();
+      this.#advanceSoon();
+    }
+  }
+
+  /**
+   * Returns whether it stopped for lack of capacity.
+   *
+   * @param admitted so many may begin although the node is overloaded
+   */
+  #takeCommands(admitted: number): boolean {
+    try {
+      for (
+        let count = 0;
+        !this.#isEnding && this.#places < this.#placesMax && !this.#outlet.isFull;
+        count++
+      ) {
+        if (count >= admitted && !this.#gate.isOpen) return this.#waitForTurn();
+        const words = this.#reader.next();
+        if (words === undefined) return false;
+        this.#take(words);
+      }
+    } catch (thrown) {
+      if (!(thrown instanceof ProtocolError)) throw thrown;
+      const observed = this.#gate.observe("", undefined);
+      const reply = this.#failureOf(new CommandError(thrown.message), observed);
+      observed.end();
+      this.#answers.push({ reply, version: this.#version, places: 0, commandBytes: 0 });
+      this.#isEnding = true;
+    }
+    return !this.#isEnding;
+  }
+
+  /** Returns whether any command is waiting. The socket is not read meanwhile, beyond `PIECE_BYTES`. */
+  #waitForTurn(): boolean {
+    if (this.#reader.heldBytes === 0) return false;
+    if (this.#isWaiting) return true;
+    this.#isWaiting = true;
+    this.#gate.waitForTurn(this.#databases.selected.bucket, () => {
+      this.#isWaiting = false;
+      this.#advance(TURN_COMMANDS);
+    });
+    return true;
+  }
+
+  /** @param words none for a command that was dropped */
+  #take(words: readonly string[]): void {
+    const command = commandNamed(words[0] ?? "");
+    const name = command?.name ?? words[0]?.toUpperCase() ?? "";
+    if (command === undefined && HTTP_WORDS.includes(name))
+      throw new ProtocolError("ERR Protocol error: this is HTTP; use the port of --listen");
+    const textBytes = lengthOf(words);
+    const bytes = textBytes + words.length * WORD_BYTES;
+    const isQueued = this.#transaction.isOpen && name !== "EXEC";
+    const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
+    const observed = this.#gate.observe(name, isQueued ? undefined : operationOf(name));
+    const gathered = name === "EXEC" ? new GatheredReplies(this.#node.world.clock) : undefined;
+    let reply: RespReply | Promise<RespReply>;
+    try {
+      this.#guard(name, words.length === 0 ? undefined : bytes);
+      const isPlain = command !== undefined && !isQueued && this.#subscriber.count === 0;
+      reply = isPlain ? this.#onKeys(name, words) : this.#replyTo(name, words, observed, gathered);
+    } catch (thrown) {
+      reply = this.#failureOf(thrown, observed);
+    }
+    const places =
+      (command?.isWrite === true ? 1 : READING_PLACES) + Math.floor(textBytes / PLACE_BYTES);
+    const answer: Answer = {
+      reply: undefined,
+      version: this.#version,
+      places,
+      commandBytes,
+      gathered,
+    };
+    this.#answers.push(answer);
+    this.#places += places;
+    this.#commandBytes += commandBytes;
+    if (!(reply instanceof Promise)) answer.reply = ended(observed, reply);
+    else {
+      const end = this.#gate.begin();
+      const settle = (later: RespReply): void => {
+        this.#settle(answer, ended(observed, later));
+        end();
+      };
+      reply.then(settle, (thrown: unknown) => settle(this.#failureOf(thrown, observed)));
+    }
+  }
+
+  /**
+   * Token, rate and memory, once for each command. A client that does not wait for replies relies
+   * on the command, so a refusal also stops the commands that depend on it.
+   *
+   * @param bytes left out for a command that was dropped
+   */
+  #guard(name: string, bytes: number | undefined): void {
+    if (OPEN_COMMANDS.has(name)) return;
+    try {
+      if (bytes === undefined) throw this.#dropReason;
+      this.#gate.admit(name);
+      if (!UNMETERED.has(name))
+        this.#gate.hold(this.#commandBytes + this.#transaction.heldBytes + bytes);
+    } catch (thrown) {
+      if (name === "EXEC" || name === "DISCARD") this.#transaction.reset();
+      else if (this.#transaction.isOpen || (name === "WATCH" && this.#isAdmitted))
+        this.#transaction.spoil();
+      else if (name === "SELECT" && this.#isAdmitted) this.#databases.deselect();
+      throw thrown;
+    }
+  }
+
+  #settle(answer: Answer, reply: RespReply): void {
+    answer.reply = reply;
+    answer.gathered?.sending();
+    if (this.#answers[0] === answer) this.#advanceSoon();
+  }
+
+  #replyTo(
+    name: string,
+    words: readonly string[],
+    observed: ObservedCommand,
+    gathered: GatheredReplies | undefined,
+  ): RespReply | Promise<RespReply> {
+    const control =
+      (this.#transaction.isOpen
+        ? undefined
+        : subscriberReply(this.#subscriber, this.#version, name, words)) ??
+      this.#control(name, words, observed, gathered);
+    if (control !== undefined) return control;
+    if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
+      return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
+    const own = this.#runOwn(name, words);
+    if (own !== undefined) return own;
+    if (name === "FLUSHALL" && isFlushAll(words))
+      return flushAll(this.#databases.allToFlush(), new GatheredReplies(this.#node.world.clock));
+    return this.#onKeys(name, words);
+  }
+
+  #onKeys(name: string, words: readonly string[]): RespReply | Promise<RespReply> {
+    const reply = this.#databases.selected.answer(words);
+    if (!(reply instanceof Promise)) return shaped(name, words.length, reply);
+    return reply.then((later) => shaped(name, words.length, later));
+  }
+
+  /** The commands that begin and end a transaction; `undefined` for others. */
+  #control(
+    name: string,
+    words: readonly string[],
+    observed: ObservedCommand,
+    gathered: GatheredReplies | undefined,
+  ): RespReply | Promise<RespReply> | undefined {
+    switch (name) {
+      case "MULTI":
+        return this.#transaction.begin();
+      case "WATCH":
+        return this.#transaction.watch(this.#databases.selected, words.slice(1));
+      case "DISCARD":
+        return this.#transaction.discard();
+      case "EXEC":
+        return this.#transaction.exec({
+          gathered: gathered!, // `#take` makes one for this command
+          queue: () => this.#databases.selected,
+          allToFlush: () => this.#databases.allToFlush(),
+          runOwn: (queued) => this.#runOwn(queued[0]!.toUpperCase(), queued),
+          failureOf: (thrown) => this.#failureOf(thrown, observed),
+        });
+      default:
+        return undefined;
+    }
+  }
+
+  #isOwn(name: string): boolean {
+    return name in RespConnection.#ownCommands || name in SERVER_COMMANDS;
+  }
+
+  /** `undefined` for a command that is not about the connection or the server. */
+  #runOwn(name: string, given: readonly string[]): Reply | undefined {
+    if (!this.#isOwn(name)) return undefined;
+    const words = new Words(given.slice(1));
+    const own = RespConnection.#ownCommands[name];
+    return own === undefined ? SERVER_COMMANDS[name]!(words) : own(this, words);
+  }
+
+  #failureOf(thrown: unknown, observed: ObservedCommand): Failure {
+    observed.fail(thrown);
+    if (thrown instanceof CommandError) return new Failure(thrown.message);
+    if (thrown instanceof HutchError && thrown.code === "unauthenticated")
+      return this.#isAdmitted ? TOKEN_ENDED : NO_AUTH;
+    return new Failure(byteTextOf(`ERR ${messageOf(thrown)}`));
+  }
+
+  /** `HELLO [2 | 3] [AUTH user token] [SETNAME name]` */
+  #hello(words: Words): Reply {
+    const version = words.length === 0 ? this.#version : words.integer(0);
+    if (version !== 2 && version !== 3)
+      throw new CommandError("NOPROTO unsupported protocol version");
+    for (let at = 1; at < words.length; at++) {
+      if (words.upper(at) === "AUTH") this.#admit(words.text((at += 2)));
+      else if (words.upper(at) === "SETNAME") at++;
+      else throw new CommandError(SYNTAX_ERROR);
+    }
+    if (!this.#isAdmitted) return NO_AUTH;
+    this.#version = version;
+    const facts = { server: "redis", version: REDIS_VERSION, proto: version, id: 1 };
+    const more = { mode: "standalone", role: "master", modules: [] };
+    return new Pairs(Object.entries({ ...facts, ...more }).flat());
+  }
+
+  #admit(token: string): Reply {
+    if (!this.#node.wantsToken) return OK;
+    try {
+      this.#gate.logIn(token);
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError) || thrown.code !== "unauthenticated") throw thrown;
+      throw new CommandError("WRONGPASS the token is not known, or has ended", { cause: thrown });
+    }
+    this.#setAdmitted(true);
+    return OK;
+  }
+
+  #setAdmitted(isAdmitted: boolean): void {
+    this.#isAdmitted = isAdmitted;
+    const ownLimits = { words: WORDS_MAX, bytes: this.#node.commandBytesMax };
+    this.#reader.limits = isAdmitted ? ownLimits : UNAUTHENTICATED_LIMITS;
+  }
+
+  /** Sends the completed replies in order, from the first unsent one. Returns whether it sent any. */
+  #flush(): boolean {
+    if (this.#outlet.isFull) return false;
+    if (scratch.buffer.length > 4 * PIECE_BYTES) scratch = new ByteWriter(PIECE_BYTES);
+    scratch.reset();
+    let count = 0;
+    for (const { reply, version, places, commandBytes, messageBytes, gathered } of this.#answers) {
+      if (reply === undefined || scratch.length > PIECE_BYTES) break;
+      if (!this.#replyWriter.write(scratch, reply, version, PIECE_BYTES)) break;
+      this.#places -= places;
+      this.#commandBytes -= commandBytes;
+      if (messageBytes !== undefined) this.#subscriber.sent(messageBytes);
+      gathered?.release();
+      count++;
+    }
+    if (scratch.length === 0 && count === 0) return false;
+    this.#answers.splice(0, count);
+    const likely = Math.ceil((PENDING_BYTES * Math.max(1, count)) / scratch.length);
+    this.#placesMax = Math.min(PLACES_MAX, READING_PLACES * likely);
+    this.#outlet.write(scratch.buffer, scratch.length);
+    // A long piece leaves a grown buffer and the socket's copy behind, and one reply may have many such pieces.
+    if (scratch.length > PIECE_BYTES) this.#node.world.guard?.noteGarbage(2 * scratch.length);
+    return true;
+  }
+}
+
+/** Some refusals are replies, and were never thrown. */
+function ended(observed: ObservedCommand, reply: RespReply): RespReply {
+  if (reply instanceof Failure && !observed.hasFailed) observed.fail(new CommandError(reply.text));
+  observed.end();
+  return reply;
+}

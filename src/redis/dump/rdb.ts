@@ -1,0 +1,121 @@
+/**
+ * A dump of Redis or Valkey (`dump.rdb`) as it comes in pieces: its keys with their values and
+ * expiry.
+ *
+ *   "REDIS" version 4 digits, or "VALKEY" version 3 digits | entry ... | 0xff | crc64
+ *   entry   0xfa 0xfe 0xfb 0xf5 ...  about the file, the database, the server
+ *           0xfc ms u64 | 0xfd s u32  when the next key expires
+ *           type u8 | key string | value, by its type (`rdb-values.ts`)
+ */
+import { DecodeError } from "../../base/byte-reader.ts";
+import { byteText } from "../byte-text.ts";
+import { DumpInput } from "./rdb-input.ts";
+import {
+  type DumpedValue,
+  REDIS_VALUES,
+  VALKEY_VALUES,
+  type ValueReaders,
+  passModule,
+  passModuleFields,
+  unsupported,
+} from "./rdb-values.ts";
+
+export interface DumpedKey {
+  readonly database: number;
+  /** "" where the key itself is too large. */
+  readonly key: string;
+  /** `undefined` where key and value together are too large; they were skipped. */
+  readonly value: DumpedValue | undefined;
+  /** Unix milliseconds; 0 for never. */
+  readonly expiresAtMs: number;
+}
+
+interface Dialect {
+  readonly versionMin: number;
+  readonly versionMax: number;
+  readonly values: ValueReaders;
+  /** The code of metadata that modules have attached to the next key. */
+  readonly keyMetadata?: number;
+}
+
+const REDIS: Dialect = { versionMin: 1, versionMax: 14, values: REDIS_VALUES, keyMetadata: 0xf3 };
+const VALKEY: Dialect = { versionMin: 80, versionMax: 80, values: VALKEY_VALUES };
+const HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/;
+const HEADER_BYTES = 9;
+const [EXPIRES_MS, EXPIRES_SECONDS, DATABASE, END] = [0xfc, 0xfd, 0xfe, 0xff];
+const WITH_METADATA = unsupported("has metadata of a module, and only that can read it");
+/** Entries that are not data, by their codes: they are skipped. */
+const NOTES: Readonly<Record<number, (input: DumpInput) => Promise<unknown>>> = {
+  0xf4: (input) => input.skipLengths(3), // the sizes of a cluster slot
+  0xf5: (input) => input.string(), // a library of functions
+  0xf7: passModule,
+  0xf8: (input) => input.length(), // how long the next key was idle
+  0xf9: (input) => input.byte(), // how often it is used
+  0xfa: (input) => input.texts(2), // a property of the server
+  0xfb: (input) => input.skipLengths(2), // the sizes of the database
+};
+
+export function isDump(bytes: Uint8Array): boolean {
+  return HEADER.test(byteText(bytes.subarray(0, HEADER_BYTES)));
+}
+
+/**
+ * @param bytesMax of a key and its value, unpacked
+ * @throws DecodeError where the file is damaged, or has a version or a type that is not known
+ */
+export async function* dumpedKeys(
+  chunks: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+): AsyncGenerator<DumpedKey, void, undefined> {
+  const input = new DumpInput(chunks);
+  const { dialect, version } = headerOf(byteText(await input.raw(HEADER_BYTES)));
+  let database = 0;
+  let expiresAtMs = 0;
+  let hasMetadata = false;
+  for (let code = await input.byte(); code !== END; code = await input.byte()) {
+    input.allow(0);
+    if (code === DATABASE) database = await input.length();
+    else if (code === EXPIRES_MS) expiresAtMs = await input.little(8);
+    else if (code === EXPIRES_SECONDS) expiresAtMs = 1000 * (await input.little(4));
+    else if (code in NOTES) await NOTES[code]!(input);
+    else if (code === dialect.keyMetadata) {
+      await input.each(() => input.skip(4).then(() => passModuleFields(input)));
+      hasMetadata = true;
+    } else {
+      input.allow(bytesMax);
+      const key = await input.text();
+      const value = await readValue(input, dialect, code, key);
+      yield { database, key, value: hasMetadata ? WITH_METADATA : value, expiresAtMs };
+      expiresAtMs = 0;
+      hasMetadata = false;
+    }
+  }
+  if (version >= 5) await input.expectChecksum();
+}
+
+function headerOf(header: string): { dialect: Dialect; version: number } {
+  const [, ofRedis, ofValkey] = HEADER.exec(header) ?? [];
+  const dialect = ofValkey === undefined ? REDIS : VALKEY;
+  const version = Number(ofValkey ?? ofRedis);
+  if (version >= dialect.versionMin && version <= dialect.versionMax) return { dialect, version };
+  throw new DecodeError(
+    `Cannot read the dump: its version is ${version}, want ${dialect.versionMax} at most ` +
+      "(Redis up to 8.8, Valkey up to 9.1)",
+  );
+}
+
+async function readValue(
+  input: DumpInput,
+  { values }: Dialect,
+  code: number,
+  key: string,
+): Promise<DumpedValue | undefined> {
+  const read = values[code];
+  if (read === undefined)
+    throw new DecodeError(
+      `Cannot read on in the dump: "${key.slice(0, 64)}" is of type ${code}, whose length is not ` +
+        "known, so the keys behind it are not imported",
+    );
+  const value = await read(input);
+  return input.hasSkipped && value.kind !== "unsupported" ? undefined : value;
+}

@@ -1,0 +1,98 @@
+/** Sorted sets: their order, and the ranges that commands ask for. */
+import { rangeOf } from "../commands/command.ts";
+import { CommandError, scoreOf } from "../reply.ts";
+import { integerOf } from "../words.ts";
+
+export type Scored = readonly [member: string, score: number];
+export type Scores = ReadonlyMap<string, number>;
+
+/** The sort order of sets that never change; `undefined` until it is first needed. */
+const KEPT_ORDERS = new WeakMap<Scores, readonly Scored[] | undefined>();
+
+/** The set will not change any more, so it is sorted at most once. */
+export function keepOrderOf(scores: Scores): void {
+  KEPT_ORDERS.set(scores, undefined);
+}
+
+/** By score, and by their bytes where that is the same. */
+export function inOrder(scores: Scores): readonly Scored[] {
+  const ordered = KEPT_ORDERS.get(scores) ?? sorted(scores);
+  if (KEPT_ORDERS.has(scores)) KEPT_ORDERS.set(scores, ordered);
+  return ordered;
+}
+
+const isBefore = (a: Scored, b: Scored): boolean => (a[1] === b[1] ? a[0] < b[0] : a[1] < b[1]);
+
+function sorted(scores: Scores): Scored[] {
+  return [...scores].sort((a, b) => (isBefore(a, b) ? -1 : 1));
+}
+
+/** The index of an item of `ordered`, by binary search. */
+export function rankOf(ordered: readonly Scored[], item: Scored): number {
+  let [low, high] = [0, ordered.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isBefore(ordered[middle]!, item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export interface Limit {
+  readonly offset: number;
+  /** Negative for all. */
+  readonly count: number;
+}
+
+export type RangeKind = "rank" | "score" | "lex";
+
+/**
+ * Returns the members between two bounds. In reverse the greatest come first, and `start` is the
+ * upper end, unless it is a rank.
+ */
+export function between(
+  scores: Scores,
+  kind: RangeKind,
+  start: string,
+  stop: string,
+  isReversed: boolean,
+): Scored[] {
+  const ordered = inOrder(scores);
+  if (kind === "rank") {
+    const range = rangeOf(Number(integerOf(start)), Number(integerOf(stop)), ordered.length);
+    if (range === undefined) return [];
+    const [from, to] = range;
+    if (!isReversed) return ordered.slice(from, to);
+    return ordered.slice(ordered.length - to, ordered.length - from).reverse();
+  }
+  const [least, most] = isReversed ? [stop, start] : [start, stop];
+  const isAbove = kind === "score" ? scoreBound(least, -1) : lexBound(least, -1);
+  const isBelow = kind === "score" ? scoreBound(most, 1) : lexBound(most, 1);
+  const found = ordered.filter((item) => isAbove(item) && isBelow(item));
+  return isReversed ? found.reverse() : found;
+}
+
+export function limited(items: readonly Scored[], { offset, count }: Limit): readonly Scored[] {
+  if (offset < 0) return [];
+  return items.slice(offset, count < 0 ? undefined : offset + count);
+}
+
+type Bound = (item: Scored) => boolean;
+
+/** `5`, `(5` to exclude 5, `-inf`, `+inf`. @param side -1 for the lower end, 1 for the upper one */
+function scoreBound(text: string, side: -1 | 1): Bound {
+  const isOpen = text.startsWith("(");
+  const end = scoreOf(isOpen ? text.slice(1) : text);
+  if (end === undefined) throw new CommandError("ERR min or max is not a float");
+  return ([, score]) => (score === end ? !isOpen : score < end === side > 0);
+}
+
+/** `[text`, `(text` to exclude it, `-` and `+` for the open ends. */
+function lexBound(text: string, side: -1 | 1): Bound {
+  if (text === "-" || text === "+") return () => (text === "+") === side > 0;
+  const isOpen = text.startsWith("(");
+  if (!isOpen && !text.startsWith("["))
+    throw new CommandError("ERR min or max not valid string range item");
+  const end = text.slice(1);
+  return ([member]) => (member === end ? !isOpen : member < end === side > 0);
+}
