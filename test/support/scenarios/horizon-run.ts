@@ -188,6 +188,8 @@ export function deletedValueInLateHint(seed: number): void {
   run.expectAdvance();
   run.run(1000);
   run.write(target, "DELETE", "ALL");
+  // The candidate of the next round is the first that covers the tombstone.
+  run.cluster.world.run(run.local(holder).horizon.graceMs + 100);
   const { antiEntropy } = run.cluster.clusterOf(holder);
   const pushAll = antiEntropy.pushAll.bind(antiEntropy);
   antiEntropy.pushAll = async (peer) => {
