@@ -20,7 +20,7 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     foundBy: "first attempts",
     edits: [
       {
-        file: "cluster/replicated/coordinate-put.ts",
+        file: "cluster/replicated/choose-coordinator.ts",
         find: "write = asRetry(write);",
         replace: "asRetry(write);",
       },

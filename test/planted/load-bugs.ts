@@ -44,7 +44,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "slow node",
     edits: [
       {
-        file: "cluster/replicated/coordinate-put.ts",
+        file: "cluster/replicated/choose-coordinator.ts",
         find: "return this.passOn(write);",
         replace: "void this.passOn;",
       },

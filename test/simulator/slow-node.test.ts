@@ -98,7 +98,7 @@ test("the lease of a node ends with its restart, in which it has forgotten it", 
   cluster.restart(2);
   cluster.waitFor("the restart", () => cluster.isStarted(2) && cluster.isServing(2), 5000);
   expect(holders()).toEqual([]);
-  expect(cluster.clusterOf(2).local.aside.lastDoubtMs).toBeGreaterThan(0);
+  expect(cluster.clusterOf(2).local.aside.hasDoubtsWithin(Infinity)).toBe(true);
 });
 
 test("a command that outlasts the drain of its node is coordinated by the next replica", () => {
@@ -124,7 +124,7 @@ test("a node that others spare the question for an earlier attempt refuses a PAT
   for (const index of [0, 1, 2]) {
     const { aside, clock, id } = cluster.clusterOf(index).local;
     aside.set(id, { untilMs: Infinity, hasDoubts: false });
-    aside.sparedUntilMs = clock.monoMs() + 3000;
+    aside.spareUntil(clock.monoMs() + 3000);
   }
   const init = { method: "PATCH", body: `{"increment":1}`, headers: { "Idempotency-Key": "once" } };
   const patch = (node: number) => cluster.request(node, "/v1/kv/counts/k", init);

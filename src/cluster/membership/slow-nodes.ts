@@ -52,7 +52,7 @@ export class SlowNodes implements Mechanism {
     this.#node = node;
     this.#delay = delay;
     // The store remembers the attempts from before a restart, but not how they ended.
-    if (!node.store.isNew) node.aside.lastDoubtMs = node.clock.monoMs();
+    if (!node.store.isNew) node.aside.noteDoubt();
   }
 
   stop(): void {
@@ -127,15 +127,14 @@ export class SlowNodes implements Mechanism {
     await aside.draining;
     const nowMs = clock.monoMs();
     const untilMs = aside.leaseOf(id)?.untilMs ?? nowMs;
-    const hasDoubts = aside.unsettled > 0 || nowMs - aside.lastDoubtMs < IDEMPOTENCY_WINDOW_MS;
-    if (!hasDoubts) aside.sparedUntilMs = untilMs;
+    const hasDoubts = aside.hasDoubtsWithin(IDEMPOTENCY_WINDOW_MS);
+    if (!hasDoubts) aside.spareUntil(untilMs);
     return ASIDE_ANSWER.encode({ leaseMs: Math.floor(untilMs - nowMs), hasDoubts });
   }
 
   #stepAside(): void {
     const { aside, clock, logger, writes } = this.#node;
     logger.warn("standing_aside", { delayMs: Math.round(this.#delay.ms) });
-    const drained = Promise.race([writes.olderEnded(), clock.sleep(DRAIN_MS_MAX)]);
-    aside.draining = drained.then(() => void (aside.draining = undefined));
+    aside.drainUntil(Promise.race([writes.olderEnded(), clock.sleep(DRAIN_MS_MAX)]));
   }
 }

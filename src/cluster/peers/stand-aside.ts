@@ -5,8 +5,10 @@
  * Invariant: another node's entry is a lease from that node, and ends here before it ends there. A node forgets
  * its lease in a restart, so the lease ends here with the generation that granted it.
  */
+import { HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
 
 export interface AsideLease {
   /** Monotonic. */
@@ -19,20 +21,16 @@ export interface AsideLease {
 const RETURN_MS = 200;
 
 export class StandAside {
-  /** Settles when the writes have ended that this node began before it stood aside. */
-  draining: Promise<void> | undefined;
-  /**
-   * The monotonic time at which a write with an `Idempotency-Key`, coordinated here, last ended with an unknown
-   * outcome.
-   */
-  lastDoubtMs = -Infinity;
+  #draining: Promise<void> | undefined;
+  /** The monotonic time at which a write with an `Idempotency-Key`, coordinated here, last had an unknown outcome. */
+  #lastDoubtMs = -Infinity;
   /** The number of such writes that are still in flight. */
-  unsettled = 0;
+  #unsettledCount = 0;
   /**
    * Until then, other nodes may skip this node when they look for an earlier attempt, so it coordinates no write that
    * must not be applied twice.
    */
-  sparedUntilMs = -Infinity;
+  #sparedUntilMs = -Infinity;
   readonly #generationOf: (node: NodeId) => number;
   readonly #clock: Clock;
   /** At most one for each member. */
@@ -72,4 +70,65 @@ export class StandAside {
       (this.#leases.get(self)?.untilMs ?? -Infinity) + RETURN_MS - this.#clock.monoMs();
     return leftMs > 0 ? this.#clock.sleep(leftMs) : undefined;
   }
+
+  /** Settles when the writes have ended that this node began before it stood aside; `undefined` once they have. */
+  get draining(): Promise<void> | undefined {
+    return this.#draining;
+  }
+
+  drainUntil(drained: Promise<unknown>): void {
+    this.#draining = drained.then(() => void (this.#draining = undefined));
+  }
+
+  /** This node may be the only one that knows the first attempt of a write with an `Idempotency-Key`. */
+  noteDoubt(): void {
+    this.#lastDoubtMs = this.#clock.monoMs();
+  }
+
+  /** Waits for the replication of such a write. If that fails, its retry has to ask this node, however slow it is. */
+  async notingDoubt(replicated: Promise<void>): Promise<void> {
+    this.#unsettledCount++;
+    try {
+      await replicated;
+    } catch (thrown) {
+      this.noteDoubt();
+      throw thrown;
+    } finally {
+      this.#unsettledCount--;
+    }
+  }
+
+  hasDoubtsWithin(windowMs: number): boolean {
+    return this.#unsettledCount > 0 || this.#clock.monoMs() - this.#lastDoubtMs < windowMs;
+  }
+
+  /** Promises that no retry needs to ask this node before that monotonic time. */
+  spareUntil(untilMs: number): void {
+    this.#sparedUntilMs = untilMs;
+  }
+
+  /**
+   * Throws if coordinating a write that must not be applied twice would violate the lease that this node has granted.
+   *
+   * @param wasAside this node stood aside already when it took the write, because no other replica would
+   */
+  expectLeaseKept(self: NodeId, request: WriteRequest, wasAside: boolean): void {
+    if (!this.has(self)) return;
+    // The write has outlasted the drain, and the next replica may already be coordinating.
+    if (!wasAside && this.#draining === undefined && dependsOnStored(request))
+      throw standingAside();
+    if (request.idempotencyKey === "" || this.#clock.monoMs() >= this.#sparedUntilMs) return;
+    // Further leases do not exempt this node from the lookup of retries.
+    if (wasAside) this.noteDoubt();
+    throw standingAside();
+  }
+}
+
+export function standingAside(): HutchError {
+  const message = "Cannot take the write: this node is slow, and stands aside";
+  return new HutchError("unavailable", message, { data: { standsAside: true } });
+}
+
+export function isPassedOn(thrown: unknown): boolean {
+  return thrown instanceof HutchError && thrown.data["standsAside"] === true;
 }

@@ -1,35 +1,20 @@
 /**
- * Coordinates one client write, from the node that received it to its replicas. The code calls the coordinator, which
- * assigns the version, the minter.
+ * Coordinates one client write on this node, which `choose-coordinator.ts` has chosen for it:
  *
- *   coordinator   for a write without a context: the first serving replica in ring order
- *                 with a context: this node if it is a serving replica, and otherwise the first
- *                 if no replica is reachable and the level is sloppy: the first healthy fallback node
- *   another node  forward the whole write; that node coordinates it and never forwards it (at-most-once versioning)
- *   this node     read a quorum if the write depends on it -> assign the version -> replicate -> respond at W
+ *   read a quorum if the write depends on it -> assign the version -> replicate -> respond at W
  *
- * A coordinator that has certainly not stored the write is skipped, even if it is this node. A forwarded write whose
- * coordinator fails goes to the next one, because two versions of one write hold equal values, which readers see as
- * one. A conditional write is not retried, because its condition could fail on its own first attempt. Neither is a
- * PATCH, which would be applied twice.
- *
- * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
- * the same counts.
- *
- * A replica that stands aside (docs/decisions/slow-nodes.md) passes a write on. If no other replica accepts it, the
- * first of those in ring order has to coordinate it.
- *
- * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
+ * Invariant: nothing is sent before the version is assigned, so every failure until then is certain and is HTTP 503.
+ * Afterwards, it is HTTP 504.
  */
+import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { decodeChange, takesAway } from "../../causality/change.ts";
 import { type Dots, satisfies, seenOf } from "../../causality/session-token.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import { knowsAll } from "../../causality/siblings.ts";
-import type { NodeId } from "../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
-import { neededOf, quorumOf } from "../../quorum/parse-consistency.ts";
+import { quorumOf } from "../../quorum/parse-consistency.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
 import type { Coordination } from "./coordination.ts";
 import { ReadOperation } from "./coordinate-get.ts";
@@ -37,29 +22,21 @@ import type { FallbackActor } from "./fallback-actor.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { idempotencyKeyOf } from "../replica/idempotency.ts";
 import { encodeState } from "../replica/join-states.ts";
-import { WriteForwarding, lateForward } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
   mayBeMintedTwice,
 } from "../request/pending-write.ts";
-import { PeerError } from "../peers/peer-messages.ts";
-import { MERGING_VERSION } from "../peers/peer-protocol.ts";
 import { MERGING_FORMAT } from "../replica/merging-format.ts";
 import { isRefusal, isSuspectState } from "../replica/replica-rules.ts";
 import type { MintOutcome } from "../replica/replica.ts";
-import { ReplicaSet } from "../view/replica-set.ts";
+import type { ReplicaSet } from "../view/replica-set.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { Replication } from "./replication.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { expectMembers } from "../node/member-versions.ts";
 import { admitted } from "../node/take-state.ts";
-import type { StandAside } from "../peers/stand-aside.ts";
-import { asRetry, isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
+import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
 import { hintKey } from "../hints/hint-format.ts";
-
-/** A write is offered to at most this many coordinators. */
-const MINTERS_MAX = 3;
 
 type NotRefused = Exclude<MintOutcome, { readonly kind: "refused" }>;
 
@@ -67,142 +44,24 @@ export class WriteCoordination {
   private readonly shared: Coordination;
   private readonly node: LocalNode;
   private readonly fallbackActor: FallbackActor;
-  private readonly forwarding: WriteForwarding;
 
   constructor(shared: Coordination, fallbackActor: FallbackActor) {
     this.shared = shared;
     this.node = shared.node;
     this.fallbackActor = fallbackActor;
-    this.forwarding = new WriteForwarding(shared.node);
   }
 
-  /** Handles a write that this node has received from a client. */
-  async write(client: PendingWrite): Promise<CoordinatedWrite> {
-    let write = withQuorumOfOwners(client);
-    const { aside } = this.node;
-    if (aside.draining !== undefined && dependsOnStored(write.request))
-      await this.inTime(aside.draining, write);
-    const set = new ReplicaSet(this.node.view, this.node.peers, write.place);
-    this.refuseHopeless(set, write.request);
-    const { request } = write;
-    // From the first CRDT value on, nodes of older versions are not admitted.
-    if (request.kind === "patch" && this.node.store.format < MERGING_FORMAT)
-      await expectMembers(this.node, MERGING_VERSION, "change the key");
-    const isCommand = request.condition.kind === "command";
-    const minters = isCommand ? commandMinters(set, aside) : this.mintersOf(set, request);
-    const attempts = Math.min(minters.length, MINTERS_MAX);
-    let refusal: HutchError | undefined;
-    let doubt: HutchError | undefined;
-    let passing: NodeId[] | undefined;
-    for (let attempt = 0; attempt < attempts; attempt++) {
-      const node = minters[attempt]!;
-      const isLast = attempt + 1 === attempts;
-      const leftMs = write.deadlineMonoMs - this.node.clock.monoMs();
-      if (leftMs <= 0) break;
-      try {
-        if (node !== set.view.self)
-          return await this.forwarding.forward(write, node, leftMs, isLast);
-        return await (this.isPassingOn(set) ? this.passOn(write) : this.coordinateHere(write, set));
-      } catch (thrown) {
-        if (thrown instanceof PeerError) {
-          if (thrown.outcome === "not-sent") {
-            if (isCommand && set.isAliveForOthers(node)) throw minterUnreachable(set, node);
-            continue;
-          }
-          doubt ??= lateForward(set, node, request);
-        } else if (isPassedOn(thrown)) (passing ??= []).push(node);
-        else if (isRefusal(thrown)) refusal = isHealing(thrown, set) ? refusal : thrown;
-        else if (doubt === undefined || !isSiblingLimit(thrown)) throw thrown;
-        if (doubt !== undefined && !mayBeMintedTwice(request)) break;
-        write = asRetry(write);
-      }
-    }
-    const lastResort = set.owners.find((node) => passing?.includes(node));
-    // Once a node may have stored the write, a refusal by another node does not make the outcome certain.
-    if (lastResort !== undefined && (doubt === undefined || mayBeMintedTwice(request)))
-      return this.insist(write, set, lastResort).catch((thrown) => Promise.reject(doubt ?? thrown));
-    throw doubt ?? refusal ?? unavailable("write", 0, request.consistency.w);
-  }
-
-  private async insist(
-    write: PendingWrite,
-    set: ReplicaSet,
-    node: NodeId,
-  ): Promise<CoordinatedWrite> {
-    const { request } = write;
-    const leftMs = write.deadlineMonoMs - this.node.clock.monoMs();
-    if (leftMs <= 0) throw unavailable("write", 0, request.consistency.w);
-    if (node === set.view.self) return this.coordinateHere(write, set);
-    try {
-      return await this.forwarding.forward({ ...write, isLastResort: true }, node, leftMs, true);
-    } catch (thrown) {
-      if (!(thrown instanceof PeerError)) throw thrown;
-      throw thrown.outcome === "not-sent"
-        ? unavailable("write", 0, request.consistency.w)
-        : lateForward(set, node, request);
-    }
-  }
-
-  /** Coordinates a write that another node has forwarded. Throws if this node must not coordinate it. */
-  coordinate(forwarded: PendingWrite): Promise<CoordinatedWrite> {
-    const write = withQuorumOfOwners(forwarded);
-    const set = new ReplicaSet(this.node.view, this.node.peers, write.place);
-    const { self } = set.view;
-    const isMinter = set.isOwner(self)
-      ? set.view.isServing(self)
-      : write.request.consistency.isSloppy && set.minters().length === 0;
-    if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
-    if (write.isLastResort !== true && this.isPassingOn(set)) return this.passOn(write);
-    this.refuseHopeless(set, write.request);
-    return this.coordinateHere(write, set);
-  }
-
-  private isPassingOn(set: ReplicaSet): boolean {
-    const { aside, id } = this.node;
-    return aside.has(id) && (set.minters(aside)[0] ?? id) !== id;
-  }
-
-  /**
-   * The sender goes to the next replica, which must not assign a version before this node's earlier writes have ended.
-   */
-  private async passOn(write: PendingWrite): Promise<never> {
-    const { draining } = this.node.aside;
-    if (draining !== undefined && dependsOnStored(write.request))
-      await this.inTime(draining, write);
-    throw standingAside();
-  }
-
-  private refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
-    for (let at = 0; at < set.ownerSets.length; at++) {
-      const owners = set.ownerSets[at]!;
-      const { all, primary } = set.countPossible(consistency.isSloppy, owners);
-      const { w, pw } = neededOf(consistency, owners.length, at === 0);
-      if (all < w || primary < pw) throw unavailable("write", all, w);
-    }
-  }
-
-  private mintersOf(set: ReplicaSet, request: WriteRequest): NodeId[] {
-    const { self } = set.view;
-    const { aside } = this.node;
-    let minters = set.minters(aside);
-    if (request.context !== "" && minters.includes(self) && !aside.has(self))
-      minters = [self, ...minters.filter((node) => node !== self)];
-    if (minters.length === 0 && request.consistency.isSloppy) minters.push(...set.fallbacks());
-    return minters;
-  }
-
-  private async coordinateHere(write: PendingWrite, set: ReplicaSet): Promise<CoordinatedWrite> {
+  async coordinate(write: PendingWrite, set: ReplicaSet): Promise<CoordinatedWrite> {
     const { request, place, deadlineMonoMs } = write;
     const isOwner = set.isOwner(set.view.self);
     const purpose = request.kind === "delete" ? "delete" : "put";
-    const wasAside = this.node.aside.has(set.view.self);
+    const { aside } = this.node;
+    const wasAside = aside.has(set.view.self);
     const fetching = this.whenCached(write, set, isOwner);
     if (fetching !== undefined) await this.inTime(fetching, write);
     const pause = admitted(this.node.store, purpose);
     if (pause !== undefined) await this.waitFor(pause, write);
-    const returning = dependsOnStored(request)
-      ? this.node.aside.untilReturned(set.view.self)
-      : undefined;
+    const returning = dependsOnStored(request) ? aside.untilReturned(set.view.self) : undefined;
     if (returning !== undefined) await this.inTime(returning, write);
     if (request.kind === "patch") await this.prepareChange(write, isOwner);
     // With only the local replica, no other node can know more.
@@ -218,14 +77,21 @@ export class WriteCoordination {
     const { clock } = this.node;
     if (clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs)
       throw unavailable("write", 0, request.consistency.w);
-    if (set.holders.length > 1) this.keepPromises(request, wasAside);
+    if (set.holders.length > 1 && !mayBeMintedTwice(request))
+      aside.expectLeaseKept(set.view.self, request, wasAside);
+    assert(
+      isOwner || request.consistency.isSloppy,
+      "only a sloppy write has a fallback coordinator",
+    );
     const replication = new Replication(this.shared, set, place, request, deadlineMonoMs);
     if (!isOwner) this.standIn(replication, place);
     const nowMs = this.node.trusted.nowMsForWrite();
     const outcome = this.mint(place, request, nowMs, replication);
     if (outcome.kind === "minted" || outcome.kind === "replayed") {
       this.replicate(write, replication, outcome);
-      await (request.idempotencyKey === "" ? replication.done : this.notingDoubt(replication.done));
+      await (request.idempotencyKey === ""
+        ? replication.done
+        : aside.notingDoubt(replication.done));
     } else if (outcome.durable !== undefined) await this.inTime(outcome.durable, write);
     if (outcome.kind === "refused") throw outcome.error;
     return this.result(write, outcome, replication, nowMs);
@@ -244,33 +110,6 @@ export class WriteCoordination {
       if (holder !== set.view.self && set.isDown(holder))
         (others ??= []).push(hintKey(holder, internalKey));
     return this.node.whenCached(internalKey, !isOwner, others);
-  }
-
-  /** Throws if coordinating the write would violate the lease that this node has granted. */
-  private keepPromises(request: WriteRequest, wasAside: boolean): void {
-    const { aside, clock, id } = this.node;
-    if (mayBeMintedTwice(request) || !aside.has(id)) return;
-    // The write has outlasted the drain, and the next replica may already be coordinating.
-    if (!wasAside && aside.draining === undefined && dependsOnStored(request))
-      throw standingAside();
-    if (request.idempotencyKey === "" || clock.monoMs() >= aside.sparedUntilMs) return;
-    // No other replica accepts the write, so further leases do not exempt this node from the lookup of retries.
-    if (wasAside) aside.lastDoubtMs = clock.monoMs();
-    throw standingAside();
-  }
-
-  /** No other replica may know this attempt, so its retry has to ask this node, however slow it is. */
-  private async notingDoubt(done: Promise<void>): Promise<void> {
-    const { aside, clock } = this.node;
-    aside.unsettled++;
-    try {
-      await done;
-    } catch (thrown) {
-      aside.lastDoubtMs = clock.monoMs();
-      throw thrown;
-    } finally {
-      aside.unsettled--;
-    }
   }
 
   private mint(
@@ -313,7 +152,7 @@ export class WriteCoordination {
    * Bounds a wait for the disk before anything is written, so that a slow disk does not hold the client past its
    * deadline.
    */
-  private inTime<T>(promise: Promise<T>, { request, deadlineMonoMs }: PendingWrite): Promise<T> {
+  inTime<T>(promise: Promise<T>, { request, deadlineMonoMs }: PendingWrite): Promise<T> {
     const late = (): HutchError => unavailable("write", 0, request.consistency.w);
     return this.node.deadlines.within(promise, deadlineMonoMs, late);
   }
@@ -467,34 +306,6 @@ export class WriteCoordination {
   }
 }
 
-/** The coordinators as for other writes, except that a replica which only this node cannot reach keeps its position. */
-function commandMinters(set: ReplicaSet, aside: StandAside): readonly NodeId[] {
-  const minters = set.minters(aside);
-  const isFit = (node: NodeId): boolean =>
-    !aside.has(node) && (set.isAliveForOthers(node) || set.isReachable(node));
-  const first = set.owners.filter((node) => minters.includes(node) && isFit(node));
-  return [...new Set([...first, ...minters])];
-}
-
-function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {
-  return new HutchError(
-    "unavailable",
-    `Cannot run the command: node "${view.nameOf(node)}" has the key and is up, but this node cannot reach it; ` +
-      "use another node, or a strong bucket",
-  );
-}
-
-/** A conditional write needs a quorum of primary replicas, whatever its level. */
-function withQuorumOfOwners(write: PendingWrite): PendingWrite {
-  const { request } = write;
-  if (!dependsOnStored(request)) return write;
-  const { consistency } = request;
-  const quorum = quorumOf(consistency.n);
-  const w = Math.max(consistency.w, quorum);
-  const pw = Math.max(consistency.pw, quorum);
-  return { ...write, request: { ...request, consistency: { ...consistency, w, pw } } };
-}
-
 /**
  * True for a delete, or a PATCH that removes something. Without a context, these remove the state that a quorum holds.
  */
@@ -508,23 +319,4 @@ function mayGoOnWithout(thrown: unknown, request: WriteRequest): boolean {
   if (isSuspectState(thrown)) return true;
   // A temporary or local error does not justify leaving values behind that a delete should remove.
   return thrown instanceof HutchError && !dependsOnStored(request) && !isRefusal(thrown);
-}
-
-/** Corruption on one of several replicas passes, so the client is told to retry, as for a read. */
-function isHealing({ code }: HutchError, { owners }: ReplicaSet): boolean {
-  return code === "data-corrupt" && owners.length > 1;
-}
-
-function standingAside(): HutchError {
-  const message = "Cannot take the write: this node is slow, and stands aside";
-  return new HutchError("unavailable", message, { data: { standsAside: true } });
-}
-
-function isPassedOn(thrown: unknown): boolean {
-  return thrown instanceof HutchError && thrown.data["standsAside"] === true;
-}
-
-/** The sibling that exceeds the limit may come from the first attempt of the same write. */
-function isSiblingLimit(thrown: unknown): boolean {
-  return thrown instanceof HutchError && thrown.code === "too-many-siblings";
 }

@@ -1,6 +1,6 @@
 /**
- * Keys of ordinary buckets: Dynamo-style quorum reads (`client-reads.ts`) and writes (`coordinate-put.ts`). A linked
- * bucket also sends its writes to the other clusters, and asks them at `EACH_QUORUM`.
+ * Keys of ordinary buckets: Dynamo-style quorum reads (`client-reads.ts`) and writes (`choose-coordinator.ts`). A
+ * linked bucket also sends its writes to the other clusters, and asks them at `EACH_QUORUM`.
  */
 import { defineCounters } from "../../base/counters.ts";
 import type { Metrics } from "../../base/metrics.ts";
@@ -12,6 +12,7 @@ import { explainKey } from "../request/explain.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import { ClientReads } from "./client-reads.ts";
+import { CoordinatorChoice } from "./choose-coordinator.ts";
 import { WriteCoordination } from "./coordinate-put.ts";
 import type { Coordination } from "./coordination.ts";
 import { FallbackActor } from "./fallback-actor.ts";
@@ -24,13 +25,16 @@ export class ReplicatedKeys implements KeyProtocol {
   /** `undefined` if the node cannot link buckets. */
   linked: LinkedClusters | undefined = undefined;
   readonly #shared: Coordination;
-  readonly #writes: WriteCoordination;
+  readonly #writes: CoordinatorChoice;
 
   constructor(shared: Coordination) {
     this.#shared = shared;
     this.reads = new ClientReads(shared);
     this.fallbackActor = new FallbackActor(shared.node);
-    this.#writes = new WriteCoordination(shared, this.fallbackActor);
+    this.#writes = new CoordinatorChoice(
+      shared.node,
+      new WriteCoordination(shared, this.fallbackActor),
+    );
   }
 
   defineMetrics(metrics: Metrics): void {
