@@ -125,7 +125,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     foundBy: "horizon waiters",
     edits: [
       {
-        file: "cluster/tombstones/suspects.ts",
+        file: "cluster/tombstones/suspect-keeper.ts",
         find: "valueCount(remaining) > 0",
         replace: "valueCount(remaining) >= 0",
       },

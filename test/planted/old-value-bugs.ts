@@ -76,7 +76,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     firstSeed: 24,
     edits: [
       {
-        file: "cluster/tombstones/suspects.ts",
+        file: "cluster/tombstones/suspect-keeper.ts",
         find: "mayDiscard && this.discards()",
         replace: "false",
       },

@@ -20,6 +20,7 @@
  * Pieces are healed one at a time, at the pace of background work, and failures are retried with backoff. After a
  * crash, healing restarts with the ranges that are still lost. Every step is idempotent.
  */
+import { assert } from "../../base/assert.ts";
 import { CorruptionError, messageOf } from "../../base/errors.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -235,6 +236,7 @@ export class Healer {
 
   private async heal({ kind, partition, range }: LostPiece): Promise<boolean> {
     const { store, restorer } = this;
+    assert(kind !== "sole", "a range without another replica stays lost");
     if (kind === "own") await this.restoreOwn(range);
     else if (!(await this.fetchPiece(partition, range))) return false;
     const isOffered = kind === "data" && restorer.holds(partition);

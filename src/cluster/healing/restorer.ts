@@ -4,6 +4,7 @@
  * Bucket keys are fetched from the other replicas. System tables are not replicated, and each declares what
  * happens to it (`keyspace/own-table.ts`).
  */
+import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, prefixSuccessor } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { decodeRecord } from "../../causality/record.ts";
@@ -66,6 +67,7 @@ export class Restorer {
    * of N, or all others if they are fewer.
    */
   fetchRange(partition: number, heal: KeyRange): Promise<boolean> {
+    assert(this.holds(partition), "only a replica fetches a range");
     return this.antiEntropy.repairPartitions([partition], { heal });
   }
 

@@ -15,6 +15,7 @@
  * Each step is durable before it is announced, and follows from the state alone, so a node resumes after a crash at any
  * point. `layout-spread.ts` decides which nodes are told.
  */
+import { assert } from "../../base/assert.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { OneByOne } from "../../base/one-by-one.ts";
@@ -409,6 +410,10 @@ export class LayoutManager {
     const { id: self } = this.node;
     if (!(await handover.run(version, () => this.current.newest.version === version))) return false;
     if (this.current.newest.version !== version) return true;
+    assert(
+      this.current.trackers.of(self).ack >= version,
+      "a handover follows the acknowledgement of its layout",
+    );
     return this.reach(this.current.report(self, { sync: version }));
   }
 

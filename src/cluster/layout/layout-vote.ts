@@ -20,6 +20,7 @@
  *                     winning layout at once, so the lost votes have decided nothing. Without this rule, members
  *                     that lost their promises together would wait for each other for ever
  */
+import { assert } from "../../base/assert.ts";
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import { OneByOne } from "../../base/one-by-one.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -324,6 +325,10 @@ export class LayoutVotes {
     promised: Ballot,
     accepted: Accepted | undefined,
   ): Promise<void> {
+    assert(
+      accepted === undefined || order(accepted.ballot, promised) <= 0,
+      "a promise covers the accepted ballot",
+    );
     const entry = KEPT.encode({ version, vote: { isGranted: true, promised, accepted } });
     await this.node.store.apply(new WriteBatch().put(PROMISE.start, entry));
   }

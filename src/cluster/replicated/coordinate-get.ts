@@ -11,6 +11,7 @@
  * These replies count (proven absence): any state from a serving replica, including an absence, and a value, but never
  * an absence, from a fallback node whose replica is down. A value from a syncing replica is merged, but does not count.
  */
+import { assert } from "../../base/assert.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { attempt, HutchError } from "../../base/errors.ts";
@@ -377,6 +378,7 @@ export class ReadOperation {
 
   /** @param value the state that was written back, without later replies */
   private resolve(readRepair: "" | "done" | "incomplete", value = this.merged): void {
+    assert(this.quorum.state === "reached", "a read responds only with its quorum");
     this.result.resolve({ value, replies: this.quorum, readRepair });
   }
 

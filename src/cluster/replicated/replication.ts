@@ -11,6 +11,7 @@
  * replica that is only slow gets no hint. It is retried while its response is needed, and after that its key is noted
  * and resent later.
  */
+import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Actor } from "../../causality/actor.ts";
@@ -179,6 +180,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
    * held once.
    */
   start(side: SideEntry | undefined, isReplay = false): void {
+    assert(this.record.length > 0, "a write is sent only with its version");
     this.side = side;
     this.startedMonoMs = this.node.clock.monoMs();
     this.isConditional = dependsOnStored(this.request) && !isReplay;
@@ -192,6 +194,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   }
 
   storedHere(): void {
+    assert(this.isOwner || this.ownHints.length > 0, "a fallback node acknowledges only a hint");
     if (this.isOwner) this.quorums.keepHints(this.hintsInBatch);
     this.lastHeard = this.self;
     this.quorums.acknowledge(this.ownName, this.actsFor, this.node.config.isDurable);

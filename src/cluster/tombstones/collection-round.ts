@@ -1,6 +1,8 @@
 /**
  * The two phases of garbage collection for records of one partition with the same replicas (`tombstone-collector.ts`).
  */
+import { assert } from "../../base/assert.ts";
+import { deathOf } from "../../causality/retention.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { CollectAnswers } from "./collect-answers.ts";
@@ -64,6 +66,10 @@ export class CollectionRound {
     const candidates = records.filter((_, i) => own[i] === "equal");
     const agreed = await this.keepAgreed(candidates, (node, some) => this.ensure(node, some));
     const free = await this.releasedElsewhere(agreed);
+    assert(
+      free.every(({ record }) => deathOf(record) < Infinity),
+      "no live value is collected",
+    );
     const dropped = await this.keepAgreed(free, (node, some) => this.ask(node, "drop", some));
     const gone = await this.ask(id, "drop", dropped);
     return gone.filter((verdict) => verdict === "gone").length;

@@ -4,7 +4,7 @@
  *
  *   real         merged
  *   superseded   ignored, because the replica with the newer state will send it
- *   doubtful     quarantined for the operator (`suspect-store.ts`)
+ *   doubtful     quarantined for the operator (`suspect-keeper.ts`)
  *   refuted      likewise
  *   open         refused for now, so it stays on the node that sent it
  *
@@ -19,14 +19,13 @@
  *
  * Invariant: a value that a quorum of replicas may have acknowledged is never discarded.
  */
+import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { isSuspectEntry, newLiveCounters } from "../../causality/provenance.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
-import { merge, valueCount } from "../../causality/siblings.ts";
-import type { NodeId } from "../../gossip/member.ts";
+import { merge } from "../../causality/siblings.ts";
 import { unattended } from "../../ports/logger.ts";
-import { WriteBatch } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { ACCEPTED, type AskedEntry, HELD, heldAnswer } from "./held-messages.ts";
 import { Routine } from "../pacing/routine.ts";
@@ -37,7 +36,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { notOwner } from "../replica/replica-rules.ts";
 import type { PartitionFacts } from "./partition-facts.ts";
 import { type Verdict, isContinuous, verdictOf } from "./provenance-verdict.ts";
-import { decodeStored } from "../keyspace/replica-store.ts";
+import { SuspectKeeper, quarantineFull, withoutBareContext } from "./suspect-keeper.ts";
 import { SuspectStore } from "./suspect-store.ts";
 
 /** The maximum numbers of states being verified and waiting. More are refused with `overloaded`. */
@@ -64,6 +63,7 @@ export class Suspects implements MergeGate {
   readonly quarantine: SuspectStore;
   private readonly node: LocalNode;
   private readonly facts: PartitionFacts;
+  private readonly keeper: SuspectKeeper;
   private readonly evidence: KeyEvidence;
   private readonly slots = new Semaphore(AT_ONCE_MAX);
   readonly sweeps: Routine;
@@ -73,6 +73,7 @@ export class Suspects implements MergeGate {
     this.facts = facts;
     this.evidence = new KeyEvidence(node, facts);
     this.quarantine = new SuspectStore(node.store);
+    this.keeper = new SuspectKeeper(node, this.quarantine, this.counters);
     const sweep = (): Promise<number> => this.quarantine.sweep(node.nowMs());
     this.sweeps = new Routine(node.clock, SWEEP_EVERY_MS, () =>
       unattended(node.logger, "suspects_not_swept", sweep),
@@ -154,9 +155,9 @@ export class Suspects implements MergeGate {
       return "open";
     }
     const isRefuted = rejected.length > 0 && having("doubtful").length === 0;
-    if (isRefuted && this.isSalvaged(options) && this.discards()) return "refused";
+    if (isRefuted && this.isSalvaged(options) && this.keeper.discards()) return "refused";
     if (rejected.length > 0)
-      return this.quarantineRecord(place, merge(rejected, context), options.source);
+      return this.keeper.keep(place, merge(rejected, context), options.source);
     if (having("superseded").length === 0) this.counters.confirmed++;
     else this.counters.superseded++;
     return having("real").length > 0 ? "merged" : "superseded";
@@ -196,6 +197,10 @@ export class Suspects implements MergeGate {
     const owners = view.ownersOf(place);
     const removedCount = owners.filter((id) => view.state.removed.has(id)).length;
     const electorate = { ownerCount: owners.length, removedCount, includesSyncing };
+    assert(
+      answers.every(({ knowledge }) => knowledge.length === asked.length),
+      "each replica votes on each entry",
+    );
     return asked.map((entry, i) => verdictOf(entry, i, answers, electorate));
   }
 
@@ -246,35 +251,6 @@ export class Suspects implements MergeGate {
     await this.node.replica.merge(place, record, how);
   }
 
-  private async quarantineRecord(
-    place: KeyPlace,
-    record: Record,
-    source: StateSource | undefined,
-  ): Promise<Consideration> {
-    const { store, id } = this.node;
-    const isFromRebuilding =
-      source?.purpose === "exchange" && source.ownedSince === 0 && source.node !== id;
-    if (isFromRebuilding) return "refused";
-    const batch = new WriteBatch();
-    if (!this.addTo(batch, place, record, source?.node ?? id)) return "no-room";
-    await store.apply(batch);
-    return "quarantined";
-  }
-
-  private addTo(
-    batch: WriteBatch,
-    { partition, internalKey }: KeyPlace,
-    record: Record,
-    broughtBy: NodeId,
-  ): boolean {
-    const entry = { internalKey, sinceMs: this.node.nowMs(), broughtBy, record };
-    const isAdded = this.quarantine.addTo(batch, entry);
-    this.counters.resurrections++;
-    const event = isAdded ? "suspect_quarantined" : "suspects_full";
-    this.node.logger.warn(event, { partition, broughtBy });
-    return isAdded;
-  }
-
   /**
    * Reviews a local state that other replicas have rejected. Values that are at or below any replica's GC floor, and
    * that no replica can vouch for, are quarantined. Rejects with `unavailable` if too few replicas respond.
@@ -299,34 +275,12 @@ export class Suspects implements MergeGate {
     const [doubtful, refuted] = [having("doubtful"), having("refuted")];
     const leaving = inDoubt.filter((entry) => doubtful.includes(entry) || refuted.includes(entry));
     if (leaving.length === 0) return "kept";
-    await this.withdraw(place, leaving, doubtful.length === 0 && node.state.phase === "rebuilding");
-    return "withdrawn";
-  }
-
-  /** Call it in the turn in which `leaving` was read. */
-  private withdraw(place: KeyPlace, leaving: Record, mayDiscard: boolean): Promise<void> {
-    const { store, id, replica } = this.node;
-    const { writer } = replica;
-    const { value } = store.get(place.internalKey)!; // `leaving` is part of it
-    const [rest, context] = withoutBareContext(
-      decodeStored(value).filter(({ actor }) => !leaving.some((entry) => entry.actor === actor)),
+    await this.keeper.withdraw(
+      place,
+      leaving,
+      doubtful.length === 0 && node.state.phase === "rebuilding",
     );
-    const batch = new WriteBatch();
-    const isSetAside =
-      (mayDiscard && this.discards()) || this.addTo(batch, place, merge(leaving, context), id);
-    if (!isSetAside) return Promise.reject(quarantineFull());
-    if (rest.length === 0) writer.drop(batch, place, value);
-    else writer.put(batch, place, value, encodeState(rest));
-    this.counters.withdrawn++;
-    return writer.apply(batch, [place]);
-  }
-
-  /** Returns true, and counts the record, if the quarantine should not take a refuted record of this node. */
-  private discards(): boolean {
-    if (!this.quarantine.isHalfFull) return false;
-    const isFirst = this.counters.discarded++ === 0;
-    if (isFirst) this.node.logger.warn("suspects_discarded", this.quarantine.held);
-    return true;
+    return "withdrawn";
   }
 
   /**
@@ -354,22 +308,6 @@ export class Suspects implements MergeGate {
     this.counters.accepted++;
     return true;
   }
-}
-
-/**
- * Splits what remains of a state without its rejected values into the part that counts and the part that goes with
- * them. A context without any value must go, or it would destroy the values that the rejected ones have replaced.
- */
-function withoutBareContext(remaining: Record): readonly [kept: Record, context: Record] {
-  return valueCount(remaining) > 0 ? [remaining, []] : [[], remaining];
-}
-
-function quarantineFull(): HutchError {
-  return new HutchError(
-    "unavailable",
-    "Cannot set aside a state that may have been deleted: the quarantine is full; review " +
-      "GET /v1/admin/suspects",
-  );
 }
 
 function undecided(code: "unavailable" | "suspect-state" = "unavailable"): HutchError {
