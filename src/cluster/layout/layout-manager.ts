@@ -31,7 +31,7 @@ import { Routine } from "../pacing/routine.ts";
 import type { Handover } from "./handover.ts";
 import { LayoutSpread } from "./layout-spread.ts";
 import { saveLayouts } from "./layout-store.ts";
-import { LayoutVotes, type Proposal } from "./layout-vote.ts";
+import { LayoutVotes, type Proposal, PROMISE } from "./layout-vote.ts";
 import { PassOver } from "./pass-over.ts";
 
 /** The interval between checks for a due step. Every state change also triggers a check. */
@@ -71,6 +71,7 @@ export class LayoutManager {
     this.saved = node.view.state;
     this.spreading = new LayoutSpread(node, (theirs, from) => this.learn(theirs, from));
     this.votes = new LayoutVotes(node);
+    node.state.afterDamage(PROMISE, () => this.votes.abstain());
     this.asking = new Routine(node.clock, ASK_EVERY_MS, () => {
       void this.spreading.askOneDown();
       if (this.saved === this.current) void this.spreading.reportAgain();

@@ -144,7 +144,6 @@ export class LayoutVotes {
 
   constructor(node: LocalNode) {
     this.node = node;
-    node.state.afterDamage(PROMISE, () => this.abstain());
   }
 
   /**

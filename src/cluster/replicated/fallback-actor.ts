@@ -36,8 +36,6 @@ export class FallbackActor {
 
   constructor(node: LocalNode) {
     this.node = node;
-    node.state.afterDamage(LEASE, () => this.leaseAnew());
-    node.state.afterRestore(LEASE, () => this.leaseAnew());
   }
 
   /** The number of hints that have been removed so far, for any reason. */
@@ -62,7 +60,7 @@ export class FallbackActor {
   }
 
   /** Takes a new lease, because the stored one is destroyed or may not be the last. Settles when it is on disk. */
-  private async leaseAnew(): Promise<void> {
+  async leaseAnew(): Promise<void> {
     this.next = Math.max(this.next || this.lastLeaseEnd(), this.afterLoss());
     this.leaseEnd = 0;
     this.current = undefined;

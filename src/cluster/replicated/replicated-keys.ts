@@ -15,7 +15,7 @@ import { ClientReads } from "./client-reads.ts";
 import { CoordinatorChoice } from "./choose-coordinator.ts";
 import { WriteCoordination } from "./coordinate-put.ts";
 import type { Coordination } from "./coordination.ts";
-import { FallbackActor } from "./fallback-actor.ts";
+import { FallbackActor, LEASE } from "./fallback-actor.ts";
 import { importState } from "./import-state.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
 
@@ -31,6 +31,8 @@ export class ReplicatedKeys implements KeyProtocol {
     this.#shared = shared;
     this.reads = new ClientReads(shared);
     this.fallbackActor = new FallbackActor(shared.node);
+    shared.node.state.afterDamage(LEASE, () => this.fallbackActor.leaseAnew());
+    shared.node.state.afterRestore(LEASE, () => this.fallbackActor.leaseAnew());
     this.#writes = new CoordinatorChoice(
       shared.node,
       new WriteCoordination(shared, this.fallbackActor),
