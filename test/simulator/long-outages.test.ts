@@ -1,5 +1,7 @@
 /** While the members keep their disks, no outage loses an acknowledged write or brings back a deleted value. */
 import { expect, test } from "bun:test";
+import { drawPlan } from "../../src/simulator/draw-plan.ts";
+import { runPlan } from "../../src/simulator/run.ts";
 import { sliced } from "../support/long-run.ts";
 import {
   allOffForAWeek,
@@ -53,5 +55,11 @@ for (const [title, scenario, normal] of SCENARIOS)
 test.each(sliced([1, 2, 3, 4, 5, 6], [2]))(
   "a healthy cluster frees deleted and expired keys in the first sweep after gc-delay: seed %d",
   (seed) => expect(() => freedInTime({ seed })).not.toThrow(),
+  60_000,
+);
+
+test.each([93, 99])(
+  "a session does not go back behind a write on the other side of a long partition: seed %d",
+  (seed) => expect(runPlan(drawPlan(seed, { isLong: true })).story).toBe(""),
   60_000,
 );

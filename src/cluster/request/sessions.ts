@@ -38,7 +38,9 @@ export class Sessions {
   outlivedHlc(): number {
     const { gcDelayMs, driftMaxMs } = this.node.config;
     // The node with the fastest clock may have collected first.
-    return hlcOfWallMs(this.node.nowMs() - gcDelayMs + driftMaxMs);
+    const agedMs = this.node.nowMs() - gcDelayMs + driftMaxMs;
+    // A version after the horizon has not been collected. A replica that lacks it has not received it yet.
+    return hlcOfWallMs(Math.min(agedMs, this.node.horizon.reachedMs));
   }
 
   /**
