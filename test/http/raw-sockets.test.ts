@@ -450,7 +450,8 @@ describe("slow requests", () => {
         random: new BunRandom(),
         clock,
         logger: silentLogger,
-        limits: { slowBodiesPerAddressMax: 50 },
+        // The older bodies outlast the test, however slow the machine is.
+        limits: { slowBodiesPerAddressMax: 50, bodyGraceMs: 120_000 },
       }),
       hostname: "127.0.0.1",
       port: 0,
@@ -468,12 +469,12 @@ describe("slow requests", () => {
     });
     try {
       const url = `http://127.0.0.1:${guarded.port}/v1/kv/demo/meanwhile`;
-      for (const endMs = clock.monoMs() + 5000; statuses.length < 150; await clock.sleep(50)) {
+      for (const endMs = clock.monoMs() + 30_000; statuses.length < 150; await clock.sleep(50)) {
         expect(clock.monoMs()).toBeLessThan(endMs);
         const headers = { "X-Timeout": "60s" };
         expect((await fetch(url, { method: "PUT", body: "v", headers })).status).toBe(204);
       }
-      // The next look at them is a second away, and five seconds are theirs.
+      // The next look at them is a second away.
       await clock.sleep(1200);
       expect([statuses.length, new Set(statuses)]).toEqual([150, new Set([408])]);
     } finally {

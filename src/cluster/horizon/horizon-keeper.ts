@@ -71,6 +71,7 @@ export class HorizonKeeper implements Mechanism {
     await horizon.dropIfAhead();
     const members = [...view.planned.keys()];
     horizon.hasOlderMember = members.some((id) => (versions.of(id) ?? Infinity) < HORIZON_VERSION);
+    if (horizon.hasOlderMember) horizon.noteOlderMember();
     const isLeader = !members.some((id) => id < node.id && view.isServing(id));
     const layoutVersion = isLeader && horizon.isAwaited ? roundLayoutOf(node) : 0;
     if (this.#round?.layoutVersion !== layoutVersion) this.#round = undefined;

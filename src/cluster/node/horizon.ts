@@ -40,11 +40,27 @@ export class Horizon {
   /** A member is known to run a version that takes no part in rounds, so `gc-delay` alone decides. */
   hasOlderMember = false;
   readonly #parts: Parts;
+  /** Until then, tombstones may have been collected without this node's knowing a horizon. */
+  #unknownUntilMs: number;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     const stored = attempt(CorruptionError, () => ownEntry(parts.store, HORIZON.start, ENTRY));
     this.times = stored ?? NO_HORIZON;
+    this.#unknownUntilMs = parts.nowMs();
+  }
+
+  /** Call this periodically while a member runs a release. */
+  noteOlderMember(): void {
+    this.#unknownUntilMs = this.#parts.nowMs();
+  }
+
+  /** No tombstone from this time on has been collected, as far as this node can tell. */
+  get collectedBeforeMs(): number {
+    const { gcDelayMs, driftMaxMs } = this.#parts.config;
+    // The node with the fastest clock may have collected first.
+    const agedBy = (atMs: number): number => atMs - gcDelayMs + driftMaxMs;
+    return Math.min(agedBy(this.#parts.nowMs()), this.reachedMs || agedBy(this.#unknownUntilMs));
   }
 
   get isAwaited(): boolean {

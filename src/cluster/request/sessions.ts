@@ -36,11 +36,7 @@ export class Sessions {
    * not know that tombstone or the values that it deleted.
    */
   outlivedHlc(): number {
-    const { gcDelayMs, driftMaxMs } = this.node.config;
-    // The node with the fastest clock may have collected first.
-    const agedMs = this.node.nowMs() - gcDelayMs + driftMaxMs;
-    // A version after the horizon has not been collected. A replica that lacks it has not received it yet.
-    return hlcOfWallMs(Math.min(agedMs, this.node.horizon.reachedMs));
+    return hlcOfWallMs(this.node.horizon.collectedBeforeMs);
   }
 
   /**
