@@ -27,6 +27,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       writeRefusal: admin.writeRefusal,
       skewedClocks: admin.skewedClocks(),
       ...admin.collectionFacts(),
+      ...admin.strongFacts(),
     }),
     settings: () => shownSettings(config),
   };

@@ -18,6 +18,7 @@ export const FINDING_CODES = [
   "open-files-exhausted",
   "open-files-limit-low",
   "writes-refused",
+  "strong-votes-blocked",
   "collection-held-up",
   "values-quarantined",
   "too-few-partitions",
@@ -87,4 +88,5 @@ export interface SelfFacts {
   readonly skewedClocks?: SkewedClock[];
   readonly collectionHeldUp?: CollectionHeldUp;
   readonly quarantinedKeys?: number;
+  readonly recallWaitsFor?: string[];
 }

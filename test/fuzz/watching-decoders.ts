@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import * as message from "../../src/cluster/watching/changes-message.ts";
+import * as losses from "../../src/cluster/watching/lost-history.ts";
 import { Marker } from "../../src/cluster/watching/marker.ts";
 import { decodePairs, encodePairs } from "../../src/cluster/watching/sequence-clock.ts";
 import { bytes, nodeId, whole } from "./arbitrary-cluster.ts";
@@ -47,6 +48,30 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
     valid: fc.array(fc.record({ ms: whole, sequence: whole }), { maxLength: 5 }).map(encodePairs),
     decode: decodePairs,
     encode: encodePairs,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "time of a recovery",
+    covers: ["cluster/watching/lost-history.ts RECOVERED_AT"],
+    valid: whole.map(losses.RECOVERED_AT.encode),
+    decode: losses.RECOVERED_AT.decode,
+    encode: losses.RECOVERED_AT.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "question about losses",
+    covers: ["cluster/watching/lost-history.ts LOSSES_QUESTION"],
+    valid: whole.map(losses.LOSSES_QUESTION.encode),
+    decode: losses.LOSSES_QUESTION.decode,
+    encode: losses.LOSSES_QUESTION.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "response about losses",
+    covers: ["cluster/watching/lost-history.ts LOSSES_ANSWER"],
+    valid: fc.boolean().map(losses.LOSSES_ANSWER.encode),
+    decode: losses.LOSSES_ANSWER.decode,
+    encode: losses.LOSSES_ANSWER.encode,
     refusals: ["decode"],
   }),
   decoder({

@@ -28,6 +28,7 @@ import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
+import { WENT_BACK } from "./went-back-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
 export interface Edit {
@@ -59,6 +60,7 @@ export const OWN_RUN_NAMES = [
   "strong scenarios",
   "strong commands",
   "strong retries",
+  "went back",
   "flood",
   "timeouts",
   "first attempts",
@@ -738,6 +740,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...MERGING,
   ...CACHES,
   ...STRONG,
+  ...WENT_BACK,
   ...SUMMARIES,
   ...TREES,
   ...LOAD,

@@ -52,6 +52,7 @@ import { runSummaries } from "../support/scenarios/summary-run.ts";
 import { runTimeouts } from "../support/scenarios/timeouts-run.ts";
 import { runTold } from "../support/scenarios/told-run.ts";
 import { runUneven } from "../support/scenarios/uneven-run.ts";
+import { runWentBackScenarios } from "../support/scenarios/went-back-scenarios.ts";
 import { runClockScenario, runWrongClocks } from "../support/scenarios/wrong-clock-run.ts";
 import type { OwnRun } from "./bugs.ts";
 
@@ -103,6 +104,7 @@ export const OWN_RUNS = {
   "strong scenarios": () => runStrongScenarios(),
   "strong commands": (seed) => runStrongCommands(seed),
   "strong retries": (seed) => runStrongRetries(seed),
+  "went back": () => runWentBackScenarios(),
   flood: (seed) => runFlood(seed),
   timeouts: (seed) => runTimeouts(seed),
   "first attempts": (seed) => runFirstAttempts(seed),

@@ -95,8 +95,8 @@ export const STRONG: readonly PlantedBug[] = [
     edits: [
       {
         file: LEADER,
-        find: "if (term === lead.term && node === this.node.id && !isSpent) return lead;",
-        replace: "if (term > 0 && node.length > 0 && !isSpent) return lead;",
+        find: "if (term === lead.term && node === this.node.id && !isOver) return lead;",
+        replace: "if (term > 0 && node.length > 0 && !isOver) return lead;",
       },
     ],
   },

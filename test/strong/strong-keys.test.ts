@@ -190,15 +190,15 @@ describe("strong keys", () => {
     expect(weak.text).toContain("strong");
   });
 
-  test("a bucket becomes strong, or ceases to be, while nothing is in it, deletions included", () => {
+  test("a bucket becomes strong, or ceases to be, only while it is empty, and keeps its n for its tombstones", () => {
     const { cluster, put, send } = strongCluster("property");
     const set = (bucket: string, body: string) =>
       cluster.request(0, `/v1/buckets/${bucket}`, { method: "PATCH", body });
     expect(set("s", `{"strong":false}`).status).toBe(200);
     expect(set("s", `{"strong":true,"n":2}`).status).toBe(200);
     put(0, "a", "1");
-    send(0, "a", { method: "DELETE" });
     expect(set("s", `{"strong":false}`).status).toBe(409);
+    send(0, "a", { method: "DELETE" });
     expect(set("s", `{"n":3}`).status).toBe(409);
     expect(set("s", `{"ttl":60}`).status).toBe(200);
     cluster.request(0, "/v1/kv/used/a", { method: "PUT", body: "1" });

@@ -49,7 +49,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   strong: [
     "--strong",
     SWITCH,
-    "Makes each key [linearizable](strong.md), for compare-and-swap and locks. It can change only while the bucket is empty, even of tombstones, and every node is up.",
+    "Makes each key [linearizable](strong.md), for compare-and-swap and locks. It can change only while the bucket is empty and every node is up. Tombstones of other kinds keep a bucket from becoming strong.",
   ],
   cache: [
     "--cache, --cache-policy",

@@ -17,6 +17,7 @@ import type { Healer } from "../healing/healer.ts";
 import type { HorizonKeeper } from "../horizon/horizon-keeper.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
 import type { NodeMembership } from "../membership/node-membership.ts";
+import { recallWaitsFor } from "../strong/recall.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { OwnLoad } from "../scale/own-load.ts";
 import type { Tombstones } from "../tombstones/tombstones.ts";
@@ -127,6 +128,11 @@ export class Admin {
       ...(collectionHeldUp !== undefined && { collectionHeldUp }),
       ...(quarantinedKeys > 0 && { quarantinedKeys }),
     };
+  }
+
+  strongFacts(): Pick<SelfFacts, "recallWaitsFor"> {
+    const names = recallWaitsFor(this.#node);
+    return names.length > 0 ? { recallWaitsFor: names } : {};
   }
 
   storage(): StoreStats {

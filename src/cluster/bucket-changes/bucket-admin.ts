@@ -42,9 +42,11 @@ import {
   LINK_VERSION,
   QUOTA_VERSION,
   STRONG_VERSION,
+  TIMELINE_VERSION,
 } from "../peers/peer-protocol.ts";
 import type { Listing } from "../listing/listing.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
+import { continuesTimeline } from "../strong/continues-timeline.ts";
 import { isProvenEmpty } from "../listing/proven-empty.ts";
 
 /** A term of strong keys is a second long, and counters lag behind the clock by a part of gc-delay. */
@@ -170,13 +172,27 @@ export class BucketAdmin {
     wanted: BucketProperties,
   ): Promise<boolean> {
     const isWanted = wanted.strong && kindOf(before).name === "replicated" && wanted.n !== before.n;
-    if (!isWanted || !this.hasLayoutN(name) || !(await this.isUntouched(name))) return true;
-    const { clock, fences } = this.node;
-    await fences.hold(name, async () => void (await this.changeCopies(name, wanted.n)));
-    const untilMs = clock.monoMs() + COPIES_WAIT_MS;
-    while (this.node.bucket(name).properties.n !== wanted.n && clock.monoMs() < untilMs)
-      await clock.sleep(COPIES_POLL_MS);
+    if (!isWanted || !this.hasLayoutN(name) || !(await this.mayBeStrong(name, wanted.n)))
+      return true;
+    await this.untilCopiesRest(name);
+    await this.node.fences.hold(name, async () => void (await this.changeCopies(name, wanted.n)));
+    await this.waitFor(() => this.node.bucket(name).properties.n === wanted.n);
     return false;
+  }
+
+  /** A deletion and a creation in quick succession each change n, and a layout version has to wait for the last. */
+  private untilCopiesRest(name: string): Promise<void> {
+    return this.waitFor(() => {
+      const { isChanging, layouts } = this.node.view;
+      return !isChanging || !layouts.some(({ copies }) => copies?.bucket === name);
+    });
+  }
+
+  /** Waits for at most `COPIES_WAIT_MS`. */
+  private async waitFor(isSo: () => boolean): Promise<void> {
+    const { clock } = this.node;
+    const untilMs = clock.monoMs() + COPIES_WAIT_MS;
+    while (!isSo() && clock.monoMs() < untilMs) await clock.sleep(COPIES_POLL_MS);
   }
 
   private async expectPossible(
@@ -234,7 +250,7 @@ export class BucketAdmin {
     const setsN = this.layouts === undefined || (isStrong && !this.hasLayoutN(name));
     const propose = (): BucketEntry =>
       buckets.entryAfterSet(name, mode, this.toStore(setting, wanted, setsN), stamp);
-    const allowed = isStrong ? "nothing" : "tombstones";
+    const allowed = wanted.strong && !this.continuesTimelines ? "nothing" : "tombstones";
     if (!(await changeKind(this.node, this.voter, { bucket: name, base, allowed, propose })))
       return false;
     if (wanted.cache === null && !setsN && !wanted.strong)
@@ -251,6 +267,7 @@ export class BucketAdmin {
 
   private async changeNAfterKind(name: string, n: number): Promise<void> {
     if (n === this.propertiesOf(name).n) return;
+    await this.untilCopiesRest(name);
     try {
       await this.node.fences.hold(name, async () => {
         if (!this.propertiesOf(name).strong) await this.changeCopies(name, n);
@@ -336,30 +353,43 @@ export class BucketAdmin {
 
   /**
    * A strong bucket has one timeline from its first write on, and its keys are never converted. So a bucket can become
-   * or cease to be strong only while it is empty, even of tombstones.
+   * or cease to be strong only while it is empty, and can become strong only with the tombstones of that timeline.
    */
   private async expectStrong(
     name: string,
     before: BucketProperties,
     wanted: BucketProperties,
   ): Promise<void> {
-    if (wanted.strong) {
-      const { config } = this.node;
-      if (!config.isDurable) throw notStrong("this node runs with fsync=os, and promises nothing");
-      if (config.gcDelayMs < STRONG_GC_DELAY_MS_MIN) throw notStrong("gc-delay is less than 10s");
-      await expectMembers(this.node, STRONG_VERSION, "make the bucket strong");
+    if (!wanted.strong) {
+      if (await isProvenEmpty(this.listing, this.node.bucket(name))) return;
+      throw notEmpty(`change "strong": bucket "${name}" holds keys; delete them first`);
     }
-    if (await this.isUntouched(name)) return this.expectFixedN(name, before, wanted);
-    throw new HutchError(
-      "bucket-not-empty",
-      `Cannot change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
+    const { config } = this.node;
+    if (!config.isDurable) throw notStrong("this node runs with fsync=os, and promises nothing");
+    if (config.gcDelayMs < STRONG_GC_DELAY_MS_MIN) throw notStrong("gc-delay is less than 10s");
+    await expectMembers(this.node, STRONG_VERSION, "make the bucket strong");
+    if (await this.mayBeStrong(name, wanted.n)) return this.expectFixedN(name, before, wanted);
+    throw notEmpty(
+      `change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
         "that are not garbage-collected yet (gc-delay); use a new bucket",
     );
   }
 
+  /** An older voter cannot tell the tombstones of a timeline from others. */
+  private get continuesTimelines(): boolean {
+    return this.node.versions.allSpeak(TIMELINE_VERSION);
+  }
+
+  private async mayBeStrong(name: string, n: number): Promise<boolean> {
+    if (!this.continuesTimelines) return this.isUntouched(name);
+    const continues = continuesTimeline(this.node, n);
+    const bucket = this.node.bucket(name);
+    return (await this.listing.firstKeyWhere(bucket, (one) => !continues(one))) === undefined;
+  }
+
   /** The timeline of a strong key contains n, so a write during a change of n would be hidden afterwards. */
   private expectFixedN(name: string, before: BucketProperties, wanted: BucketProperties): void {
-    if (!wanted.strong || this.layouts === undefined) return;
+    if (this.layouts === undefined) return;
     if (wanted.n !== before.n && this.hasLayoutN(name))
       throw notStrong(`its n was changed before; set "n" first, while "strong" is false`);
     if (before.n === this.node.bucket(name).properties.n) return;

@@ -124,7 +124,8 @@ class Proposer {
       throw this.#failureOf(member, thrown);
     });
     if (verdict !== "occupied") return verdict === "yes";
-    const what = this.#change.allowed === "nothing" ? "keys or tombstones" : "keys";
+    const isStrong = question.kind === "vote" && question.entry.explicit.strong === true;
+    const what = isStrong || this.#change.allowed === "nothing" ? "keys or tombstones" : "keys";
     throw new HutchError(
       "bucket-not-empty",
       this.#message(member, `holds ${what} of it; use a new bucket`),

@@ -7,12 +7,14 @@
  * - A node that has not voted lifts its fence after `FENCE_LEASE_MS`. A node that has voted lifts it only when it knows
  *   the outcome, and after a commit only when the new entry is on its disk.
  */
+import type { Record } from "../../causality/record.ts";
+import { isLive } from "../../causality/restore-plan.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { isLater } from "../buckets/bucket-entry.ts";
 import type { Fence } from "../buckets/bucket-fences.ts";
 import {
-  type AllowedContent,
   type Attempt,
   type Ballot,
   FENCE_ANSWER,
@@ -24,6 +26,7 @@ import type { Caches } from "../cache/caches.ts";
 import { holdsRecords } from "../listing/local-content.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { ask, isExpected, survey } from "../peers/topics.ts";
+import { continuesTimeline } from "../strong/continues-timeline.ts";
 
 const STEP_TIMEOUT_MS = 2000;
 /** The first node is fenced two steps before the next message reaches it. */
@@ -32,6 +35,7 @@ const FENCE_LEASE_MS = 2 * STEP_TIMEOUT_MS + 1000;
 const TURN_WAIT_MS = 1000;
 const TURN_POLL_MS = 5;
 
+type Inspection = Extract<FenceQuestion, { kind: "inspect" | "vote" }>;
 type Verdict = FenceAnswer["verdict"];
 export type Outcome = "committed" | "aborted" | "in-doubt";
 
@@ -145,8 +149,7 @@ export class KindVoter {
     }
     if (question.kind === "lift" || question.kind === "status") return this.#refuse(fence, "no");
     this.#expireAfter(fence, FENCE_LEASE_MS);
-    if (await this.#holdsMore(question.bucket, question.allowed))
-      return this.#refuse(fence, "occupied");
+    if (await this.#holdsMore(question)) return this.#refuse(fence, "occupied");
     if (fences.of(question) !== fence) return "no";
     return question.kind === "vote" ? this.#vote(fence, question) : "yes";
   }
@@ -161,11 +164,22 @@ export class KindVoter {
     return "yes";
   }
 
-  async #holdsMore(name: string, allowed: AllowedContent): Promise<boolean> {
+  async #holdsMore(question: Inspection): Promise<boolean> {
+    const { bucket: name, allowed } = question;
     if (allowed === "anything") return false;
     if (this.#caches.counts().some(({ bucket, keys }) => bucket === name && keys > 0)) return true;
     const bucket = this.#node.buckets.get(name);
-    return holdsRecords(this.#node, bucket, allowed === "nothing" ? "any" : "live");
+    return holdsRecords(this.#node, bucket, this.#obstacleTo(question));
+  }
+
+  /** Only the vote says whether the bucket becomes strong, which not every tombstone allows. */
+  #obstacleTo(question: Inspection): (record: Record) => boolean {
+    if (question.allowed === "nothing") return () => true;
+    if (question.kind === "inspect" || question.entry.explicit.strong !== true)
+      return (record) => isLive(record, this.#node.nowMs());
+    const { n = DEFAULT_BUCKET_PROPERTIES.n } = question.entry.explicit;
+    const continues = continuesTimeline(this.#node, n);
+    return (record) => !continues(record);
   }
 
   async #vote(fence: Fence, ballot: Ballot): Promise<Verdict> {

@@ -129,6 +129,7 @@ export class Coordinator implements Mechanism {
       fence: (body) => this.voter.answer(body),
       inventory: (body) => this.inventory.answer(body),
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
+      losses: (body) => feed.losses.answer(body),
       floors: (body) => this.backups.floors.answer(body),
     };
     this.bucketAdmin = new BucketAdmin(

@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { isLive } from "../../causality/restore-plan.ts";
+import type { Record } from "../../causality/record.ts";
 import { internalKeyOf } from "../../ring/partition.ts";
 import type { Bucket } from "../buckets/bucket-properties.ts";
 import { HINTS, decodeHint } from "../hints/hint-format.ts";
@@ -22,10 +22,9 @@ type RecordTest = (record: Uint8Array) => boolean;
 export async function holdsRecords(
   node: LocalNode,
   bucket: Bucket,
-  which: "any" | "live",
+  isWanted: (record: Record) => boolean,
 ): Promise<boolean> {
-  const counts: RecordTest = (record) =>
-    which === "any" || isLive(decodeStored(record), node.nowMs());
+  const counts: RecordTest = (record) => isWanted(decodeStored(record));
   return (await hasHint(node, bucket, counts)) || (await hasReplica(node, bucket, counts));
 }
 

@@ -341,6 +341,7 @@ export class LocalNode {
    */
   private clockStepped(): void {
     this.replica.name.taint();
+    this.terms.endLeads();
     // Deferred, because the caller that read the clock is in the middle of an operation.
     this.clock.after(0, () => this.state.lost("clock-step"));
   }

@@ -67,6 +67,7 @@ export const REPLY_CODES = {
   versions: 155,
   clock: 157,
   horizon: 156,
+  losses: 158,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -67,6 +67,7 @@ export const REQUEST_CODES = {
   versions: 29,
   clock: 31,
   horizon: 30,
+  losses: 32,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

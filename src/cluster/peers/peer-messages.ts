@@ -156,6 +156,8 @@ export const TOPIC_KINDS = {
   clock: BODY,
   /** A step in a round of the horizon (`horizon/horizon-messages.ts`). */
   horizon: BODY,
+  /** Has the receiver gone back in time since a watcher's position (`watching/lost-history.ts`)? */
+  losses: BODY,
 };
 
 /** Infrequent requests, each defined by its table. */

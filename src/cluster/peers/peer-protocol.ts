@@ -70,6 +70,10 @@ export const SUMMARY_VERSION = 6;
 export const ABSENCE_VERSION = 6;
 /** The first protocol version that takes part in the rounds of the horizon. The batch format is unchanged. */
 export const HORIZON_VERSION = 7;
+/** The first protocol version that lets a strong bucket continue its tombstones. The batch format is unchanged. */
+export const TIMELINE_VERSION = 7;
+/** The first protocol version that reports its losses for watches. The batch format is unchanged. */
+export const LOSSES_VERSION = 7;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -4,6 +4,7 @@
  *
  *   system key `term/<group, 8 hex digits>`   u8 1 | term varint | node 8
  *   system key `term/silent`                  u8 1       the node may have lost promises
+ *   system key `term/floor`                   like a promise, to no node: the term of the clock at the latest loss
  *
  * A promised term never decreases, and is durable before any other node learns of it. A node that may have lost
  * promises stays silent until its earlier votes no longer count and it has adopted the promises of the other replicas
@@ -28,6 +29,7 @@ import {
 export const TERMS = new OwnTable("term/", { afterDamage: "rewritten", afterRestore: "amended" });
 const FORMAT = 1;
 const SILENT = TERMS.key("silent");
+const FLOOR = TERMS.key("floor");
 const SILENCE = new Uint8Array([FORMAT]);
 
 /** The highest promised term, and the node it was promised to. */
@@ -45,11 +47,17 @@ export class Terms {
   private readonly store: Store;
   /** The node may have lost promises, so it does not vote. */
   isSilent: boolean;
+  /** The terms that this node has forgotten are at most this one, so the terms that it begins are later. */
+  floor: number;
+  /** Grows with each possible loss. A lead or a recall that began in an earlier epoch is void. */
+  epoch = 0;
 
   constructor(store: Store) {
     this.store = store;
     // If the marker is unreadable, assume that it is set.
     this.isSilent = attempt(CorruptionError, () => store.get(SILENT) !== undefined) ?? true;
+    // The damage of this table sets a new floor.
+    this.floor = attempt(CorruptionError, () => ownEntry(store, FLOOR, KEPT))?.term ?? 0;
   }
 
   /** Throws `CorruptionError` if the promise is lost. */
@@ -91,20 +99,29 @@ export class Terms {
     await this.write(batch);
   }
 
-  /** Resolves when the marker is durable. */
-  async fallSilent(): Promise<void> {
+  /** Ends all terms that this node leads. */
+  endLeads(): void {
+    this.epoch++;
+  }
+
+  /** Takes effect at once, and resolves when the marker and the floor are durable. */
+  async fallSilent(floor: number): Promise<void> {
+    this.endLeads();
     this.isSilent = true;
-    await this.store.apply(new WriteBatch().put(SILENT, SILENCE));
+    this.floor = floor;
+    const entry = KEPT.encode({ ...NO_PROMISE, term: floor });
+    await this.store.apply(new WriteBatch().put(SILENT, SILENCE).put(FLOOR, entry));
   }
 
   /** Ends the silence and adopts the promises that the other replicas made meanwhile. Resolves when that is durable. */
   async speakAgain(promises: ReadonlyMap<number, Promised>): Promise<void> {
+    const { epoch } = this;
     this.known.clear();
     const batch = new WriteBatch().delete(SILENT);
     for (const [group, promised] of promises)
       if (promised.term > this.of(group).term) this.promise(batch, group, promised);
     await this.write(batch);
-    this.isSilent = false;
+    if (epoch === this.epoch) this.isSilent = false;
   }
 
   /** Also waits for cached promises that are not durable yet. A promise that the disk refuses is void. */

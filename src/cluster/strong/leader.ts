@@ -15,7 +15,7 @@
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
 import { isDead } from "../../causality/distinct.ts";
-import { hlcOfWallMs } from "../../causality/hlc.ts";
+import { hlcOfWallMs, wallMsOfHlc } from "../../causality/hlc.ts";
 import { type Payload, tombstone } from "../../causality/payload.ts";
 import { type Dotted, copyPayload } from "../../causality/record.ts";
 import {
@@ -45,6 +45,8 @@ export interface LedKey {
 /** A term in which this node is the leader. */
 export interface Lead {
   readonly term: number;
+  /** `Terms.epoch` when the term began. After a loss, `count` and the local versions may be out of date. */
+  readonly epoch: number;
   /** The number of versions that it has assigned in the term. */
   count: number;
   /** The time of the latest version from an earlier term whose record may have archived retries; 0 for none. */
@@ -134,10 +136,13 @@ export class Leader {
       }
       await clock.sleep(PAUSE_MS + (random.u32() % PAUSE_SPREAD_MS));
     }
-    throw noMajority();
+    throw noMajority(this.node, key.sets);
   }
 
-  /** A term ends when this node has promised a later one, and before its counters run out or lag too far behind. */
+  /**
+   * A term ends when this node has promised a later one or may have lost data, and before its counters run out or lag
+   * too far behind.
+   */
   private leadOf(group: number): Lead | undefined {
     const lead = this.leads.get(group);
     if (lead === undefined) return undefined;
@@ -145,9 +150,15 @@ export class Leader {
     const { gcDelayMs } = this.node.config;
     const isSpent =
       lead.count >= TERM_STEPS - 1 || lead.term < this.termAgo(gcDelayMs / GC_SHARE_TERM);
-    if (term === lead.term && node === this.node.id && !isSpent) return lead;
+    // Checked after the clock was read, because that is how a step of the clock is noticed.
+    const isOver = isSpent || !this.isIntact(lead);
+    if (term === lead.term && node === this.node.id && !isOver) return lead;
     this.leads.delete(group);
     return undefined;
+  }
+
+  private isIntact(lead: Lead): boolean {
+    return lead.epoch === this.node.terms.epoch;
   }
 
   private termAgo(ms: number): number {
@@ -168,15 +179,19 @@ export class Leader {
   private async beginTerm(group: number, key: LedKey): Promise<Shown | undefined> {
     const { place } = key;
     const { silence } = this.copies;
-    if (silence !== undefined || !this.node.isOwner(place)) throw noMajority(silence);
+    if (silence !== undefined || !this.node.isOwner(place))
+      throw noMajority(this.node, key.sets, silence);
+    const floor = await this.passedFloor();
     const lagMs = Math.min(LAG_MS_MAX, this.node.config.gcDelayMs / GC_SHARE_LAG);
     const known = Math.max(
       this.node.terms.of(group).term,
       termOf(this.copies.read(place).single?.counter ?? 0),
       this.heard.get(group) ?? 0,
+      floor,
     );
     const lead: Lead = {
       term: Math.max(known + 1, this.termAgo(lagMs)),
+      epoch: this.node.terms.epoch,
       count: 0,
       inheritedHlc: 0,
     };
@@ -192,6 +207,18 @@ export class Leader {
       bucket: place.bucket.name,
     });
     return shown;
+  }
+
+  /** The floor of new terms. No replica promises a term ahead of its clock, so this may wait for a second. */
+  private async passedFloor(): Promise<number> {
+    const { terms, clock } = this.node;
+    const { floor } = terms;
+    const present = this.termAgo(0);
+    // A floor in the future comes from a clock that has been corrected since.
+    if (floor > present) return 0;
+    if (floor === present)
+      await clock.sleep(Math.max(0, wallMsOfHlc((floor + 1) * TERM_STEPS) - this.node.nowMs()) + 1);
+    return floor;
   }
 
   /** Returns `undefined` if no majority promises the term, counting this node's own promise as given. */
@@ -262,7 +289,8 @@ export class Leader {
       .then((heard) => {
         this.learn(group, lead, heard);
         const acks = sets[0]!.filter(hasIt(heard)).length;
-        return { single, acks, isDone: isEnough(heard) };
+        // A replica also says yes to a counter that it has passed, which a leader that went back in time repeats.
+        return { single, acks, isDone: isEnough(heard) && this.isIntact(lead) };
       });
   }
 
@@ -284,7 +312,7 @@ export class Leader {
       const stored = await this.lead(key, (lead, held) => held && this.confirm(key, lead, held));
       if (stored === undefined || stored.isDone) return stored;
     }
-    throw noMajority();
+    throw noMajority(this.node, key.sets);
   }
 }
 
@@ -302,7 +330,13 @@ function later(a: Dotted | undefined, b: Dotted | undefined): Dotted | undefined
   return (a?.counter ?? 0) >= (b?.counter ?? 0) ? a : b;
 }
 
-export function noMajority(silence?: string): HutchError {
+/** A replica that is down also keeps a silent one from voting again (`recall.ts`), so the message names it. */
+export function noMajority({ view }: LocalNode, sets: OwnerSets, silence?: string): HutchError {
   const why = silence ?? "a majority of its replicas does not respond";
-  return new HutchError("unavailable", `Cannot decide on the strong key: ${why}`);
+  const down = holdersOf(sets).find((owner) => !view.isUp(owner));
+  const remedy =
+    down === undefined
+      ? ""
+      : `; node "${view.nameOf(down)}" is down: start it, or run \`hutch remove\` if it is lost for good`;
+  return new HutchError("unavailable", `Cannot decide on the strong key: ${why}${remedy}`);
 }

@@ -3,10 +3,15 @@
  * silent until its earlier responses have expired. It then asks all other replicas of its strong keys for their
  * promises, and adopts the highest. This is safe, because they include a member of every majority that it was part of.
  *
- * A node without strong buckets sends no requests.
+ * No smaller set will do: with three replicas, a write may have been committed by this node and the one that is down.
+ *
+ * All replicas may have lost the same promises. No term is ahead of the clock, so the node's next terms begin after the
+ * time of the loss, and repeat no version. A single node needs nothing else, and does not wait. A node without strong
+ * buckets sends no requests.
  */
 import { messageOf } from "../../base/errors.ts";
-import { groupOf } from "../../causality/timeline.ts";
+import { hlcOfWallMs } from "../../causality/hlc.ts";
+import { groupOf, termOf } from "../../causality/timeline.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -27,10 +32,7 @@ export class Recall {
     const { events, state } = node;
     this.node = node;
     this.owners = owners;
-    // A single node has promised nothing to any other node.
-    state.afterRestore(TERMS, async () => {
-      if (node.view.others.length > 0) await this.forgotten();
-    });
+    state.afterRestore(TERMS, () => this.forgotten());
     state.afterDamage(TERMS, () => this.forgotten());
     events.bucketsChanged.on(() => this.look());
     state.serves.on(() => this.look());
@@ -49,27 +51,32 @@ export class Recall {
   private async forgotten(): Promise<void> {
     this.timer?.cancel();
     this.timer = undefined;
-    await this.node.terms.fallSilent().finally(() => this.look());
+    const floor = termOf(hlcOfWallMs(this.node.nowMs()));
+    await this.node.terms.fallSilent(floor).finally(() => this.look());
   }
 
   /** Starts the recovery if the node is silent and has strong buckets. */
   private look(): void {
     if (!this.node.terms.isSilent || this.timer !== undefined || this.isStopped) return;
-    if (strongCopies(this.node).length > 0) this.askAfter(2 * ROUND_MS_MAX);
+    // A single node must not stay silent until it has a strong bucket, because other nodes may have joined by then.
+    if (this.node.view.others.length === 0) this.askAfter(0);
+    else if (strongCopies(this.node).length > 0) this.askAfter(2 * ROUND_MS_MAX);
   }
 
   private askAfter(ms: number): void {
-    this.timer = this.node.clock.after(ms, () => {
-      this.ask().catch((thrown: unknown) => {
+    const timer = this.node.clock.after(ms, () => {
+      this.ask(timer).catch((thrown: unknown) => {
         this.node.logger.info("promises_not_recalled", { reason: messageOf(thrown) });
-        if (!this.isStopped) this.askAfter(RETRY_MS);
+        if (!this.isStopped && this.timer === timer) this.askAfter(RETRY_MS);
       });
     });
+    this.timer = timer;
   }
 
-  private async ask(): Promise<void> {
+  /** @param timer is replaced by a further loss, which starts the recall over */
+  private async ask(timer: Timer): Promise<void> {
     const highest = new Map<number, Promised>();
-    for (const [other, groups] of this.groupsByOwner())
+    for (const [other, groups] of groupsByOwner(this.node))
       for (let at = 0; at < groups.length; at += TERMS_MAX) {
         const asked = groups
           .slice(at, at + TERMS_MAX)
@@ -79,20 +86,10 @@ export class Recall {
           if (promised.term > (highest.get(group)?.term ?? 0)) highest.set(group, promised);
       }
     await this.node.terms.whenCached([...highest.keys()]);
-    await this.node.terms.speakAgain(highest);
+    if (this.timer === timer) await this.node.terms.speakAgain(highest);
+    if (this.timer !== timer) return;
     this.timer = undefined;
     this.node.logger.info("promises_recalled", { groups: highest.size });
-  }
-
-  /** The other replicas of this node's groups of keys, each with the groups that it shares. */
-  private groupsByOwner(): ReadonlyMap<NodeId, readonly number[]> {
-    const { view, id } = this.node;
-    const byOwner = new Map<NodeId, number[]>();
-    for (const n of strongCopies(this.node))
-      for (const partition of view.held(n))
-        for (const other of view.holders(partition, n))
-          if (other !== id) byOwner.getOrInsert(other, []).push(groupOf(partition, n));
-    return byOwner;
   }
 
   /** Adopts any higher promises in the request (`handover.ts`), and returns this node's promises. */
@@ -102,4 +99,23 @@ export class Recall {
     const promises = given.map(({ group }) => ({ group, promised: this.node.terms.of(group) }));
     return { isSilent: this.node.terms.isSilent, promises };
   }
+}
+
+/** The names of the nodes that are down, and without which this node cannot end its silence. */
+export function recallWaitsFor(node: LocalNode): string[] {
+  const { terms, view } = node;
+  if (!terms.isSilent) return [];
+  const down = [...groupsByOwner(node).keys()].filter((other) => !view.isUp(other));
+  return down.map((other) => view.nameOf(other));
+}
+
+/** The other replicas of this node's groups of keys, each with the groups that it shares. */
+function groupsByOwner(node: LocalNode): ReadonlyMap<NodeId, readonly number[]> {
+  const { view, id } = node;
+  const byOwner = new Map<NodeId, number[]>();
+  for (const n of strongCopies(node))
+    for (const partition of view.held(n))
+      for (const other of view.holders(partition, n))
+        if (other !== id) byOwner.getOrInsert(other, []).push(groupOf(partition, n));
+  return byOwner;
 }

@@ -183,7 +183,7 @@ export class RetryArchive {
     const others = holdersOf(sets).filter((owner) => owner !== id);
     count(id);
     const asking = others.map((owner) => ask(owner, timeoutMs).then(() => count(owner)));
-    void Promise.allSettled(asking).then(() => reject(noMajority()));
+    void Promise.allSettled(asking).then(() => reject(noMajority(this.#node, sets)));
     return promise;
   }
 }

@@ -82,7 +82,8 @@ export class StrongCopy {
   get silence(): string | undefined {
     const { view, config } = this.node;
     if (!config.isDurable) return "it does not sync what it stores";
-    if (this.node.terms.isSilent) return "it may have lost its record of promises to leaders";
+    if (this.node.terms.isSilent && view.others.length > 0)
+      return "it may have lost its record of promises to leaders";
     return view.isServing(view.self) ? undefined : "it is catching up";
   }
 

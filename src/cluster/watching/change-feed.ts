@@ -18,7 +18,7 @@ import type { Record } from "../../causality/record.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import { etagOf } from "../../causality/state-hash.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { bucketNameOf, isPrefixAt } from "../../ring/partition.ts";
+import { bucketNameOf, internalKeyOf, isPrefixAt } from "../../ring/partition.ts";
 import type { Store, WriteBatch } from "../../storage/store.ts";
 import { ScanTurn } from "../keyspace/key-scan.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
@@ -33,6 +33,7 @@ import {
   CHANGES_QUESTION,
 } from "./changes-message.ts";
 import { ChangeScan } from "./change-scan.ts";
+import { LostHistory } from "./lost-history.ts";
 import { SequenceClock } from "./sequence-clock.ts";
 
 /** Beyond these limits the oldest notes are dropped, and a watcher that far behind is served from the store. */
@@ -61,6 +62,7 @@ interface Waiting {
 
 export class ChangeFeed implements RecordObserver {
   readonly clock: SequenceClock;
+  readonly losses: LostHistory;
   readonly #node: LocalNode;
   readonly #notes = new Notes();
   /** One entry per pending request. The peer connections bound their number. */
@@ -72,6 +74,7 @@ export class ChangeFeed implements RecordObserver {
   constructor(node: LocalNode) {
     this.#node = node;
     this.clock = new SequenceClock(node);
+    this.losses = new LostHistory(node, this.clock);
     node.replica.writer.observers.push(this);
   }
 
@@ -79,6 +82,7 @@ export class ChangeFeed implements RecordObserver {
   stop(): void {
     this.#isStopped = true;
     this.clock.ticks.stop();
+    this.losses.stop();
     this.#idle?.cancel();
     for (const { wake } of this.#waiting) wake();
   }
@@ -105,7 +109,10 @@ export class ChangeFeed implements RecordObserver {
     return CHANGES.encode(await this.answer({ ...question, waitMs }));
   }
 
-  /** Throws `shutting-down`, because a caller that got an immediate response would poll again immediately. */
+  /**
+   * Throws `too-old` after a loss, and `shutting-down`, because a caller that got an immediate response would poll
+   * again immediately.
+   */
   async answer(question: ChangesQuestion): Promise<Changes> {
     const { clock } = this.#node;
     if (this.#isStopped)
@@ -113,8 +120,10 @@ export class ChangeFeed implements RecordObserver {
     this.#asked();
     if (question.isFromNow) return { reached: await this.#here(), after: EMPTY_BYTES, keys: [] };
     const endMs = clock.monoMs() + Math.min(question.waitMs, WAIT_MS_MAX);
-    let since = this.#sequenceOf(question.since);
+    let position = question.since;
+    let since = this.#sequenceOf(position);
     for (;;) {
+      if (this.losses.follows(position)) await this.#expectNothingLost(question);
       const leftMs = endMs - clock.monoMs();
       // Registered before the lookup, so that no change in between is missed.
       const next = this.#nextChange(question.prefix, leftMs);
@@ -123,12 +132,18 @@ export class ChangeFeed implements RecordObserver {
         const isPiece = question.after.length > 0 || changes.after.length > 0;
         const isNews = changes.keys.length > 0 || isPiece;
         if (isNews || leftMs <= 0 || this.#isStopped) return changes;
-        since = changes.reached.sequence;
+        position = changes.reached;
+        since = position.sequence;
         await next.changed;
       } finally {
         next.wake();
       }
     }
+  }
+
+  #expectNothingLost({ prefix, since }: ChangesQuestion): Promise<void> {
+    const bucket = bucketNameOf(internalKeyOf(0, prefix, EMPTY_BYTES));
+    return this.losses.expectHeldElsewhere(bucket, since.ms);
   }
 
   #asked(): void {

@@ -20,7 +20,11 @@ import { OwnTable } from "../keyspace/own-table.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { Routine } from "../pacing/routine.ts";
 
-const HOURS = new OwnTable("sequence-clock/", { afterDamage: "kept", afterRestore: "kept" });
+/** `lost-history.ts` amends it. */
+export const HOURS = new OwnTable("sequence-clock/", {
+  afterDamage: "kept",
+  afterRestore: "amended",
+});
 const VERSION = 1;
 const EVERY_MS = 60_000;
 /** The interval between the last pairs while there are watchers. */

@@ -10,7 +10,7 @@
  * - A marker follows all events that it covers. It does not advance past an unreadable key, or while most nodes are
  *   unreachable.
  * - A slow client causes backpressure: at most `WAITING_MAX` keys are queued. A client that is `gc-delay` behind has to
- *   start over.
+ *   start over, and so has one that may have seen a change which was lost since (`lost-history.ts`).
  */
 import { bucketPrefix } from "../../ring/partition.ts";
 import { concatBytes } from "../../base/bytes.ts";
@@ -75,7 +75,7 @@ export class Watch implements WatchEvents {
     nodes.polls.watchers.add(this.#watcher);
   }
 
-  /** Resolves when every node has responded or is known to be down. Throws if a node does not support watches. */
+  /** Resolves when every node has responded or is known to be down. Throws `not-implemented` and `too-old`. */
   async open(since: Marker | undefined): Promise<void> {
     const { view } = this.#nodes.node;
     for (const node of view.planned.keys()) this.#follow(node, since?.of(node));
@@ -154,6 +154,8 @@ export class Watch implements WatchEvents {
     let isReady = false;
     let markedMs = -Infinity;
     while (!this.#isClosed && this.#followers.size > 0) {
+      // The marker has not passed the loss, so a client that reconnects gets the error.
+      if (this.#failure?.code === "too-old") return;
       if (this.#failure !== undefined) throw this.#failure;
       if (clock.monoMs() >= markedMs + MARKER_EVERY_MS) {
         // The bucket has become a cache, whose keys are not reported. A client that reconnects gets the error.

@@ -105,7 +105,7 @@ export class WatchedNodes {
     return { etag: read.etag, listed: listedKey(key, read, withValues ? copyOf(read) : undefined) };
   }
 
-  /** Returns `undefined` if the node does not respond now. Throws `not-implemented`. */
+  /** Returns `undefined` if the node does not respond now. Throws `not-implemented` and `too-old`. */
   #askOnce(node: NodeId, question: ChangesQuestion): Promise<Told | undefined> {
     const body = CHANGES_QUESTION.encode(question);
     const name = `${node} ${body.toHex()}`;
@@ -152,6 +152,7 @@ export class WatchedNodes {
           `Cannot watch yet: node "${view.nameOf(node)}" runs a version without watches; ` +
             "upgrade it first",
         );
+      if (thrown instanceof HutchError && thrown.code === "too-old") throw thrown;
       if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
       throw thrown;
     }

@@ -43,6 +43,7 @@ export function findingsOf(
     ...linkFindings(checked),
     ...openFileFindings(checked),
     ...refusalFindings(checked),
+    ...strongFindings(checked),
     ...collectionFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),
     ...thinNodeFindings(layoutNodes),
@@ -300,6 +301,22 @@ function refusalFindings(nodes: readonly CheckedNode[]): Finding[] {
       remedy: "Free disk space, for example by removing old snapshots, or add a node.",
     },
     (names, { name, writeRefusal }) => `Writes are refused on ${names} (${name}: ${writeRefusal}).`,
+  );
+}
+
+function strongFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const awaited = listed(nodes.flatMap(({ recallWaitsFor = [] }) => recallWaitsFor));
+  return about(
+    nodes.filter(({ recallWaitsFor = [] }) => recallWaitsFor.length > 0),
+    {
+      code: "strong-votes-blocked",
+      severity: "problem",
+      remedy:
+        "Start each node that is down. If it is lost for good, replace it, or run `hutch remove`.",
+    },
+    (names) =>
+      `After a clock step, a restore or disk damage, ${names} cannot vote on strong keys ` +
+      `without a response from ${awaited}. Keys that lack a majority are unavailable.`,
   );
 }
 

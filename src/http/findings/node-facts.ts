@@ -34,6 +34,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("the member for which tombstones wait beyond gc-delay; empty for a layout change"),
   quarantinedKeys: z.number().optional().describe("absent if the quarantine is empty"),
+  recallWaitsFor: z
+    .array(z.string())
+    .optional()
+    .describe("nodes that are down, and without which this one cannot vote on strong keys again"),
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),

@@ -154,8 +154,8 @@ describe.each([1, 3])("%d nodes", (nodes) => {
       }
       if (isLinked(kind)) expect(await onBucket(at, "PATCH", { links: [] })).toBe(OK);
       expect(await onBucket(at, "DELETE")).toBe(OK);
-      // Tombstones are no part of a strong bucket's order.
-      const isRefused = next === "strong" && kind !== "cache";
+      // The tombstones of other kinds are no part of a strong bucket's order.
+      const isRefused = next === "strong" && kind !== "cache" && !kind.startsWith("strong");
       expect(await onBucket(at, "PUT", BUCKETS[next])).toBe(isRefused ? "bucket-not-empty" : OK);
       expect(Object.values(await contents(at, keys))).toEqual(keys.map(() => ABSENT));
       for (const key of keys) {

@@ -49,6 +49,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["link-incomplete", link("incomplete")],
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
+  ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
   ["values-quarantined", { quarantinedKeys: 3 }],
   ["writes-refused", { writeRefusal: "the disk is full" }],
 ];
