@@ -77,7 +77,7 @@ export class MerkleWorld {
     });
     // What buckets say and how long work rests is in the test's hand.
     const pace = { rest: options.rest ?? (() => Promise.resolve()) };
-    Object.assign(node.directory, { isCopied: options.isCopied ?? false });
+    if (options.isCopied === true) Object.assign(node.state, { causeAtStart: "restored" });
     this.index = new MerkleIndex(Object.assign(node, { copies: this.copies, pace }));
   }
 

@@ -127,7 +127,7 @@ describe("Admin", () => {
     quarantine.addTo(batch, { internalKey, sinceMs: 7, broughtBy: node.id, record });
     await node.store.apply(batch);
     const id = hex(internalKey);
-    const shown = { id, bucket: "demo", sinceMs: 7, broughtBy: "n1", values: 1 };
+    const shown = { id, bucket: "demo", key: utf8("k"), sinceMs: 7, broughtBy: "n1", values: 1 };
     expect(admin.suspects()).toEqual([shown]);
     await admin.acceptSuspect(id);
     expect(admin.suspects()).toEqual([]);

@@ -12,7 +12,12 @@ import {
   LIFETIME_SPREAD_MS,
   SAVE_INTERVAL_MS,
 } from "../../../src/cluster/anti-entropy/merkle-index.ts";
-import { PAGES, SLOT_COUNT, SLOTS } from "../../../src/cluster/anti-entropy/merkle-journal.ts";
+import {
+  MERKLE,
+  PAGES,
+  SLOT_COUNT,
+  SLOTS,
+} from "../../../src/cluster/anti-entropy/merkle-journal.ts";
 import {
   REFRESH_BYTES_PER_SECOND,
   RETRY_MS,
@@ -23,7 +28,6 @@ import {
   encodeForest,
   forgetForests,
   markKey,
-  MERKLE,
   treeKey,
 } from "../../../src/cluster/anti-entropy/merkle-store.ts";
 import { systemKey } from "../../../src/cluster/keyspace/replica-store.ts";
