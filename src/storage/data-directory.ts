@@ -168,6 +168,12 @@ export class DataDirectory {
     this.write({});
   }
 
+  /** A lost state of this node had `generation`. The next start exceeds it, and treats the directory as a copy. */
+  skipGeneration(generation: number): void {
+    this.identity = { ...incomplete(this.identity), generation };
+    this.writeIfPossible({});
+  }
+
   /** No other node has this data. Also false if no layout was ever recorded, as by the first release. */
   get wasWholeCluster(): boolean {
     return this.identity.layoutVersion > 0 && !this.identity.hasOthers;

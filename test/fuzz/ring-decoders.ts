@@ -62,6 +62,7 @@ const proposal = fc.record({ layout: some.layout, lost: fc.array(nodeId, { maxLe
 const base = { baseVersion: whole, baseHash: u32, ballot };
 const question: fc.Arbitrary<votes.Question> = fc.oneof(
   fc.record({ kind: fc.constantFrom("prepare" as const, "tell" as const), ...base }),
+  fc.record({ kind: fc.constant("removal" as const), ...base }),
   fc.record({ kind: fc.constant("accept" as const), ...base, proposal }),
   fc.record({
     kind: fc.constant("acceptChange" as const),

@@ -9,7 +9,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/tombstones/partition-facts.ts",
-        find: 'this.node.state.phase === "rebuilding" ? 0 : ',
+        find: "this.node.state.owesComparison ? 0 : ",
         replace: "",
       },
     ],

@@ -123,6 +123,8 @@ export class TestDirectory implements NodeDirectory {
     this.identity = { ...this.identity, incarnation: this.identity.incarnation + 1 };
   }
 
+  skipGeneration(): void {}
+
   forget(): void {}
 
   settle(): void {}

@@ -301,13 +301,14 @@ export class AntiEntropy implements Mechanism {
   private async repairTree({ tree, others }: SharedTree, options: RepairOptions): Promise<boolean> {
     const { heal, hasForgotten = heal !== undefined } = options;
     const how = { direction: "both", isBulk: true, isVerified: true, heal } as const;
+    const mayHoldDeleted = hasForgotten || this.node.state.owesComparison;
     let complete = 0;
     let heard = 0;
     for (const peer of this.votersFirst(tree, others)) {
       if (!this.node.view.isUp(peer)) continue;
       const result = await this.exchange(peer, tree, how);
       // An intact node has no deleted keys to withdraw, and a verdict may need its vote as a serving replica.
-      if (hasForgotten ? result.isComplete : result.isCompleteButForVerdicts) complete++;
+      if (mayHoldDeleted ? result.isComplete : result.isCompleteButForVerdicts) complete++;
       if (result.isSettled) heard++;
     }
     // If several replicas have lost the same range, the union of all of them is all that can be recovered.

@@ -3,7 +3,8 @@
  *
  * Invariants:
  * - A node votes only while it holds the fence of the same attempt. A node that says "no" no longer holds that fence,
- *   so its "no" is final.
+ *   so its "no" is final. If it may have lost its vote, it first fetches the entries of all members, so that it reports
+ *   a commit which any of them has seen.
  * - A node that has not voted lifts its fence after `FENCE_LEASE_MS`. A node that has voted lifts it only when it knows
  *   the outcome, and after a commit only when the new entry is on its disk.
  */
@@ -13,7 +14,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { isLater } from "../buckets/bucket-entry.ts";
-import type { Fence } from "../buckets/bucket-fences.ts";
+import { type Fence, VOTES, kindIsChanging } from "../buckets/bucket-fences.ts";
 import {
   type Attempt,
   type Ballot,
@@ -47,6 +48,23 @@ export class KindVoter {
   constructor(node: LocalNode, caches: Caches) {
     this.#node = node;
     this.#caches = caches;
+    node.state.afterDamage(VOTES, () => this.#loseVotes());
+    node.state.afterRestore(VOTES, () => this.#loseVotes());
+  }
+
+  /** After a clock step, the wall clock is ahead of the time that the node trusts. */
+  async #loseVotes(): Promise<void> {
+    const { clock, config, fences, view } = this.#node;
+    const nowMs = Math.max(clock.wallMs(), this.#node.nowMs());
+    if (view.others.length > 0) await fences.loseVotes(Math.ceil(nowMs + config.driftMaxMs));
+  }
+
+  /** Rejects if a member does not respond. No attempt has the number 0, so the question lifts no fence. */
+  async #fetchEntries(bucket: string): Promise<void> {
+    const { id, view } = this.#node;
+    const question = { kind: "lift", bucket, proposer: id, attempt: 0, entry: undefined } as const;
+    const { size } = await this.#survey(view.others, question);
+    if (size < view.others.length) throw kindIsChanging(bucket);
   }
 
   /** Resolves the votes that were stored before the restart. */
@@ -142,6 +160,8 @@ export class KindVoter {
     if (question.kind === "lift" && question.entry !== undefined)
       await buckets.merge([question.entry]);
     const fence = fences.of(question);
+    if (fence === undefined && question.kind === "status" && fences.mayHaveLostVote(question))
+      await this.#fetchEntries(question.bucket);
     if (fence === undefined) return "no";
     if (question.kind !== "lift" && fence.vote !== undefined) {
       await fence.vote.durable;

@@ -5,18 +5,23 @@
  *   voted    reads are refused too, since another node may already serve the new kind; on disk
  *
  *   key     system key `vote/<bucket>`       value   `STORED_VOTE`
+ *           system key `vote/`                       u8 1 | Unix ms, u64: votes on earlier attempts may be lost
  *
  * Invariant: a bucket has at most one fence, and none while an ordinary change of its properties is in flight here.
  */
 import { assert } from "../../base/assert.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
+import { type Message, message, u64 } from "../../base/message-table.ts";
+import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { type Store, WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { type Attempt, type Ballot, STORED_VOTE } from "./fence-messages.ts";
 
-export const VOTES = new OwnTable("vote/", { afterDamage: "kept", afterRestore: "kept" });
+export const VOTES = new OwnTable("vote/", { afterDamage: "amended", afterRestore: "amended" });
+/** Earlier versions skip this entry, because it is no ballot. */
+const LOST_UNTIL: Message<number> = message(u64, 1);
 /**
  * The maximum number of buckets that change their kind at the same time. A further change waits, and then fails with
  * `unavailable`.
@@ -35,14 +40,29 @@ export class BucketFences {
   readonly #fences = new Map<string, Fence>();
   /** The number of ordinary changes in flight, by bucket. */
   readonly #holds = new Map<string, number>();
+  #lostUntilMs = 0;
 
-  /** A vote that was lost to damage counts as never given. */
   constructor(store: Store) {
     this.#store = store;
-    VOTES.read(store, (_, value) => {
+    const isWhole = VOTES.read(store, (bucket, value) => {
+      if (bucket.length === 0) {
+        this.#lostUntilMs = attempt(DecodeError, () => LOST_UNTIL.decode(value)) ?? 0;
+        return;
+      }
       const ballot = attempt(DecodeError, () => STORED_VOTE.decode(value));
       if (ballot !== undefined) this.raise(ballot).vote = { ballot, durable: Promise.resolve() };
     });
+    if (!isWhole) this.#lostUntilMs = Infinity;
+  }
+
+  /** Records that votes on attempts up to this time may be lost. Resolves when that is durable. */
+  async loseVotes(untilMs: number): Promise<void> {
+    this.#lostUntilMs = untilMs;
+    await this.#store.apply(new WriteBatch().put(VOTES.start, LOST_UNTIL.encode(untilMs)));
+  }
+
+  mayHaveLostVote({ attempt: hlc }: Attempt): boolean {
+    return wallMsOfHlc(hlc) <= this.#lostUntilMs;
   }
 
   get all(): readonly Fence[] {

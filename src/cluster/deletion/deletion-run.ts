@@ -166,6 +166,8 @@ export class DeletionRun {
     const consistency = this.#consistency();
     const read = { consistency, timeoutMs: KEY_TIMEOUT_MS, session: "" };
     const found = await keys.read(job.bucket, key, read);
+    // The job may have been cancelled in a state that its node has lost since the key's turn began.
+    if (this.#interruption !== undefined) return;
     const live = found.siblings.filter(({ isDeleted }) => !isDeleted);
     if (live.length === 0) return expectRepaired(found);
     if (live.some(({ hlc }) => hlc > job.startHlc)) {

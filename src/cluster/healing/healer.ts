@@ -83,10 +83,12 @@ export class Healer {
     });
   }
 
-  /** Starts on the ranges that were lost before the restart. `node.ts` has already renewed the incarnation. */
+  /** Starts on the ranges that were lost before the restart, or that the store found when it opened. */
   start(): void {
     if (this.isSound && !this.awaitsBuckets) return;
-    this.told.sinceMs = this.node.clock.wallMs();
+    const { clock, identity, state } = this.node;
+    if (!this.isSound) state.lost("damage", partitionsLost(this.store.lostRanges, identity.q));
+    this.told.sinceMs = clock.wallMs();
     this.kick();
   }
 

@@ -72,6 +72,8 @@ export class LayoutManager {
     this.spreading = new LayoutSpread(node, (theirs, from) => this.learn(theirs, from));
     this.votes = new LayoutVotes(node);
     node.state.afterDamage(PROMISE, () => this.votes.abstain());
+    node.state.afterRestore(PROMISE, () => this.votes.abstainUntilCurrent());
+    node.events.layoutsChanged.on(() => this.votes.followLayouts());
     this.asking = new Routine(node.clock, ASK_EVERY_MS, () => {
       void this.spreading.askOneDown();
       if (this.saved === this.current) void this.spreading.reportAgain();

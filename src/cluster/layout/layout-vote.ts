@@ -12,13 +12,16 @@
  * would bring back a node which has left meanwhile: no node has used it, or that node would have stayed, and no node
  * can.
  *
- * A member whose promise was lost to corruption abstains. It waits until all ballots of that time are over, and then
- * asks for the others' promises and accepted proposals. It regains its vote in one of two cases:
+ * A member whose promise may be lost, to corruption or with a disk that went back, abstains. It waits until all ballots
+ * of that time are over, and then asks for the others' promises and accepted proposals. It regains its vote in one of
+ * three cases:
  *
  *   enough remember   each majority that it was part of has a member that reports its stored vote
  *   no winner         the members of all active layouts respond, twice, and none has a newer layout. One of them uses a
  *                     winning layout at once, so the lost votes have decided nothing. Without this rule, members
  *                     that lost their promises together would wait for each other for ever
+ *   a removal         the same holds for the members that are up, these are a majority, and an operator removes a
+ *                     member. Without this rule, a dead member could be removed only by force
  */
 import { assert } from "../../base/assert.ts";
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
@@ -36,6 +39,7 @@ import { type Absence, TRAILING_ABSENCES } from "../../ring/absences.ts";
 import { differenceOf, LAYOUT_DIFFERENCE, withDifference } from "../../ring/layout-difference.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Timer } from "../../ports/clock.ts";
+import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import {
   type Field,
@@ -51,7 +55,7 @@ import {
   variants,
   varint,
 } from "../../base/message-table.ts";
-import { SUMMARY_VERSION } from "../peers/peer-protocol.ts";
+import { REMOVAL_NOTICE_VERSION, SUMMARY_VERSION } from "../peers/peer-protocol.ts";
 import { ask } from "../peers/topics.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
@@ -59,7 +63,7 @@ import { isLarge } from "./layout-exchange.ts";
 
 export const PROMISE = new OwnTable("layout-promise", {
   afterDamage: "rewritten",
-  afterRestore: "kept",
+  afterRestore: "amended",
 });
 const FORMAT = 1;
 const VOTE_TIMEOUT_MS = 2000;
@@ -115,6 +119,8 @@ const QUESTION = variants(
     tell: [3, struct(base)],
     /** `accept`, with the layout as its difference from the base. */
     acceptChange: [4, struct({ ...base, difference: LAYOUT_DIFFERENCE, lost: LOST })],
+    /** Not a ballot: an operator removes a member, so an abstaining one stops waiting for those that are down. */
+    removal: [5, struct(base)],
   },
   "proposal",
 );
@@ -135,11 +141,23 @@ const KEPT = message(struct({ version: varint, vote: VOTE_FIELDS }), FORMAT);
 const NO_BALLOT: Ballot = { round: 0, node: "00".repeat(8) };
 const NO_VOTE: Vote = { isGranted: false, promised: NO_BALLOT, accepted: undefined };
 
+/** What one round of a recovery has heard. */
+interface Heard {
+  readonly haveAllAnswered: boolean;
+  /** All members that are up have responded, and they are a majority. */
+  readonly haveLivingAnswered: boolean;
+}
+const NOTHING_HEARD: Heard = { haveAllAnswered: false, haveLivingAnswered: false };
+
 export class LayoutVotes {
   private readonly node: LocalNode;
   /** Serialises the reading, deciding and writing of promises. */
   private readonly turns = new OneByOne();
   private recovering: Timer | undefined;
+  /** The version of the abstention, while the lost vote may be for a later one because the layouts went back too. */
+  private outdatedVersion: number | undefined;
+  /** The votes to adopt at a removal. They are set while only members that are down hold up the recovery. */
+  private votesOfLiving: readonly Vote[] | undefined;
   private isStopped = false;
 
   constructor(node: LocalNode) {
@@ -163,6 +181,8 @@ export class LayoutVotes {
       if (this.node.view.state.newest.version !== base.version) break;
       const ballot = { round: round + 1, node: self };
       const about = { baseVersion: base.version, baseHash: layoutHash(base), ballot };
+      if (attempt > 0 && wanted.lost.length > 0)
+        await this.askAll(this.readersOfRemovals(voters), { kind: "removal", ...about });
       const promises = await this.askAll(voters, { kind: "prepare", ...about });
       round = Math.max(round + 1, ...promises.map(({ promised }) => promised.round));
       const kept = promises.filter(({ isGranted }) => isGranted);
@@ -181,6 +201,13 @@ export class LayoutVotes {
         `${needed}; another change may be under way, or too few members are up`,
       { retry: "safe", data: { granted, needed } },
     );
+  }
+
+  private readersOfRemovals(voters: readonly NodeId[]): NodeId[] {
+    const { id, peers, view } = this.node;
+    const canRead = (node: NodeId): boolean =>
+      view.isUp(node) && (peers.versionsOf(node)?.max ?? 0) >= REMOVAL_NOTICE_VERSION;
+    return voters.filter((node) => node === id || canRead(node));
   }
 
   /** @param short the same question, for the voters that can read differences */
@@ -214,6 +241,10 @@ export class LayoutVotes {
     const isSameBase = baseVersion === newest.version && baseHash === layoutHash(newest);
     const { promised, accepted } = this.promised(nextVersion);
     if (question.kind === "tell") return { isGranted: isSameBase, promised, accepted };
+    if (question.kind === "removal") {
+      if (isSameBase && this.votesOfLiving) await this.adopt(nextVersion, this.votesOfLiving);
+      return NO_VOTE;
+    }
     // Reporting this promise, which no ballot can exceed, would block the other members.
     if (promised.round === ABSTAINING) return NO_VOTE;
     const refusal = { isGranted: false, promised, accepted };
@@ -236,7 +267,9 @@ export class LayoutVotes {
   /** Resumes a recovery that a restart has interrupted. */
   start(): void {
     const { nextVersion } = this.node.view.state;
-    if (this.isAbstaining(nextVersion)) this.recoverLater(nextVersion);
+    if (!this.isAbstaining(nextVersion)) return;
+    this.outdatedVersion = nextVersion;
+    this.recoverLater(nextVersion);
   }
 
   stop(): void {
@@ -255,31 +288,49 @@ export class LayoutVotes {
   abstain(): Promise<void> {
     const highest = { round: ABSTAINING, node: NO_BALLOT.node };
     const { nextVersion } = this.node.view.state;
+    this.votesOfLiving = undefined;
     this.recoverLater(nextVersion);
     return this.promise(nextVersion, highest, undefined);
   }
 
-  private recoverLater(version: number, haveAllAnswered = false): void {
+  /** Abstains on each version that this node learns, until a majority has the same newest layout. */
+  async abstainUntilCurrent(): Promise<void> {
+    const { others, state } = this.node.view;
+    // A single node has promised nothing to any other node.
+    if (others.length === 0) return;
+    this.outdatedVersion = state.nextVersion;
+    await this.abstain();
+  }
+
+  followLayouts(): void {
+    const { logger, view } = this.node;
+    if (view.state.nextVersion > (this.outdatedVersion ?? Infinity))
+      void unattended(logger, "abstention_not_saved", () => this.abstainUntilCurrent());
+  }
+
+  private recoverLater(version: number, heard = NOTHING_HEARD): void {
     this.recovering?.cancel();
     if (this.isStopped) return;
     this.recovering = this.node.clock.after(RECOVER_AFTER_MS, () => {
-      this.recover(version, haveAllAnswered).catch(() => this.recoverLater(version));
+      this.recover(version, heard).catch(() => this.recoverLater(version));
     });
   }
 
   /**
    * Adopts the votes that the other members report, or retries later.
    *
-   * @param hadAllAnswered in the previous round. One round is not enough: a paused proposer may respond before it
-   *   counts its votes, and a winner may pass its layout to a member that has already responded, and then crash
+   * @param before what the previous round has heard. One round is not enough: a paused proposer may respond
+   *   before it counts its votes, and a winner may pass its layout to a member that has already responded, and then
+   *   crash
    */
-  private async recover(version: number, hadAllAnswered: boolean): Promise<void> {
+  private async recover(version: number, before: Heard): Promise<void> {
     if (!this.isAbstaining(version)) return;
     const { id: self, view } = this.node;
     const { newest, members } = view.state;
     const voters = votersOf(view.state);
     const others = [...members.keys()].filter((id) => id !== self);
     const about = { baseVersion: newest.version, baseHash: layoutHash(newest), ballot: NO_BALLOT };
+    const round = this.recovering;
     const answers = await this.askAll(others, { kind: "tell", ...about });
     const kept = answers.filter(
       ({ isGranted, promised }, at) =>
@@ -287,14 +338,26 @@ export class LayoutVotes {
     );
     // The voters that reported nothing, including this one, are not a majority.
     const doEnoughRemember = voters.length - kept.length <= voters.length / 2;
-    const haveAllAnswered = answers.every(({ isGranted }) => isGranted);
-    const hasNoWinner = hadAllAnswered && haveAllAnswered;
-    if (!doEnoughRemember && !hasNoWinner) return this.recoverLater(version, haveAllAnswered);
+    const silent = others.filter((_, at) => !answers[at]!.isGranted);
+    const isCurrent = silent.filter((id) => voters.includes(id)).length * 2 < voters.length;
+    // A later loss has begun a recovery of its own.
+    if (this.recovering !== round) return;
+    if (isCurrent) this.outdatedVersion = undefined;
+    const haveAllAnswered = silent.length === 0;
+    const haveLivingAnswered = isCurrent && silent.every((id) => !view.isUp(id));
+    if (doEnoughRemember || (before.haveAllAnswered && haveAllAnswered))
+      return this.turns.run(() => this.adopt(version, kept));
+    this.votesOfLiving = before.haveLivingAnswered && haveLivingAnswered ? kept : undefined;
+    this.recoverLater(version, { haveAllAnswered, haveLivingAnswered });
+  }
+
+  /** Ends the abstention with the highest promise and the highest accepted proposal of these votes. */
+  private async adopt(version: number, votes: readonly Vote[]): Promise<void> {
+    if (!this.isAbstaining(version)) return;
     let ballot = NO_BALLOT;
-    for (const { promised } of kept) if (order(promised, ballot) > 0) ballot = promised;
-    await this.turns.run(async () => {
-      if (this.isAbstaining(version)) await this.promise(version, ballot, highestOf(kept));
-    });
+    for (const { promised } of votes) if (order(promised, ballot) > 0) ballot = promised;
+    this.outdatedVersion = undefined;
+    await this.promise(version, ballot, highestOf(votes));
   }
 
   /**

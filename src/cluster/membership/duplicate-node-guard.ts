@@ -14,6 +14,8 @@ import { readRefusal } from "../peers/peer-refusal.ts";
 import type { GossipService } from "./gossip-service.ts";
 
 const DOUBT_TIMEOUT_MS = 1000;
+/** Quick restarts and ordinary clock skew put a generation less far ahead. */
+const AHEAD_MS_MIN = 60_000;
 
 export class DuplicateNodeGuard {
   private readonly node: LocalNode;
@@ -31,7 +33,8 @@ export class DuplicateNodeGuard {
   isDuplicate(node: NodeId, incarnation: number): boolean {
     const { view } = this.node;
     if (node === view.self) {
-      if (generationOf(incarnation) > generationOf(view.incarnationOf(node))) this.superseded();
+      if (generationOf(incarnation) > generationOf(view.incarnationOf(node)))
+        this.superseded(incarnation);
       return true;
     }
     const known = view.members.get(node);
@@ -39,13 +42,20 @@ export class DuplicateNodeGuard {
     return generationOf(incarnation) < generationOf(known.record.incarnation);
   }
 
-  private superseded(): void {
-    this.node.events.failed.tell(
-      new HutchError(
-        "duplicate-node-id",
-        "Cannot go on: a later process is this node now; run only one process for each data directory",
-      ),
-    );
+  /**
+   * A start takes the time in seconds as its generation, so it normally exceeds all earlier ones. A start with a clock
+   * far ahead is the exception, and a disk that went back to before that start would be refused until that time.
+   */
+  private superseded(incarnation: number): void {
+    const { clock, directory, events } = this.node;
+    const generation = generationOf(incarnation);
+    const isAhead = generation * 1000 > clock.wallMs() + AHEAD_MS_MIN;
+    if (isAhead) directory.skipGeneration(generation);
+    const message = isAhead
+      ? "Cannot go on: this node once started with a clock that was ahead, and its data directory is older than " +
+        "that start; start the node again, unless another process runs with its id"
+      : "Cannot go on: a later process is this node now; run only one process for each data directory";
+    events.failed.tell(new HutchError("duplicate-node-id", message));
   }
 
   private async lookInto({ id, kind, incarnation, address }: Doubt): Promise<void> {
@@ -55,11 +65,11 @@ export class DuplicateNodeGuard {
     try {
       const { hello } = await this.peers.knock(address, EMPTY_KNOCK, DOUBT_TIMEOUT_MS);
       if (hello.nodeId !== id || hello.incarnation < incarnation) return;
-      if (kind === "superseded") this.superseded();
+      if (kind === "superseded") this.superseded(incarnation);
       else this.gossip.markAlive(id, hello.incarnation);
     } catch (thrown) {
       // A process with this node's id refuses the request as coming from a duplicate, which confirms the doubt.
-      if (kind === "superseded" && isDuplicateRefusal(thrown)) return this.superseded();
+      if (kind === "superseded" && isDuplicateRefusal(thrown)) return this.superseded(incarnation);
       // No process confirmed the doubt. Gossip will raise it again.
       logger.debug("doubt_stays", { node: id, reason: messageOf(thrown) });
     }

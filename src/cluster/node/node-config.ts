@@ -65,6 +65,8 @@ export interface NodeDirectory {
   renewIncarnation(): void;
   /** Makes each later start treat the directory as a copy. Throws if the disk refuses that now. */
   forget(): void;
+  /** A lost state of this node had `generation`. The next start exceeds it, and treats the directory as a copy. */
+  skipGeneration(generation: number): void;
   /** Undoes `forget`. */
   settle(): void;
   /** The content of the IDENTITY file of a snapshot. */

@@ -74,6 +74,8 @@ export const HORIZON_VERSION = 7;
 export const TIMELINE_VERSION = 7;
 /** The first protocol version that reports its losses for watches. The batch format is unchanged. */
 export const LOSSES_VERSION = 7;
+/** The first protocol version that tells abstaining voters of a removal. The batch format is unchanged. */
+export const REMOVAL_NOTICE_VERSION = 7;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -136,7 +136,7 @@ export class PartitionFacts {
 
   /** 0 if this node does not hold the partition, or is rebuilding its data. */
   ownedSinceOf(partition: number): number {
-    return this.node.state.phase === "rebuilding" ? 0 : this.ownedSinces[partition]!;
+    return this.node.state.owesComparison ? 0 : this.ownedSinces[partition]!;
   }
 
   /**
