@@ -140,10 +140,14 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
             join(folder, `${bug.name}.${basename(path)}`),
             planted(fs.readFileSync(path, "utf8"), edits),
           );
+      const config = join(folder, "lint.json");
+      fs.writeFileSync(config, JSON.stringify({ globals: { AbortController: "readonly" } }));
       const lint = [
         "run",
         "--silent",
         "oxlint",
+        "-c",
+        config,
         "-A",
         "all",
         "-D",

@@ -21,6 +21,7 @@ import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
 import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
+import { RECOVERY } from "./recovery-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
@@ -89,6 +90,8 @@ export const OWN_RUN_NAMES = [
   "ingestion",
   "shipping",
   "faulty node",
+  "recovery",
+  "recovery apart",
 ] as const;
 
 export type OwnRun = (typeof OWN_RUN_NAMES)[number];
@@ -760,4 +763,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...OLD_VALUES,
   ...HORIZON_BUGS,
   ...FAULTY_NODES,
+  ...RECOVERY,
 ];

@@ -2,6 +2,8 @@
 import { messageOf } from "../../src/base/errors.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
+import { runRecovery } from "../support/recovery/matrix.ts";
+import { runOwnClusters } from "../support/recovery/own-clusters.ts";
 import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
 import { runCaches } from "../support/scenarios/cache-run.ts";
 import { runCacheScenarios } from "../support/scenarios/cache-scenarios.ts";
@@ -133,4 +135,6 @@ export const OWN_RUNS = {
   ingestion: (seed) => runIngestion(seed),
   shipping: (seed) => runShipping(seed),
   "faulty node": (seed) => runFaultyNode(seed),
+  recovery: (seed) => runRecovery(seed),
+  "recovery apart": (seed) => runOwnClusters(seed),
 } satisfies Record<OwnRun, (seed: number, words: number) => string | Promise<string>>;

@@ -192,7 +192,7 @@ export class OutageCluster {
     const isCollected = (): boolean => sides.every((side) => !hasAnythingDead(side, 0));
     cluster.waitFor("collection resumes", isCollected, REST_MS_MAX);
     this.expectValues(cluster.present.at(-1)!, "ALL");
-    if (linked !== undefined) this.#expectLinked(linked.sides[1]!);
+    if (linked !== undefined) this.expectLinked();
     for (const side of sides) expectNoOperator(side);
   }
 
@@ -201,7 +201,8 @@ export class OutageCluster {
     if (wrong !== "") throw new Error(wrong);
   }
 
-  #expectLinked(far: SimCluster): void {
+  expectLinked(): void {
+    const far = this.linked!.sides[1]!;
     const shared = [...this.#expected].filter(([place]) => place.startsWith(`${SHOP}/`));
     const look = (): string => wrongValues(far, 0, "ALL", shared);
     for (let ms = 0; ms < REST_MS_MAX && look() !== ""; ms += 1000) far.world.run(1000);

@@ -1,0 +1,120 @@
+/** Mistakes in the table of losses, and in the amendments of the system tables. */
+import type { Edit, OwnRun, PlantedBug } from "./bugs.ts";
+
+const bug = (name: string, what: string, edit: Edit, foundBy: OwnRun = "recovery"): PlantedBug => ({
+  name,
+  what,
+  foundBy,
+  edits: [edit],
+});
+const file = "cluster/node/replica-state.ts";
+const OWN_CLUSTERS = "recovery apart";
+
+export const RECOVERY: readonly PlantedBug[] = [
+  bug("loss-keeps-actor", "A node assigns versions under the actor of its lost writes.", {
+    file,
+    find: '"clock-step":\n    { actor: "renewed"',
+    replace: '"clock-step":\n    { actor: "kept"',
+  }),
+  bug(
+    "unsynced-crash-responds",
+    "A node with fsync=os serves at once after a power loss.",
+    {
+      file,
+      find: '"unsynced-crash":\n    { actor: "renewed", responds: "after-comparison"',
+      replace: '"unsynced-crash":\n    { actor: "renewed", responds: "yes"',
+    },
+    OWN_CLUSTERS,
+  ),
+  bug("loss-still-vouches", "A replica that went back in time vouches for its old values.", {
+    file,
+    find: "    if (!vouches) this.stopsVouching.tell(partitions);\n",
+    replace: "",
+  }),
+  bug("rollback-amends-nothing", "A disk that was rolled back in place keeps its system tables.", {
+    file,
+    find: "wentBack: true, isCopy: false },\n  /** A crash with",
+    replace: "wentBack: false, isCopy: false },\n  /** A crash with",
+  }),
+  bug("comparison-skips-verdicts", "A reverted machine serves before its old values are judged.", {
+    file: "cluster/anti-entropy/anti-entropy.ts",
+    find: "hasForgotten || this.node.state.owesComparison",
+    replace: "hasForgotten",
+  }),
+  bug("restored-deletion-resumes", "A restored node resumes a deletion that was cancelled.", {
+    file: "cluster/deletion/prefix-deletions.ts",
+    find: "() => this.#failRunning()",
+    replace: "async () => {}",
+  }),
+  bug(
+    "damaged-deletion-resumes",
+    "A deletion resumes when damage has destroyed its cancellation.",
+    {
+      file: "cluster/healing/healer.ts",
+      find: "OwnTable.all.find((table) => table.has(key))?.keepsSurvivors === false",
+      replace: "false",
+    },
+  ),
+  bug("lost-hints-unmarked", "A node that went back in time does not report its lost hints.", {
+    file: "cluster/node/local-node.ts",
+    find: '      for (const id of this.view.others) needsRepair.lose(id, "forgotten");\n',
+    replace: "",
+  }),
+  bug("fallback-lease-reused", "A restored node uses the actors of its lost lease again.", {
+    file: "cluster/replicated/replicated-keys.ts",
+    find: "afterRestore(LEASE, () => this.fallbackActor.leaseAnew())",
+    replace: "afterRestore(LEASE, async () => {})",
+  }),
+  bug("lost-layout-vote-kept", "A node that went back in time votes again on the same version.", {
+    file: "cluster/layout/layout-manager.ts",
+    find: "() => this.votes.abstainUntilCurrent()",
+    replace: "async () => {}",
+  }),
+  bug(
+    "abstention-ends-early",
+    "A restored node abstains only on the version that its disk knows.",
+    {
+      file: "cluster/layout/layout-manager.ts",
+      find: "    node.events.layoutsChanged.on(() => this.votes.followLayouts());\n",
+      replace: "",
+    },
+  ),
+  bug("lost-kind-vote-says-no", "A node that has lost its vote on a kind reports a refusal.", {
+    file: "cluster/bucket-changes/kind-voter.ts",
+    find: "fences.mayHaveLostVote(question)",
+    replace: "false",
+  }),
+  bug(
+    "abstention-blocks-removal",
+    "Members that abstain wait for the dead member that an operator removes.",
+    { file: "cluster/layout/layout-vote.ts", find: "wanted.lost.length > 0", replace: "false" },
+    OWN_CLUSTERS,
+  ),
+  bug(
+    "future-generation-not-skipped",
+    "A restored node stays below the generation of a start whose clock was ahead.",
+    {
+      file: "cluster/membership/duplicate-node-guard.ts",
+      find: "    if (isAhead) directory.skipGeneration(generation);\n",
+      replace: "",
+    },
+    OWN_CLUSTERS,
+  ),
+  {
+    name: "single-node-falls-silent",
+    what: "A restored single node refuses its strong buckets, although it has no node to ask.",
+    foundBy: OWN_CLUSTERS,
+    edits: [
+      {
+        file: "cluster/strong/recall.ts",
+        find: "this.node.view.others.length === 0",
+        replace: "false",
+      },
+      {
+        file: "cluster/strong/strong-copy.ts",
+        find: "this.node.terms.isSilent && view.others.length > 0",
+        replace: "this.node.terms.isSilent",
+      },
+    ],
+  },
+];
