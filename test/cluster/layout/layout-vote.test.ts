@@ -9,6 +9,7 @@ import {
   PeerError,
   type Peers,
 } from "../../../src/cluster/peers/peer-messages.ts";
+import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { assignLayout } from "../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
 import { type Layout, type LayoutMember, layoutHash } from "../../../src/ring/layout.ts";
@@ -48,7 +49,7 @@ class Assembly {
   private readonly disks: Store[];
   private readonly prng: Prng;
   readonly clock = new ManualClock();
-  readonly views: { state: LayoutState }[] = [];
+  readonly views: { state: LayoutState; isUp(id: string): boolean }[] = [];
   lossRate: number;
   callCount = 0;
   readonly isDown = new Set<string>();
@@ -64,7 +65,7 @@ class Assembly {
   restart(index: number): void {
     const node = {
       id: idOf(index),
-      view: (this.views[index] ??= { state: this.state }),
+      view: (this.views[index] ??= { state: this.state, isUp: (id) => !this.isDown.has(id) }),
       store: this.disks[index]!,
       peers: this.peers(),
       clock: this.clock,
@@ -85,7 +86,7 @@ class Assembly {
       if (this.lossRate > 0 && this.prng.below(20) === 0) this.restart(index);
       return { kind: "exchange", body } as const;
     };
-    return { call } as unknown as Peers;
+    return { call, versionsOf: () => VERSIONS } as unknown as Peers;
   }
 
   private isLost(): boolean {
