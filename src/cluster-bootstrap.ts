@@ -11,6 +11,7 @@ import { HutchError } from "./base/errors.ts";
 import { hex } from "./base/bytes.ts";
 import type { Metrics } from "./base/metrics.ts";
 import { ClockCheck } from "./cluster/clocks/clock-check.ts";
+import { notePresenceAtStart } from "./cluster/horizon/rollback-check.ts";
 import { ClusterNode } from "./cluster/cluster-node.ts";
 import { definePeerTimes } from "./cluster/peers/peer-times.ts";
 import { type FormedCluster, Formation, checkNewcomer } from "./cluster/membership/formation.ts";
@@ -197,6 +198,7 @@ export class ClusterBootstrap implements PeerHandler {
     const local = new LocalNode({ ...this.#ports, store, config, directory, views, peers });
     local.events.viewChanged.on((changes) => peers.membersChanged(changes));
     this.#formation.formed(local);
+    notePresenceAtStart(local, lastAliveMs(this.#ports.disk));
     // No mechanism exists yet, so none can take a timestamp from a wrong clock.
     this.#clocks = new ClockCheck(local, peers);
     // A fork knows only the addresses of the original cluster yet, and compares once its members have met.

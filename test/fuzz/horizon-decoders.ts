@@ -4,6 +4,7 @@ import {
   HORIZON_QUESTION,
   REPAIR_ANSWER,
   SURVEY_ANSWER,
+  TELL_ANSWER,
 } from "../../src/cluster/horizon/horizon-messages.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
@@ -20,6 +21,7 @@ export const HORIZON_DECODERS: readonly Decoder[] = [
     valid: fc
       .oneof(
         fc.record({ kind: fc.constant("survey" as const), horizon }),
+        fc.record({ kind: fc.constant("tell" as const) }),
         fc.record({
           kind: fc.constant("repair" as const),
           horizon,
@@ -45,6 +47,14 @@ export const HORIZON_DECODERS: readonly Decoder[] = [
       .map(SURVEY_ANSWER.encode),
     decode: SURVEY_ANSWER.decode,
     encode: SURVEY_ANSWER.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "horizon of a member",
+    covers,
+    valid: horizon.map(TELL_ANSWER.encode),
+    decode: TELL_ANSWER.decode,
+    encode: TELL_ANSWER.encode,
     refusals: ["decode"],
   }),
   decoder({

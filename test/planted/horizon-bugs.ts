@@ -56,6 +56,18 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     edits: [{ file: ANSWERS, find: "hlcOfWallMs(candidateMs)", replace: "0" }],
   },
   {
+    name: "rollback-behind-horizon",
+    what: "A disk that was rolled back behind the horizon counts as one that was switched off.",
+    foundBy: "horizon",
+    edits: [
+      {
+        file: "cluster/horizon/rollback-check.ts",
+        find: "horizon.hasPassedDisk(times)",
+        replace: "false",
+      },
+    ],
+  },
+  {
     name: "waits-for-refused-hint",
     what: "A node stays syncing for a hint that it refuses itself.",
     foundBy: "horizon",

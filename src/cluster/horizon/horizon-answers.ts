@@ -11,7 +11,9 @@ import {
   type Repaired,
   SURVEY_ANSWER,
   type Surveyed,
+  TELL_ANSWER,
 } from "./horizon-messages.ts";
+import { adoptHorizon } from "./rollback-check.ts";
 
 export type PeerRepair = Pick<AntiEntropy, "pushAll">;
 
@@ -45,7 +47,8 @@ export class HorizonAnswers {
   /** Handles the topic `horizon`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const question = HORIZON_QUESTION.decode(body);
-    await this.#node.horizon.learn(question.horizon);
+    if (question.kind === "tell") return TELL_ANSWER.encode(this.#node.horizon.times);
+    await adoptHorizon(this.#node, question.horizon);
     return question.kind === "survey"
       ? SURVEY_ANSWER.encode(await this.#survey())
       : REPAIR_ANSWER.encode(await this.#repaired(question));
@@ -65,6 +68,7 @@ export class HorizonAnswers {
     const { clock, writer } = node.replica;
     clock.last = Math.max(clock.last, hlcOfWallMs(candidateMs));
     await writer.saveClock();
+    node.horizon.notePresence(candidateMs);
     if (this.#repair?.surveyedMs !== surveyedMs)
       this.#repair = { surveyedMs, lagging: new Set(replicaPeers(node)), pass: undefined };
     const repair = this.#repair;

@@ -55,6 +55,13 @@ export class HorizonKeeper implements Mechanism {
       unattended(logger, "horizon_round_failed", () => this.#step()),
     );
     this.#startedMs = node.nowMs();
+    // Rounds do not wait for a node before it has joined.
+    let wasMember = node.view.isMember;
+    node.events.layoutsChanged.on(() => {
+      if (!wasMember) node.horizon.notePresence(node.nowMs());
+      wasMember = node.view.isMember;
+    });
+    if (!wasMember) node.horizon.notePresence(node.nowMs());
   }
 
   start(): void {

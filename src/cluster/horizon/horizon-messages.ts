@@ -1,4 +1,7 @@
-/** Topic `horizon`: the two requests of a round, and their responses. Each request also tells the sender's horizon. */
+/**
+ * Topic `horizon`: the two requests of a round, each of which also tells the sender's horizon, and the request of a
+ * starting node for the receiver's horizon.
+ */
 import {
   type ValueOf,
   flag,
@@ -24,7 +27,11 @@ const REPAIR_REQUEST = struct({
 export type RepairRequest = ValueOf<typeof REPAIR_REQUEST>;
 
 const QUESTION = variants(
-  { survey: [1, struct({ horizon: HORIZON_TIMES })], repair: [2, REPAIR_REQUEST] },
+  {
+    survey: [1, struct({ horizon: HORIZON_TIMES })],
+    repair: [2, REPAIR_REQUEST],
+    tell: [3, struct({})],
+  },
   "question about the horizon",
 );
 export type HorizonQuestion = ValueOf<typeof QUESTION>;
@@ -38,6 +45,8 @@ const SURVEYED = struct({
 });
 export type Surveyed = ValueOf<typeof SURVEYED>;
 export const SURVEY_ANSWER = message(SURVEYED, VERSION);
+
+export const TELL_ANSWER = message(HORIZON_TIMES, VERSION);
 
 const REPAIRED = struct({
   isDone: flag,

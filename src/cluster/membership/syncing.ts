@@ -30,6 +30,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { MinuteLog } from "../../ports/minute-log.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
+import { askForHorizon } from "../horizon/rollback-check.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
@@ -209,7 +210,8 @@ export class Syncing {
     if (session.isOver) return;
     if (this.isConfirmed(session)) return this.enter("declared_down");
     const isAsked = awaited.length === 0 || this.givesUpOn(awaited, session);
-    const isThrough = isAsked && (await this.pullIfNeeded(session));
+    const isChecked = isAsked && (await askForHorizon(this.node, session.done));
+    const isThrough = isChecked && !session.isOver && (await this.pullIfNeeded(session));
     if (!isThrough) return this.askAgain(session);
     if (session.isOver) return;
     if (session.accuser === undefined) this.leave(session.lastGeneration);

@@ -42,12 +42,27 @@ export class Horizon {
   readonly #parts: Parts;
   /** Until then, tombstones may have been collected without this node's knowing a horizon. */
   #unknownUntilMs: number;
+  /** The latest time that this disk has seen as a member's. `undefined` until the node has read that at its start. */
+  #presentMs: number | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     const stored = attempt(CorruptionError, () => ownEntry(parts.store, HORIZON.start, ENTRY));
     this.times = stored ?? NO_HORIZON;
     this.#unknownUntilMs = parts.nowMs();
+  }
+
+  notePresence(atMs: number): void {
+    this.#presentMs = Math.max(this.#presentMs ?? 0, atMs);
+  }
+
+  /** No round ends without a member, so a horizon that has passed its disk proves a rollback. */
+  hasPassedDisk(times: HorizonTimes): boolean {
+    return times.writesMs > (this.#presentMs ?? Infinity) && !this.#isAhead(times);
+  }
+
+  get mayHavePassedDisk(): boolean {
+    return this.#parts.nowMs() - this.graceMs > (this.#presentMs ?? Infinity);
   }
 
   /** Call this periodically while a member runs a release. */

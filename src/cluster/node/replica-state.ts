@@ -51,7 +51,7 @@ export const LOSSES = {
   /** The directory is a snapshot or a copy, or was marked as one by an unfinished rebuild. */
   restored:
     { actor: "renewed", responds: "after-rebuild", vouches: false, wentBack: true, isCopy: true },
-  /** A peer knows a later start of this node than its disk does: the disk was rolled back in place. */
+  /** A peer knows a later start of this node or a later horizon than its disk does, which was rolled back in place. */
   "reported-rollback":
     { actor: "renewed", responds: "after-rebuild", vouches: false, wentBack: true, isCopy: false },
   /** A crash with `fsync=os` may have lost the last seconds of acknowledged writes. */

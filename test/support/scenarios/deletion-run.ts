@@ -83,7 +83,7 @@ class DeletionRun {
     cluster.world.run(GC_DELAY_MS + COLLECTING_MS);
     cluster.crash(victim);
     cluster.machines[victim]!.replaceDisk(image);
-    cluster.restart(victim, { rejoin: "rebuild" });
+    cluster.restart(victim);
     return deleted;
   }
 

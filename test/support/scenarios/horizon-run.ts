@@ -230,6 +230,28 @@ export function clockIsBehind(seed: number): void {
   run.check();
 }
 
+/** A disk goes back to a time before a deletion that is collected by now. The node has not restarted in between. */
+export function diskIsRolledBack(seed: number): void {
+  const run = new HorizonRun(seed, 3);
+  const { cluster } = run;
+  const victim = seed % 3;
+  // The replicas vouch for a value only if they have held its partition for a while.
+  run.run(3000);
+  run.write(victim, "PUT", "ALL");
+  const image = cluster.machines[victim]!.disk.image.copy();
+  run.write(victim, "DELETE", "ALL");
+  const isCollected = (): boolean => run.replicas.every((at) => run.recordAt(at).length === 0);
+  cluster.waitFor("the tombstone is collected", isCollected, 3 * GC_DELAY_MS);
+  cluster.crash(victim);
+  cluster.machines[victim]!.replaceDisk(image);
+  cluster.restart(victim);
+  const isServing = (): boolean => cluster.isStarted(victim) && cluster.isServing(victim);
+  cluster.waitFor("the node serves", isServing, 15_000);
+  const init = { headers: { "X-Consistency": "ONE" } };
+  if (cluster.request(victim, `/v1/kv/plain/${KEY}`, init).status !== 404)
+    throw new Error("the deleted key has returned");
+}
+
 /** A replica refuses a hint for good. It serves all the same, although no majority of the nodes is done. */
 export function hintIsRefused(seed: number): void {
   const run = new HorizonRun(seed, 2);
@@ -251,6 +273,7 @@ export const HORIZON_SCENARIOS = [
   deletedValueInLateHint,
   clockIsAhead,
   clockIsBehind,
+  diskIsRolledBack,
   hintIsRefused,
 ];
 

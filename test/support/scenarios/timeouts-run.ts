@@ -35,9 +35,9 @@ function noQuorum(seed: number): string {
   const shares = () => locals.map(({ pace }) => pace.share);
   killLast(cluster);
   const withQuorum = shares();
-  // A node that has forgotten needs both others, so it stays syncing.
+  // A node that rebuilds needs both others, so it stays syncing.
   cluster.machines[0]!.clock.after(0, () =>
-    cluster.clusterOf(0).membership.syncing.enter("test", true),
+    cluster.clusterOf(0).local.state.lost("reported-rollback"),
   );
   cluster.world.run(3000);
   const without = shares();
