@@ -19,6 +19,14 @@ if ! rclone serve s3 --help 2>/dev/null | grep -q -- --auth-key && command -v mi
   export HUTCH_RCLONE="$tools/bin/rclone"
 fi
 
+# SeaweedFS is the second real server of those tests.
+if ! command -v weed >/dev/null && command -v micromamba >/dev/null; then
+  tools="${XDG_CACHE_HOME:-$HOME/.cache}/hutch/seaweedfs"
+  [ -x "$tools/bin/weed" ] || micromamba create -q -y -p "$tools" -c conda-forge 'seaweedfs=4.18' ||
+    echo "SeaweedFS could not be installed" >&2
+  export HUTCH_WEED="$tools/bin/weed"
+fi
+
 # The differential test needs a real redis-server: Debian's, or else that of conda-forge.
 if ! command -v redis-server >/dev/null; then
   tools="${XDG_CACHE_HOME:-$HOME/.cache}/hutch/redis"

@@ -186,7 +186,8 @@ describe.concurrent("a failing target leaves no manifest and keeps the older bac
     const expectUntouched = remember(join(s3.objects, "nightly"));
     const [gated, gate] = await site.gated(big);
     const closed = gate.closeAfter(1_500_000);
-    const saving = gated.with(s3.environment).run("snapshot", "save", place, "--keep", "1");
+    const impatient = gated.with({ ...s3.environment, AWS_MAX_ATTEMPTS: "3" });
+    const saving = impatient.run("snapshot", "save", place, "--keep", "1");
     await midway(closed, saving);
     await s3.kill();
     gate.open();

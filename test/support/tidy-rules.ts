@@ -54,7 +54,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   simulator: { folders: ["*"], packages: ["zod"] },
   // Raw sockets and the clock: real load on a real server.
   load: { folders: ["base"] },
-  cli: { folders: ["*"], packages: ["commander", ...RUNTIME] },
+  cli: { folders: ["*"], packages: ["commander", "aws4fetch", ...RUNTIME] },
   // Of the rest only what the answers of a node look like.
   ui: {
     folders: [

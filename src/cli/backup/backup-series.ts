@@ -14,6 +14,12 @@ function datedName(date: Date): string {
   return date.toISOString().toLowerCase().replaceAll(/[:.]/g, "-");
 }
 
+function timeOfName(name: string): number {
+  const [date, time] = name.slice(0, -1).split("t") as [string, string]; // it is `DATED`
+  const [hours, minutes, seconds, ms = "999"] = time.split("-");
+  return Date.parse(`${date}T${hours}:${minutes}:${seconds}.${ms}Z`);
+}
+
 /** The newest first. */
 async function datedFolders(place: Place): Promise<readonly string[]> {
   const entries = await Array.fromAsync(place.list());
@@ -28,7 +34,11 @@ export async function nextFolder(place: Place, clusterId: string, now: Date): Pr
   const folder = place.child(newest);
   const checkpoint = await checkpointIn(folder);
   const isOpen = checkpoint !== undefined && canResume(checkpoint, clusterId);
-  return isOpen && (await folder.read(MANIFEST)) === undefined ? newest : datedName(now);
+  if (isOpen && (await folder.read(MANIFEST)) === undefined) return newest;
+  if (datedName(now) > newest) return datedName(now);
+  // The order of the names decides which backup is restored and which ones are removed.
+  note(`hutch: warning: ${newest} lies in the future; check the clock of this machine`);
+  return datedName(new Date(timeOfName(newest) + 1));
 }
 
 /** The backup in the place itself, else the newest finished one of its series; `undefined` without any. */

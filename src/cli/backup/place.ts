@@ -5,6 +5,9 @@
  * place and the cause; one that the storage has caused has the member `place` in its data.
  */
 
+import { HutchError } from "../../base/errors.ts";
+import { note, visible } from "../console/terminal.ts";
+
 export interface Place {
   /** The place as the user types it. */
   readonly shown: string;
@@ -59,4 +62,19 @@ export interface FileSink {
 /** The path of a file of `place`, for messages. */
 export function shownIn(place: Place, name: string): string {
   return place.child(name).shown;
+}
+
+/**
+ * Removes a file that has only served the command itself. Credentials that may not delete are a usual protection of
+ * backups, so their refusal is a warning.
+ */
+export async function removeIfAllowed(place: Place, name: string): Promise<void> {
+  try {
+    await place.remove(name);
+  } catch (error) {
+    if (!(error instanceof HutchError) || error.code !== "permission-denied") throw error;
+    note(
+      `hutch: warning: ${visible(shownIn(place, name))} stays, because it may not be deleted; it does no harm`,
+    );
+  }
 }

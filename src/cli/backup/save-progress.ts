@@ -9,7 +9,7 @@ import { HutchError, attempt } from "../../base/errors.ts";
 import { note } from "../console/terminal.ts";
 import type { BucketCheckpoint, BucketSaver, SaveObserver } from "./bucket-saver.ts";
 import { type BucketContents, isContents } from "./manifest.ts";
-import type { Place } from "./place.ts";
+import { type Place, removeIfAllowed } from "./place.ts";
 
 const PROGRESS = "snapshot.hutch-progress";
 const CHECKPOINT_EVERY_MS = 5000;
@@ -80,7 +80,7 @@ export class SaveProgress implements SaveObserver {
   }
 
   remove(): Promise<void> {
-    return this.#place.remove(PROGRESS);
+    return removeIfAllowed(this.#place, PROGRESS);
   }
 
   async #save(current: BucketCheckpoint | undefined): Promise<void> {

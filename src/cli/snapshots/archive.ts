@@ -48,6 +48,16 @@ export class SnapshotArchive {
     return entries.filter((entry) => entry.name.endsWith(suffix));
   }
 
+  /** A marker may outlive its upload, if the credentials may not delete. The upload's manifest is then newer. */
+  async isBeingUploaded(name: string): Promise<boolean> {
+    const entries = await Array.fromAsync(this.snapshots.child(name).list());
+    const isFinished = (marker: Listed): boolean => {
+      const manifest = marker.name.slice(0, -PENDING_SUFFIX.length) + MANIFEST_SUFFIX;
+      return entries.some((one) => one.name === manifest && one.modifiedMs >= marker.modifiedMs);
+    };
+    return entries.some((one) => one.name.endsWith(PENDING_SUFFIX) && !isFinished(one));
+  }
+
   async manifestsOf(name: string): Promise<readonly Manifest[]> {
     const folder = this.snapshots.child(name);
     const manifests: Manifest[] = [];

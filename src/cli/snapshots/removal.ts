@@ -87,7 +87,7 @@ export async function outdatedSnapshots(
   if (oldestKept === undefined) return [];
   const outdated: string[] = [];
   for (const { name } of own.slice(own.indexOf(oldestKept) + 1))
-    if ((await archive.entriesOf(name, PENDING_SUFFIX)).length === 0) outdated.push(name);
+    if (!(await archive.isBeingUploaded(name))) outdated.push(name);
   return outdated;
 }
 

@@ -7,6 +7,7 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { forEachConcurrently } from "../../cluster/pacing/for-each-concurrently.ts";
+import { removeIfAllowed } from "../backup/place.ts";
 import type { SavedFile } from "../backup/saved-file.ts";
 import { Progress } from "../console/progress.ts";
 import { MANIFEST_SUFFIX, PENDING_SUFFIX, type SnapshotArchive } from "./archive.ts";
@@ -69,7 +70,7 @@ export async function upload(
     await folder.remove(manifest);
     throw removedMeanwhile(archive, `snapshot "${name}"`);
   }
-  await folder.remove(marker);
+  await removeIfAllowed(folder, marker);
   return uploads.map(({ source, files, lacking }) => ({
     node: source.node,
     files: files.length,

@@ -1,0 +1,100 @@
+/** Where a bucket of object storage is and how to sign for it, from the variables of the AWS command line. */
+import { readFileSync } from "node:fs";
+import { HutchError, messageOf } from "../../base/errors.ts";
+
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+export interface S3Settings {
+  /** The address of the bucket, with a slash at its end. */
+  readonly bucketUrl: string;
+  readonly region: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken: string | undefined;
+  /** The trusted authorities as PEM, instead of those of the system. */
+  readonly authorities: string | undefined;
+  readonly attemptsMax: number;
+}
+
+/** A name with a dot would not match the service's wildcard certificate. */
+const HOST_LABEL = /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/;
+const AWS_HOST =
+  /(?:^|\.)s3[.-](?:dualstack\.)?([a-z]{2}(?:-[a-z]+)+-\d+)\.amazonaws\.com(?:\.cn)?$/;
+
+/** @throws HutchError `bad-config` for a variable that is missing or malformed */
+export function s3SettingsIn(variables: Variables, bucket: string, address: string): S3Settings {
+  const first = (...names: string[]): string | undefined =>
+    names.map((name) => variables[name]?.trim()).find((value) => value);
+  const accessKeyId = first("AWS_ACCESS_KEY_ID");
+  const secretAccessKey = first("AWS_SECRET_ACCESS_KEY");
+  if (accessKeyId === undefined || secretAccessKey === undefined)
+    throw new HutchError(
+      "bad-config",
+      `Cannot use "${address}": no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
+    );
+  const endpoint = first("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT", "S3_ENDPOINT");
+  if (endpoint !== undefined && !(/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint)))
+    throw badVariable("AWS_ENDPOINT_URL", endpoint, "want a URL such as https://s3.example.com");
+  const region = first("AWS_REGION", "AWS_DEFAULT_REGION", "S3_REGION") ?? regionOf(endpoint);
+  if (!/^[\w.-]+$/.test(region))
+    throw badVariable("AWS_REGION", region, "want a name such as eu-central-1");
+  return {
+    bucketUrl: bucketUrlOf(bucket, endpoint, region, first("AWS_S3_ADDRESSING_STYLE")),
+    region,
+    accessKeyId,
+    secretAccessKey,
+    sessionToken: first("AWS_SESSION_TOKEN", "S3_SESSION_TOKEN"),
+    authorities: authoritiesIn(first("AWS_CA_BUNDLE")),
+    attemptsMax: attemptsIn(first("AWS_MAX_ATTEMPTS")),
+  };
+}
+
+/** A service without regions accepts `auto`. */
+function regionOf(endpoint: string | undefined): string {
+  if (endpoint === undefined) return "us-east-1";
+  const { hostname } = new URL(endpoint);
+  return AWS_HOST.exec(hostname)?.[1] ?? (hostname === "s3.amazonaws.com" ? "us-east-1" : "auto");
+}
+
+function bucketUrlOf(
+  bucket: string,
+  endpoint: string | undefined,
+  region: string,
+  given = "path",
+): string {
+  const style = given.toLowerCase();
+  if (!["path", "virtual", "auto"].includes(style))
+    throw badVariable("AWS_S3_ADDRESSING_STYLE", given, "want path, virtual or auto");
+  const domain = region.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
+  const { protocol, host, pathname } = new URL(endpoint ?? `https://s3.${region}.${domain}`);
+  const base = pathname.replace(/\/*$/, "/");
+  const isVirtual =
+    style === "virtual" || (style === "auto" && endpoint === undefined && HOST_LABEL.test(bucket));
+  const url = isVirtual
+    ? `${protocol}//${bucket}.${host}${base}`
+    : `${protocol}//${host}${base}${bucket}/`;
+  if (URL.canParse(url)) return url;
+  throw badVariable("AWS_S3_ADDRESSING_STYLE", given, `"${bucket}.${host}" is no host name`);
+}
+
+function authoritiesIn(path: string | undefined): string | undefined {
+  if (path === undefined) return undefined;
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (thrown) {
+    throw badVariable("AWS_CA_BUNDLE", path, messageOf(thrown));
+  }
+  if (text.includes("-----BEGIN CERTIFICATE-----")) return text;
+  throw badVariable("AWS_CA_BUNDLE", path, "want a file of certificates in the PEM format");
+}
+
+function attemptsIn(text: string | undefined): number {
+  if (text === undefined) return Infinity;
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw badVariable("AWS_MAX_ATTEMPTS", text, "want a positive whole number");
+}
+
+function badVariable(name: string, value: string, why: string): HutchError {
+  return new HutchError("bad-config", `Cannot use ${name} "${value}": ${why}`);
+}
