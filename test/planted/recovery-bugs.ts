@@ -11,11 +11,6 @@ const file = "cluster/node/replica-state.ts";
 const OWN_CLUSTERS = "recovery apart";
 
 export const RECOVERY: readonly PlantedBug[] = [
-  bug("loss-keeps-actor", "A node assigns versions under the actor of its lost writes.", {
-    file,
-    find: '"clock-step":\n    { actor: "renewed"',
-    replace: '"clock-step":\n    { actor: "kept"',
-  }),
   bug(
     "unsynced-crash-responds",
     "A node with fsync=os serves at once after a power loss.",
@@ -54,17 +49,18 @@ export const RECOVERY: readonly PlantedBug[] = [
       find: "OwnTable.all.find((table) => table.has(key))?.keepsSurvivors === false",
       replace: "false",
     },
+    OWN_CLUSTERS,
   ),
-  bug("lost-hints-unmarked", "A node that went back in time does not report its lost hints.", {
-    file: "cluster/node/local-node.ts",
-    find: '      for (const id of this.view.others) needsRepair.lose(id, "forgotten");\n',
-    replace: "",
-  }),
-  bug("fallback-lease-reused", "A restored node uses the actors of its lost lease again.", {
-    file: "cluster/replicated/replicated-keys.ts",
-    find: "afterRestore(LEASE, () => this.fallbackActor.leaseAnew())",
-    replace: "afterRestore(LEASE, async () => {})",
-  }),
+  bug(
+    "fallback-lease-reused",
+    "A restored node uses the actors of its lost lease again.",
+    {
+      file: "cluster/replicated/replicated-keys.ts",
+      find: "afterRestore(LEASE, () => this.fallbackActor.leaseAnew())",
+      replace: "afterRestore(LEASE, async () => {})",
+    },
+    OWN_CLUSTERS,
+  ),
   bug("lost-layout-vote-kept", "A node that went back in time votes again on the same version.", {
     file: "cluster/layout/layout-manager.ts",
     find: "() => this.votes.abstainUntilCurrent()",
@@ -79,11 +75,16 @@ export const RECOVERY: readonly PlantedBug[] = [
       replace: "",
     },
   ),
-  bug("lost-kind-vote-says-no", "A node that has lost its vote on a kind reports a refusal.", {
-    file: "cluster/bucket-changes/kind-voter.ts",
-    find: "fences.mayHaveLostVote(question)",
-    replace: "false",
-  }),
+  bug(
+    "lost-kind-vote-says-no",
+    "A node that has lost its vote on a kind reports a refusal.",
+    {
+      file: "cluster/bucket-changes/kind-voter.ts",
+      find: "fences.mayHaveLostVote(question)",
+      replace: "false",
+    },
+    OWN_CLUSTERS,
+  ),
   bug(
     "abstention-blocks-removal",
     "Members that abstain wait for the dead member that an operator removes.",

@@ -1,4 +1,5 @@
 /** The columns of the recovery matrix whose state is in keys. */
+import { LOSSES } from "../../../src/cluster/node/replica-state.ts";
 import { hasAnythingDead } from "../../../src/simulator/contents.ts";
 import { SHOP } from "../linked-clusters.ts";
 import { MIB, NOTICE_MS, expectStatus } from "../outage-cluster.ts";
@@ -70,15 +71,21 @@ export const deletedKeys: Feature = {
     const [early, late] = [stage.places("plain", KEY_COUNT), stage.places("plain", KEY_COUNT)];
     const all = [...early, ...late];
     const expectGone = () => all.forEach((place) => expectAtOne(stage, VICTIM, place, undefined));
+    let lostTick = 0;
     return {
       before: () => all.forEach((place) => stage.put(VICTIM, place, "old", ALL)),
       since: () => early.forEach((place) => stage.delete(WITNESS, place, ALL)),
       lately() {
         demand(!hasAnythingDead(stage.cluster, 0), "the early tombstones are still there");
+        lostTick = stage.victim.local.tick();
         late.forEach((place) => stage.delete(WITNESS, place, ALL));
       },
       meanwhile: expectGone,
-      check: expectGone,
+      check() {
+        expectGone();
+        const mayVouch = stage.victim.tombstones.facts.ownedSinceOf(0) < lostTick;
+        demand(!mayVouch || !LOSSES[stage.row.cause].wentBack, "the victim vouches for old values");
+      },
     };
   },
 };
@@ -159,16 +166,20 @@ export const fallbackActors: Feature = {
   steps(stage) {
     const { cluster } = stage;
     stage.makeBucket("single", { n: 1 });
-    const place = stage.place("single", ([owner]) => owner === LAGGARD);
+    // The victim is the first fallback node for some of them.
+    const places = Array.from({ length: KEY_COUNT }, () =>
+      stage.place("single", ([owner]) => owner === LAGGARD),
+    );
     let count = 0;
     const increment = () => {
       const heal = cluster.cutOff([LAGGARD]);
       cluster.world.run(NOTICE_MS);
-      const answer = stage.request(VICTIM, "PATCH", place, ONE, INCREMENT);
-      demand(answer.status < 300, `the fallback node responds ${answer.status} ${answer.text}`);
+      const answers = places.map((place) => stage.request(VICTIM, "PATCH", place, ONE, INCREMENT));
       heal();
       cluster.quiesce(LIMIT_MS);
-      stage.expect(place, String(++count));
+      for (const answer of answers) expectStatus(answer, 200, "a write to a fallback node");
+      count++;
+      for (const place of places) stage.expect(place, String(count));
     };
     return { since: increment, check: increment };
   },

@@ -6,7 +6,7 @@
  */
 import { messageOf } from "../../../src/base/errors.ts";
 import { type LossCause, ReplicaState } from "../../../src/cluster/node/replica-state.ts";
-import { hasAnythingDead, hasLosses } from "../../../src/simulator/contents.ts";
+import { hasAnythingDead } from "../../../src/simulator/contents.ts";
 import { NOTICE_MS } from "../outage-cluster.ts";
 import { CAUSES } from "./causes.ts";
 import * as keys from "./key-features.ts";
@@ -124,7 +124,9 @@ class RowRun {
     stage.awaitStart();
     const healMs = cluster.nowMs + (row.isWitnessAway ? WITNESS_AWAY_MS : 0);
     cluster.after(healMs - cluster.nowMs, () => cluster.heal());
-    const isOver = () => cluster.isSettled() && !hasLosses(cluster);
+    // The ranges of a bucket with one replica stay lost.
+    const isHealed = () => ["sound", "lost"].includes(stage.victim.healer.report().state);
+    const isOver = () => cluster.isSettled() && isHealed();
     for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, 1000)) {
       this.#all("meanwhile");
       cluster.world.run(pauseMs);

@@ -1,7 +1,9 @@
 /** Losses that need a cluster of their own: on a single node, on all nodes beside a dead one, and in an idle cluster. */
+import { Prng } from "../../../src/base/prng.ts";
 import { LOST_STATE } from "../../../src/cluster/deletion/deletion-table.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { damageTable, tablesOf } from "../../../src/simulator/damage.ts";
 import { NOTICE_MS, expectStatus } from "../outage-cluster.ts";
 import { firstFailure } from "../scenarios/first-failure.ts";
 import { NodeOnSim } from "../sim-node.ts";
@@ -166,9 +168,76 @@ function oneLosesPower(seed: number): void {
   for (const path of KEYS) expectStatus(cluster.request(0, path, { headers: ONE }), 200, path);
 }
 
+/** The proposer has committed and is cut off. The restored voter must not make the third node abort. */
+function lostVoteOnKind(seed: number): void {
+  const cluster = new SimCluster(`recovery/kind/${seed}`, { nodes: 3 }).form();
+  const image = takeSnapshot(cluster, 0);
+  const voter = cluster.clusterOf(1).coordinator["voter"];
+  const { announce } = voter;
+  voter.announce = (...args) => {
+    cluster.cutOff([1]);
+    cluster.powerLoss(0);
+    return announce.apply(voter, args);
+  };
+  const change = cluster.request(1, "/v1/buckets/s", { method: "PUT", body: `{"strong":true}` });
+  expectStatus(change, 200, "the change of kind");
+  startFrom(cluster, 0, image);
+  cluster.world.run(ABSTENTION_MS);
+  const { fences } = cluster.clusterOf(2).local;
+  demand(fences.has("s"), "a voter has aborted a committed change");
+  voter.announce = announce;
+  cluster.heal();
+  cluster.waitFor("the voter learns the outcome", () => !fences.has("s"), LIMIT_MS);
+  demand(cluster.clusterOf(2).coordinator.bucket("s").strong, "the voter keeps the old kind");
+}
+
+function lostLeaseOfFallbackActors(seed: number): void {
+  const cluster = new SimCluster(`recovery/lease/${seed}`, { nodes: 3 }).form();
+  const take = () => {
+    const { fallbackActor } = cluster.clusterOf(0).coordinator.replicated;
+    cluster.world.runUntil(fallbackActor.prepare() ?? Promise.resolve());
+    return JSON.stringify(fallbackActor.take());
+  };
+  const image = takeSnapshot(cluster, 0);
+  const lost = take();
+  startFrom(cluster, 0, image);
+  cluster.quiesce(LIMIT_MS);
+  demand(take() !== lost, "a fallback actor is used twice");
+}
+
+/** The SSTable with the cancellation is destroyed, and the one with the running job is not. */
+function damagedCancellation(seed: number): void {
+  const cluster = new SimCluster(`recovery/damage/${seed}`, { nodes: 3, flags: UNFLUSHED }).form();
+  const send = (method: string, path: string, body: string | null = null) =>
+    cluster.request(0, path, { method, body });
+  const flush = () => cluster.world.runUntil(cluster.node(0).inside.store.flush());
+  const count = () => KEYS.filter((path) => cluster.request(1, path).status === 200).length;
+  for (const path of KEYS) send("PUT", path, "v");
+  const job = send("POST", "/v1/deletions/b?all=1").headers.get("Location")!;
+  send("PATCH", "/v1/buckets/b", `{"readOnly":true}`);
+  flush();
+  const older = tablesOf(cluster, 0);
+  send("DELETE", job);
+  send("PATCH", "/v1/buckets/b", `{"readOnly":false}`);
+  flush();
+  const spared = count();
+  demand(spared > 0, "the deletion was over before its cancellation");
+  for (const path of tablesOf(cluster, 0))
+    if (!older.includes(path)) damageTable(cluster, 0, path, "footer", new Prng(path));
+  for (let restarts = 0; restarts < 2; restarts++) {
+    cluster.crash(0);
+    cluster.restart(0);
+    cluster.quiesce(LIMIT_MS);
+  }
+  demand(count() === spared, `${count()} of ${spared} keys outlive a cancelled deletion`);
+}
+
 export const OWN_CLUSTERS = [
   standaloneNode,
   clusterOfOne,
+  lostVoteOnKind,
+  lostLeaseOfFallbackActors,
+  damagedCancellation,
   oneLosesPower,
   allLosePower,
   allClocksStep,
