@@ -31,11 +31,23 @@ export const RECOVERY: readonly PlantedBug[] = [
     find: "wentBack: true, isCopy: false },\n  /** A crash with",
     replace: "wentBack: false, isCopy: false },\n  /** A crash with",
   }),
-  bug("comparison-skips-verdicts", "A reverted machine serves before its old values are judged.", {
-    file: "cluster/anti-entropy/anti-entropy.ts",
-    find: "hasForgotten || this.node.state.owesComparison",
-    replace: "hasForgotten",
-  }),
+  {
+    name: "comparison-skips-verdicts",
+    what: "A reverted machine counts as intact, and serves before its old values are judged.",
+    foundBy: "recovery",
+    edits: [
+      {
+        file: "cluster/anti-entropy/anti-entropy.ts",
+        find: "hasForgotten || this.node.state.owesComparison",
+        replace: "hasForgotten",
+      },
+      {
+        file: "cluster/tombstones/partition-facts.ts",
+        find: "this.node.state.owesComparison ? 0",
+        replace: 'this.node.state.phase === "rebuilding" ? 0',
+      },
+    ],
+  },
   bug("restored-deletion-resumes", "A restored node resumes a deletion that was cancelled.", {
     file: "cluster/deletion/prefix-deletions.ts",
     find: "() => this.#failRunning()",
