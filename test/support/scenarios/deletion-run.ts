@@ -4,9 +4,12 @@
  */
 import { Prng } from "../../../src/base/prng.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { announceRelease } from "../announce-release.ts";
 
 const NODES = 3;
-const ROUNDS = 4;
+const ROUNDS = 5;
+/** In this round a member runs a release, so no horizon protects the replica that has missed the tombstones. */
+const MIXED_ROUND = 4;
 const KEYS = 24;
 const GC_DELAY_MS = 7000;
 /** Deletions are due in it, and some more. */
@@ -41,6 +44,7 @@ class DeletionRun {
       const paths = Array.from({ length: KEYS }, (_, i) => `/v1/kv/b/${round}.${i}`);
       this.#sendAll(paths, "PUT", this.#cluster.present);
       const victim = this.#prng.below(NODES);
+      if (round === MIXED_ROUND) announceRelease(this.#cluster, victim);
       const deleted =
         round % 2 === 0 ? this.#isMissed(paths, victim) : this.#isFromBefore(paths, victim);
       if (deleted.length === 0) return "nothing could be deleted";
