@@ -176,12 +176,13 @@ export const SETTINGS = {
     "The time that a replica has for one read or write, per MiB of a larger value. A shorter one makes a stalled " +
     "node cost less, but can make a slow disk look like a failure. The request's own time limit caps it."),
   requestTimeoutMaxMs: setting("requests", duration("1ms", "10m"), ms("60s"),
-    "The longest X-Timeout that a client may ask for. It limits how short gc-delay can be."),
+    "The longest time limit of a request. A longer X-Timeout is shortened to it, or refused if it is also above " +
+    "one minute. It limits how short gc-delay can be."),
   keyBytesMax: setting("requests", size("1", "1KiB"), 256,
     "The maximum length of a new key. Existing longer keys stay usable. Longer keys make indexes larger."),
   redisKeyBytesMax: setting("requests", size("1", "1KiB"), 1024,
-    "The maximum length of a key that a Redis command writes. If only key-bytes-max is set, that limit applies to " +
-    "Redis commands too."),
+    "The maximum length of a key that a Redis command or an import writes. If only key-bytes-max is set, that " +
+    "limit applies to them too."),
   redisWorkMax: setting("requests", count(2_500_000, 1_000_000_000_000), 100_000_000,
     "The units of work that one Redis command or script may take, at about 20 ns each. The node serves no other " +
     "request meanwhile. A bucket that allows values above 1 MiB gets more in proportion. Set it alike on all nodes."),

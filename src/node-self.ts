@@ -25,7 +25,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       openFiles: meter?.openFileUsage?.() ?? null,
       lastBackupMs: admin.backups.latestMs,
       writeRefusal: admin.writeRefusal,
-      skewedClocks: admin.skewedClocks(),
+      ...admin.clockFacts(),
       ...admin.collectionFacts(),
       ...admin.strongFacts(),
     }),

@@ -85,6 +85,14 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk space left"
           description: Below disk-reserve (5 % by default) of free space, writes get HTTP 507.
           runbook_url: docs/runbooks.md#disk-nearly-full
+      - alert: HutchBucketNearlyFull
+        expr: avg by (job, bucket) (hutch_bucket_quota_used_ratio) >= 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Bucket {{ $labels.bucket }} has reached {{ $value | humanizePercentage }} of its quota"
+          description: Above the quota, writes get HTTP 507. Reads and deletes continue.
+          runbook_url: docs/runbooks.md#bucket-nearly-full
       - alert: HutchDiskFull
         expr: increase(hutch_http_problems_total{code="disk-full"}[5m]) > 0
         labels: { severity: critical }

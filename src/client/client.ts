@@ -193,13 +193,23 @@ export class Client {
    * Sends lines of NDJSON. `merge` takes only exported lines, `write` only lines with `key` and
    * `value`.
    *
-   * Throws if lines failed with a transient error. Sending all of them again is idempotent.
+   * Throws if lines failed with a transient error. Sending all of them again is idempotent, except for increments.
    */
   async importLines(
     bucket: string,
     lines: string,
     mode?: "merge" | "write",
   ): Promise<ImportAnswer> {
+    const answer = await this.importOnce(bucket, lines, mode);
+    const passing = answer.errors.find(({ code }) => isPassing(code));
+    if (passing === undefined) return answer;
+    throw new HutchError(passing.code as ErrorCode, `line ${passing.line}: ${passing.detail}`, {
+      retry: "safe",
+    });
+  }
+
+  /** As `importLines`, but transient errors of lines are in the response too. */
+  async importOnce(bucket: string, lines: string, mode?: "merge" | "write"): Promise<ImportAnswer> {
     const request = {
       method: "POST",
       path: bucketPath("import", bucket),
@@ -207,12 +217,7 @@ export class Client {
       headers: { "Content-Type": "application/x-ndjson" },
       body: lines,
     } as const;
-    const answer = (await this.exchange(request, readJson)) as ImportAnswer;
-    const passing = answer.errors.find(({ code }) => isPassing(code));
-    if (passing === undefined) return answer;
-    throw new HutchError(passing.code as ErrorCode, `line ${passing.line}: ${passing.detail}`, {
-      retry: "safe",
-    });
+    return (await this.exchange(request, readJson)) as ImportAnswer;
   }
 
   /** All keys after `after` with their whole state, as lines of NDJSON. */

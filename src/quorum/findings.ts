@@ -18,12 +18,15 @@ export const FINDING_CODES = [
   "open-files-exhausted",
   "open-files-limit-low",
   "writes-refused",
+  "bucket-full",
+  "bucket-nearly-full",
   "strong-votes-blocked",
   "collection-held-up",
   "values-quarantined",
   "too-few-partitions",
   "clock-wrong",
   "clocks-differ",
+  "clock-stepped",
 ] as const;
 
 export interface Finding {
@@ -86,6 +89,7 @@ export interface SelfFacts {
   readonly lastBackupMs: number;
   readonly writeRefusal: string;
   readonly skewedClocks?: SkewedClock[];
+  readonly clockStepMs?: number;
   readonly collectionHeldUp?: CollectionHeldUp;
   readonly quarantinedKeys?: number;
   readonly recallWaitsFor?: string[];

@@ -22,12 +22,14 @@ const EXPIRY_MS_MAX = 253_402_300_799_999;
 /**
  * @param lengthMax characters of one record; a larger key is skipped while it is read, and refused alone
  * @param valueBytesMax of the bucket; a decoded collection takes many times its size in memory
+ * @param selected the database to take; without it, the keys of any database but 0 are failures
  * @throws HutchError `bad-request` where the dump cannot be read on
  */
 export async function* dumpRows(
   chunks: Chunks,
   lengthMax: number,
   valueBytesMax: number,
+  selected: number | undefined,
 ): AsyncGenerator<readonly Row[]> {
   const keptMax = Math.min(lengthMax, PACKED_RATIO_MAX * valueBytesMax + KEY_ROOM_BYTES);
   let rows: Row[] = [];
@@ -35,7 +37,11 @@ export async function* dumpRows(
   let line = 0;
   try {
     for await (const dumped of dumpedKeys(chunks, keptMax)) {
-      const row = rowOf(dumped, ++line, lengthMax, keptMax);
+      line++;
+      const row =
+        dumped.database === (selected ?? 0)
+          ? rowOf(dumped, line, lengthMax, keptMax)
+          : otherDatabaseRow(dumped, line, selected !== undefined);
       rows.push(row);
       length += row.json.length;
       if (rows.length < ROWS_TOGETHER && length < LENGTH_TOGETHER) continue;
@@ -51,21 +57,28 @@ export async function* dumpRows(
   yield rows;
 }
 
+function otherDatabaseRow({ key, database }: DumpedKey, line: number, isUnselected: boolean): Row {
+  const why = `${nameOf(key)} is in database ${database}, want 0; --database ${database} imports that one`;
+  return { ...refusedRow(line, "bad-request", why), dumped: { expiresAtMs: 0, isUnselected } };
+}
+
+function nameOf(key: string): string {
+  return JSON.stringify(textOf(key).slice(0, 64));
+}
+
 function rowOf(
-  { key, value, database, expiresAtMs }: DumpedKey,
+  { key, value, expiresAtMs }: DumpedKey,
   line: number,
   lengthMax: number,
   keptMax: number,
 ): Row {
-  const name = JSON.stringify(textOf(key).slice(0, 64));
+  const name = nameOf(key);
   const tooLarge = (max: number): Row =>
     refusedRow(line, "value-too-large", `${name} is longer than ${max} characters`);
   if (value === undefined) return tooLarge(keptMax);
   if (value.kind === "unsupported") return refusedRow(line, "bad-request", `${name} ${value.why}`);
   if (expiresAtMs > EXPIRY_MS_MAX)
     return refusedRow(line, "bad-ttl", `${name} expires after the year 9999`);
-  if (database !== 0)
-    return refusedRow(line, "bad-request", `${name} is in database ${database}, want 0`);
   const { bytes, contentType } = encodeValue(value);
   const record = {
     ...member("key", bytesOfText(key)),
@@ -74,7 +87,9 @@ function rowOf(
     ...(expiresAtMs !== 0 && { expiresAt: rfc3339(expiresAtMs) }),
   };
   const json = JSON.stringify(record);
-  return json.length > lengthMax ? tooLarge(lengthMax) : { line, json, refusal: undefined };
+  if (json.length > lengthMax) return tooLarge(lengthMax);
+  const row = { line, json, refusal: undefined };
+  return expiresAtMs === 0 ? row : { ...row, dumped: { expiresAtMs, isUnselected: false } };
 }
 
 function textOf(text: string): string {

@@ -2,6 +2,7 @@
  * The records of a file or a body, whatever form it has: tables, JSON on lines or in arrays,
  * compressed or not.
  */
+import { HutchError } from "../base/errors.ts";
 import { isDump } from "../redis/dump/rdb.ts";
 import { dumpRows } from "./dump-rows.ts";
 import { beginsTable } from "./heading.ts";
@@ -30,6 +31,8 @@ export interface RowOptions {
   readonly lengthMax?: number;
   /** The bucket's limit, if it is known. A value in a dump that is far larger is not even decoded. */
   readonly valueBytesMax?: number;
+  /** The database of a Redis dump to take. Any other input is refused if this is given. */
+  readonly database?: number | undefined;
 }
 
 /** 8 MiB, which hold 786,432 keys: a node may run many imports at once. */
@@ -47,8 +50,11 @@ export async function* readRows(
   options: RowOptions = {},
 ): AsyncGenerator<readonly Row[]> {
   const bytes = await openBytes(chunks);
-  const { lengthMax = ROW_LENGTH_MAX, valueBytesMax = Infinity } = options;
-  if (isDump(bytes.head)) return yield* dumpRows(bytes.chunks(), lengthMax, valueBytesMax);
+  const { lengthMax = ROW_LENGTH_MAX, valueBytesMax = Infinity, database } = options;
+  if (isDump(bytes.head))
+    return yield* dumpRows(bytes.chunks(), lengthMax, valueBytesMax, database);
+  if (database !== undefined)
+    throw new HutchError("bad-request", "Cannot select a database: the input is no dump of Redis");
   const { keyField = "", seenKeys = requestKeys() } = options;
   for await (const rows of textRows(bytes, options))
     yield keyField === "" ? rows : rows.map((row) => keyedRow(row, keyField, seenKeys));

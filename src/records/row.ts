@@ -14,6 +14,8 @@ export interface Row {
   readonly json: string;
   /** Why this record alone cannot be taken. */
   readonly refusal: HutchError | undefined;
+  /** Set for a key of a Redis dump that may be left out (`left-out.ts`). */
+  readonly dumped?: { readonly expiresAtMs: number; readonly isUnselected: boolean };
 }
 
 export function refusedRow(line: number, code: RestCode, why: string): Row {

@@ -455,7 +455,7 @@ describe("export and import", () => {
       JSON.stringify({ value: "no key" }),
       JSON.stringify({ key: "w3", value: "x", colour: "red" }),
       JSON.stringify({ keyB64: Buffer.from([0xfe]).toString("base64url"), value: "odd" }),
-      JSON.stringify({ key: "k".repeat(300), value: "x" }),
+      JSON.stringify({ key: "k".repeat(1025), value: "x" }),
       JSON.stringify({ key: "w4", value: "x", ttl: 0 }),
       JSON.stringify({ key: "w5", value: "last" }),
     ];

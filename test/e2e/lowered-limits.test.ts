@@ -16,7 +16,7 @@ test("a lowered key-bytes-max keeps nobody from the keys that are there", async 
       await fetch(before.key("old", name), { method: "PUT", body: "before" });
     await before.end("SIGTERM");
 
-    const { url, child } = await NodeProcess.start(data);
+    const { url, child } = await NodeProcess.start(data, { args: ["--key-bytes-max", "256"] });
     const at = (name: string): string => `${url}/v1/kv/old/${name}`;
     const status = async (method: string, address: string, body?: string): Promise<number> =>
       (await fetch(address, { method, ...(body !== undefined && { body }) })).status;

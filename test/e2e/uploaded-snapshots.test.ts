@@ -85,7 +85,7 @@ function proxyTo(
 }
 
 /** Starts an upload, and holds it when it has read `count` pieces from the nodes. */
-async function heldUpload(words: string, count: number) {
+async function heldUpload(words: string, count: number, more: Record<string, string> = {}) {
   const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<undefined>()];
   let pieces = 0;
   const proxy = proxyTo(cluster.url(0), async (_, path) => {
@@ -93,7 +93,7 @@ async function heldUpload(words: string, count: number) {
     held.resolve();
     return released.promise;
   });
-  const environment = environmentWith({ HUTCH_URL: proxy.url.origin });
+  const environment = environmentWith({ HUTCH_URL: proxy.url.origin, ...more });
   const command = startCommand(["snapshot", "take", ...words.split(" ")], { environment });
   await Promise.race([held.promise, command.exited]);
   return {
@@ -264,7 +264,7 @@ test.skipIf(!HAS_S3_SERVER)(
       exitCode: 74,
       stderr: expect.stringContaining("the storage is full"),
     });
-    using upload = await heldUpload(`bad --to ${place} --keep 1`, 0);
+    using upload = await heldUpload(`bad --to ${place} --keep 1`, 0, { AWS_MAX_ATTEMPTS: "3" });
     await s3!.kill();
     upload.release();
     expect(await upload.command.exited).toBe(69);

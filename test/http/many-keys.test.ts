@@ -324,8 +324,26 @@ describe("batch", () => {
     expect(f.kv.writeCount).toBe(0);
   });
 
-  test("a key that is too long is refused with what raises the limit, at every door", async () => {
+  test("an import waits ten seconds for a write, and retries it unless it is a patch", async () => {
     const f = fixture();
+    const write = f.kv.write.bind(f.kv);
+    let timeoutCount = 0;
+    f.kv.write = (...args) =>
+      timeoutCount-- > 0
+        ? Promise.reject(new HutchError("write-indeterminate", "too slow"))
+        : write(...args);
+    const reportAfter = async (timeouts: number, record: object) => {
+      timeoutCount = timeouts;
+      return jsonOf(await f.send("POST /v1/import/demo", JSON.stringify({ key: "a", ...record })));
+    };
+    expect(await reportAfter(2, { value: "1" })).toMatchObject({ imported: 1, failed: 0 });
+    expect(f.kv.lastWrite?.timeoutMs).toBe(10_000);
+    expect(await reportAfter(3, { value: "1" })).toMatchObject({ failed: 1 });
+    expect(await reportAfter(1, { patch: { increment: 1 } })).toMatchObject({ failed: 1 });
+  });
+
+  test("a key that is too long is refused with what raises the limit, at every door", async () => {
+    const f = fixture({ limits: { redisKeyBytesMax: 256 } });
     const key = "k".repeat(300);
     const ops = [{ op: "put", bucket: "demo", key, value: "" }];
     const batch = await f.send("POST /v1/batch", JSON.stringify({ ops }), JSON_TYPE);

@@ -21,7 +21,7 @@ function timeOfName(name: string): number {
 }
 
 /** The newest first. */
-async function datedFolders(place: Place): Promise<readonly string[]> {
+export async function datedFolders(place: Place): Promise<readonly string[]> {
   const entries = await Array.fromAsync(place.list());
   const dated = entries.filter(({ name, isFolder }) => isFolder && DATED.test(name));
   return dated.map(({ name }) => name).sort((a, b) => (a < b ? 1 : -1));
@@ -39,6 +39,34 @@ export async function nextFolder(place: Place, clusterId: string, now: Date): Pr
   // The order of the names decides which backup is restored and which ones are removed.
   note(`hutch: warning: ${newest} lies in the future; check the clock of this machine`);
   return datedName(new Date(timeOfName(newest) + 1));
+}
+
+export interface SeriesEntry {
+  /** `.` for the place itself. */
+  readonly name: string;
+  readonly place: Place;
+  /** An `unfinished` backup is running or was interrupted. A `damaged` one has an unreadable manifest. */
+  readonly state: "complete" | "unfinished" | "damaged";
+  readonly backup?: Backup;
+}
+
+/** The backup in the place itself, and then the dated ones from the newest on. */
+export async function* seriesIn(place: Place): AsyncGenerator<SeriesEntry> {
+  const own = await entryOf(".", place);
+  if (own.state !== "unfinished" || (await checkpointIn(place)) !== undefined) yield own;
+  for (const name of await datedFolders(place)) yield await entryOf(name, place.child(name));
+}
+
+async function entryOf(name: string, place: Place): Promise<SeriesEntry> {
+  const backup = await readBackup(place).catch(damageOf);
+  if (typeof backup === "object") return { name, place, state: "complete", backup };
+  return { name, place, state: backup === undefined ? "unfinished" : "damaged" };
+}
+
+/** The manifest goes first, so an interruption leaves no backup that looks whole. */
+export async function removeBackup(folder: Place): Promise<void> {
+  await folder.remove(MANIFEST);
+  await folder.removeAll();
 }
 
 /** The backup in the place itself, else the newest finished one of its series; `undefined` without any. */
@@ -113,15 +141,13 @@ export async function removeOldBackups(
       note(`keeping ${name}, which is a backup of another cluster`);
     else if (backup !== undefined && keptCount < count) keptCount++;
     else {
-      // The manifest goes first, so an interruption leaves no backup that looks whole.
-      await folder.remove(MANIFEST);
-      await folder.removeAll();
+      await removeBackup(folder);
       note(`removed ${backup === undefined ? "the unfinished backup" : "the old backup"} ${name}`);
     }
   }
 }
 
-function damageOf(thrown: unknown): string {
+export function damageOf(thrown: unknown): string {
   if (thrown instanceof HutchError && thrown.code.startsWith("data-")) return thrown.message;
   throw thrown;
 }

@@ -19,7 +19,7 @@ import { withRetries } from "../console/with-retries.ts";
 import { isOfCluster, olderNode } from "./bucket-saver.ts";
 import type { SavedKey } from "./saved-keys.ts";
 
-/** These errors would meet every further key too, so they end the restore. */
+/** These errors would meet every further key too, so they end the restore of the bucket. */
 const FATAL: readonly string[] = [
   "disk-full",
   "quota-exceeded",

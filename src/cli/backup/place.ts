@@ -8,6 +8,9 @@
 import { HutchError } from "../../base/errors.ts";
 import { note, visible } from "../console/terminal.ts";
 
+/** The folder of a place that `take --to` fills (`snapshots/archive.ts`). */
+export const NODE_SNAPSHOTS = "node-snapshots";
+
 export interface Place {
   /** The place as the user types it. */
   readonly shown: string;

@@ -3,7 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { base64url, startsWith, utf8Text } from "../../base/bytes.ts";
+import { base64url, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
 import { type RestoreCounts, noCounts } from "../../quorum/restore.ts";
 import { Progress } from "../console/progress.ts";
@@ -11,6 +11,7 @@ import { countText } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { Bookmark, type Subject } from "../keys/bookmark.ts";
 import { type KeySender, type Sent, addCounts } from "./key-sender.ts";
+import type { Selection } from "./restore-selection.ts";
 import type { SavedKey, SavedKeys } from "./saved-keys.ts";
 import { parseSavedLine } from "./saved-line.ts";
 
@@ -26,6 +27,8 @@ const BOOKMARK_MS_MAX = 24 * 3_600_000;
 export interface BucketResult {
   readonly counts: RestoreCounts;
   readonly failed: number;
+  /** The saved keys with siblings, of which an `lww` bucket keeps only the newest value. */
+  readonly withSiblings?: number;
 }
 
 interface Position {
@@ -60,9 +63,9 @@ export class BucketRestore {
     this.#bookmark = subject === undefined ? undefined : bookmarkOf(subject);
   }
 
-  async run(prefix: Uint8Array): Promise<BucketResult> {
+  async run(selection: Selection): Promise<BucketResult> {
     try {
-      await this.#sendAll(prefix, this.#resume());
+      await this.#sendAll(selection, this.#resume());
       while (this.#sending.length > 0) await this.#finishOldest();
     } finally {
       await Promise.allSettled(this.#sending.map(({ sent }) => sent));
@@ -81,7 +84,7 @@ export class BucketRestore {
     return position.done;
   }
 
-  async #sendAll(prefix: Uint8Array, skipCount: number): Promise<void> {
+  async #sendAll(selection: Selection, skipCount: number): Promise<void> {
     let batch: Uint8Array[] = [];
     let batchBytes = 0;
     let read = 0;
@@ -90,7 +93,7 @@ export class BucketRestore {
       [batch, batchBytes] = [[], 0];
     };
     for await (const key of this.#keys) {
-      if (++read <= skipCount || !hasPrefix(key, prefix)) continue;
+      if (++read <= skipCount || !isSelected(key, selection)) continue;
       if (key.large.length > 0) {
         await flush(read - 1);
         await this.#start(this.#sender.large(key), read);
@@ -123,8 +126,8 @@ export class BucketRestore {
   }
 }
 
-function hasPrefix({ line }: SavedKey, prefix: Uint8Array): boolean {
-  return prefix.length === 0 || startsWith(parseSavedLine(line, 0).key, prefix);
+function isSelected({ line }: SavedKey, selection: Selection): boolean {
+  return selection.hasAllKeys || selection.has(parseSavedLine(line, 0).key);
 }
 
 function keyText(line: Uint8Array): string {

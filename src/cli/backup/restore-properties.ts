@@ -8,13 +8,13 @@ import { withRetries } from "../console/with-retries.ts";
 import type { NamedBucket } from "./bucket-list.ts";
 import { explainOlderNode } from "./key-sender.ts";
 
-/** Rejects with `bucket-not-empty` where the bucket `target` is of another kind than the saved one. */
+/** Returns the properties that `target` has now. Rejects with `bucket-not-empty` if it is of another kind. */
 export async function restoreProperties(
   client: Client,
   bucket: NamedBucket & { readonly size?: unknown },
   target: string,
   savedMs: number,
-): Promise<void> {
+): Promise<BucketProperties> {
   // The links lead to the partners of the saved cluster, which a copy must not join unasked.
   // The command of an older release saves the `size` that a newer node shows, which is no property.
   const { name: _, size: _size, links = [], ...properties } = bucket;
@@ -34,6 +34,7 @@ export async function restoreProperties(
     .map(({ name, now, then }) => `${name} ${now} (saved: ${then})`);
   if (differences.length > 0)
     note(`bucket ${target} keeps its properties: ${visible(differences.join(", "))}`);
+  return here;
 }
 
 /** For a dry run: rejects as `restoreProperties` would where `target` holds keys and is of another kind. */
@@ -41,14 +42,15 @@ export async function expectSameKind(
   client: Client,
   bucket: NamedBucket,
   target: string,
-): Promise<void> {
+): Promise<BucketProperties> {
   const path = `/v1/buckets/${target}`;
   const here = (await withRetries(() => client.json(path))) as BucketProperties; // by the node's contract
-  if (kindOf(here) === kindOf(bucket)) return;
+  if (kindOf(here) === kindOf(bucket)) return here;
   // A bucket has another kind than the ordinary one only where it was set so.
   const isSet = Boolean(here.cache) || here.strong;
   if (isSet || (await withRetries(() => isUsed(client, target))))
     throw otherKind(target, here, bucket);
+  return here;
 }
 
 /** Tombstones count too. */

@@ -6,24 +6,27 @@
  * Nothing is written before all selected files have been verified.
  */
 
-import { utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { type RestoreCounts, type RestoreMode, noCounts } from "../../quorum/restore.ts";
 import { confirm } from "../console/confirm.ts";
-import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../console/connect.ts";
+import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
+import { shellWord } from "../console/shell-word.ts";
 import { counted } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
 import { type Subject, subjectIn } from "../keys/bookmark.ts";
-import { findBackup, noBackup } from "./backup-series.ts";
+import { datedFolders, findBackup, noBackup } from "./backup-series.ts";
 import type { NamedBucket } from "./bucket-list.ts";
 import { KeySender, addCounts } from "./key-sender.ts";
 import { type Backup, type Manifest, spanOf } from "./manifest.ts";
 import { openPlace } from "./open-place.ts";
+import { NODE_SNAPSHOTS, type Place } from "./place.ts";
 import { BucketRestore, type BucketResult } from "./restore-bucket.ts";
 import { expectSameKind, restoreProperties } from "./restore-properties.ts";
 import { adviceOn, countsText, writtenCount } from "./restore-report.ts";
+import { Selection } from "./restore-selection.ts";
 import { SavedKeys } from "./saved-keys.ts";
+import { parseSavedLine } from "./saved-line.ts";
 import { verifyBuckets } from "./verify.ts";
 
 /** The maximum number of buckets that a message lists. */
@@ -32,30 +35,74 @@ const NAMES_SHOWN_MAX = 20;
 interface Result {
   readonly buckets: (BucketResult & { readonly name: string })[];
   readonly counts: RestoreCounts;
-  /** The buckets that are of another kind in the cluster, or cannot get their properties. */
+  /** The buckets that are of another kind in the cluster, cannot get their properties, or refuse writes. */
   readonly refused: string[];
+}
+
+interface BucketRun {
+  readonly target: string;
+  readonly isDryRun: boolean;
+  /** The saved bucket may have siblings, and the target keeps only the newest value. */
+  readonly dropsSiblings: boolean;
 }
 
 export async function restoreSnapshot(source: string, options: Options): Promise<void> {
   const mode = modeOf(options);
+  const selection = new Selection(options);
   const place = openPlace(source);
   const backup = await findBackup(place);
-  if (backup === undefined) throw noBackup("restore", place);
-  const restore = new Restore(backup, mode, options);
+  if (backup === undefined) throw await nothingToRestore(place);
+  const restore = new Restore(backup, mode, selection, options);
+  const search = await searchAdvice(place, selection);
   const isDryRun = options["dryRun"] === true;
   const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets });
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await restore.verify();
   if (mode !== "merge" && !isDryRun) {
-    const { counts } = await restore.run(true);
-    const keys = counted(writtenCount(counts), "key");
+    const planned = await restore.run(true);
+    expectMatch(planned, selection, backup, search);
+    const keys = counted(writtenCount(planned.counts), "key");
     if (!(await confirm(`Write ${keys} as of ${backup.manifest.at}?`, options))) return;
   }
   const result = await restore.run(isDryRun);
   if (options["json"] === true) print(JSON.stringify(result, null, 2));
   else print(countsText(result.counts, isDryRun));
+  expectMatch(result, selection, backup, search);
   for (const advice of adviceOn(result.counts)) note(advice);
+  const mayLackKeys = mode !== "merge" || result.counts.expired > 0;
+  if (search !== undefined && mayLackKeys) note(search);
   if (!isDryRun) expectWhole(result);
+}
+
+async function nothingToRestore(place: Place): Promise<HutchError> {
+  const entries = await Array.fromAsync(place.list());
+  if (!entries.some(({ name }) => name === NODE_SNAPSHOTS)) return noBackup("restore", place);
+  return new HutchError(
+    "usage",
+    `Cannot restore "${place.shown}": it has only node snapshots of \`take --to\`; ` +
+      "`hutch snapshot fetch` downloads each into the data directory of its node",
+  );
+}
+
+/** Returns `undefined` unless the place has several backups. */
+async function searchAdvice(place: Place, { address }: Selection): Promise<string | undefined> {
+  if ((await datedFolders(place)).length < 2) return undefined;
+  const key = address === undefined ? "BUCKET/KEY" : shellWord(address);
+  const command = `hutch snapshot ls --from ${shellWord(place.shown)} --key ${key}`;
+  return `older backups may have values that this one lacks; \`${command}\` finds them`;
+}
+
+function expectMatch(
+  { buckets, counts, refused }: Result,
+  selection: Selection,
+  { place }: Backup,
+  search: string | undefined,
+): void {
+  if (selection.hasAllKeys || refused.length > 0 || buckets.some(({ failed }) => failed > 0))
+    return;
+  if (Object.values(counts).some((count) => count > 0)) return;
+  const message = `Cannot find ${selection.text} in "${place.shown}"`;
+  throw new HutchError("key-not-found", search === undefined ? message : `${message}; ${search}`);
 }
 
 export function restoreQuestion({ buckets, at, cluster }: Manifest): string {
@@ -63,19 +110,8 @@ export function restoreQuestion({ buckets, at, cluster }: Manifest): string {
 }
 
 function modeOf(options: Options): RestoreMode {
-  const needy = ["prefix", "as", "overwrite"].find((name) => options[name] !== undefined);
-  const bucketCount = namesIn(options).length;
-  if (needy !== undefined && bucketCount === 0)
-    throw new HutchError("usage", `Cannot use --${needy} for all buckets; pass --bucket NAME too`);
-  if (options["as"] !== undefined && bucketCount > 1)
-    throw new HutchError("usage", "Cannot use --as for several buckets; pass one --bucket");
-  if (options["as"] !== undefined) checkBucket(String(options["as"]));
   if (options["overwrite"] === true) return "overwrite";
   return options["undelete"] === true ? "undelete" : "merge";
-}
-
-function namesIn({ bucket }: Options): readonly string[] {
-  return Array.isArray(bucket) ? bucket.flatMap((names) => String(names).split(",")) : [];
 }
 
 class Restore {
@@ -83,14 +119,16 @@ class Restore {
   readonly buckets: readonly NamedBucket[];
   readonly #backup: Backup;
   readonly #mode: RestoreMode;
+  readonly #selection: Selection;
   readonly #options: Options;
   readonly #keys: ReadonlyMap<string, SavedKeys>;
 
-  constructor(backup: Backup, mode: RestoreMode, options: Options) {
+  constructor(backup: Backup, mode: RestoreMode, selection: Selection, options: Options) {
     this.#backup = backup;
     this.#mode = mode;
+    this.#selection = selection;
     this.#options = options;
-    this.buckets = selected(backup, namesIn(options));
+    this.buckets = selected(backup, selection.buckets);
     this.#keys = SavedKeys.of({
       ...backup,
       manifest: { ...backup.manifest, buckets: this.buckets },
@@ -112,25 +150,26 @@ class Restore {
     for (const bucket of this.buckets) {
       const target = String(this.#options["as"] ?? bucket.name);
       try {
-        if (isDryRun) await expectSameKind(client, bucket, target);
-        else await restoreProperties(client, bucket, target, spanOf(manifest).untilMs);
+        const { conflicts } = isDryRun
+          ? await expectSameKind(client, bucket, target)
+          : await restoreProperties(client, bucket, target, spanOf(manifest).untilMs);
+        const dropsSiblings = conflicts === "lww" && bucket.conflicts !== "lww";
+        const run = { target, isDryRun, dropsSiblings };
+        const restored = await this.#restoreKeys(bucket.name, run, subject);
+        result.buckets.push({ name: target, ...restored });
+        addCounts(result.counts, restored.counts);
       } catch (error) {
         if (!(error instanceof HutchError) || !REFUSALS.includes(error.code)) throw error;
         note(visible(error.message));
         result.refused.push(bucket.name);
-        continue;
       }
-      const restored = await this.#restoreKeys(bucket.name, target, isDryRun, subject);
-      result.buckets.push({ name: target, ...restored });
-      addCounts(result.counts, restored.counts);
     }
     return result;
   }
 
   async #restoreKeys(
     bucket: string,
-    target: string,
-    isDryRun: boolean,
+    { target, isDryRun, dropsSiblings }: BucketRun,
     subject: Subject | string | undefined,
   ): Promise<BucketResult> {
     const keys = this.#keys.get(bucket);
@@ -138,19 +177,44 @@ class Restore {
       note(`bucket ${target}, a cache: its properties, without its keys`);
       return { counts: noCounts(), failed: 0 };
     }
-    const prefix = String(this.#options["prefix"] ?? "");
+    const selection = this.#selection;
+    const { prefix, address } = selection;
     const request = { ...spanOf(this.#backup.manifest), mode: this.#mode, isDryRun };
     const sender = new KeySender(this.#options, target, request);
-    const own = typeof subject === "object" ? { ...subject, bucket, target, prefix } : subject;
-    const result = await new BucketRestore(sender, keys, own).run(utf8(prefix));
-    if (!isDryRun && prefix === "" && result.failed === 0) await sender.complete();
+    const own =
+      typeof subject === "object"
+        ? { ...subject, bucket, target, prefix, ...(address && { address }) }
+        : subject;
+    const result = await new BucketRestore(sender, keys, own).run(selection);
+    if (!isDryRun && selection.hasAllKeys && result.failed === 0) await sender.complete();
     note(`bucket ${target}: ${countsText(result.counts, isDryRun)}`);
-    return result;
+    const withSiblings = dropsSiblings ? await countWithSiblings(keys, selection) : 0;
+    if (withSiblings === 0) return result;
+    note(
+      `bucket ${target} is lww here, so it keeps only the newest value of ` +
+        `${counted(withSiblings, "key")} with siblings; --as NAME restores them all into a new bucket`,
+    );
+    return { ...result, withSiblings };
   }
 }
 
+async function countWithSiblings(keys: SavedKeys, selection: Selection): Promise<number> {
+  let count = 0;
+  for await (const { line } of keys) {
+    const { key, liveCount } = parseSavedLine(line, Date.now());
+    if (liveCount > 1 && selection.has(key)) count++;
+  }
+  return count;
+}
+
 /** Such an error in one bucket does not stop the restore of the others. */
-const REFUSALS: readonly string[] = ["bucket-not-empty", "bad-property", "too-many-buckets"];
+const REFUSALS: readonly string[] = [
+  "bucket-not-empty",
+  "bad-property",
+  "too-many-buckets",
+  "read-only",
+  "quota-exceeded",
+];
 
 function selected({ place, manifest }: Backup, names: readonly string[]): readonly NamedBucket[] {
   const all = manifest.buckets.map(({ name }) => name);
@@ -173,7 +237,7 @@ function expectWhole({ buckets, counts, refused }: Result): void {
   if (refused.length > 0)
     throw new HutchError(
       "data-refused",
-      `Cannot restore ${listed(refused)}: the saved properties do not fit here; all other buckets ` +
+      `Cannot restore ${listed(refused)}: the reasons are above; all other buckets ` +
         `are restored, and --bucket ${refused[0]} --as NAME restores into a new bucket`,
     );
   const failed = buckets.reduce((sum, bucket) => sum + bucket.failed, 0);

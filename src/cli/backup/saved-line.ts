@@ -13,6 +13,8 @@ export interface SavedLine {
   /** The members that a node gets. */
   readonly exported: object;
   readonly isLive: boolean;
+  /** The number of its live values. */
+  readonly liveCount: number;
   /** A Unix time after those of all its values and tombstones, by the clocks of their writers. */
   readonly writtenByMs: number;
   /** The lengths of its large values, in order. */
@@ -45,15 +47,16 @@ export function parseSavedLine(bytes: Uint8Array, nowMs: number): SavedLine {
   )
     throw new HutchError("data-corrupt", "the line is no exported key");
   const values = entries.flatMap((entry) => Object(entry).values ?? []).map<ValueJson>(Object);
-  const isLive = values.some(
+  const liveCount = values.filter(
     ({ deleted, memo, expiresAtMs = Infinity }) => !deleted && !memo && expiresAtMs > nowMs,
-  );
+  ).length;
   const largeSizes = values.flatMap(({ large }) => (large ? [Number(large.size)] : []));
   const newest = values.reduce(
     (max, { counter, hlc = counter }) => (typeof hlc === "number" ? Math.max(max, hlc) : max),
     0,
   );
-  return { key, exported, isLive, writtenByMs: wallMsOfHlc(newest) + 1, largeSizes, files };
+  const writtenByMs = wallMsOfHlc(newest) + 1;
+  return { key, exported, isLive: liveCount > 0, liveCount, writtenByMs, largeSizes, files };
 }
 
 export function keyIn({ key, keyB64 }: Record<string, unknown>): Uint8Array | undefined {

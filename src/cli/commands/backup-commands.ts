@@ -33,6 +33,7 @@ export function addBackups(snapshot: HutchCommand): void {
     )
     .option("--bucket <NAME>", "only this bucket; may be repeated", oneMore)
     .option("--prefix <TEXT>", "only keys with this prefix")
+    .addOption(new Option("--key <BUCKET/KEY>", "only this key").conflicts(["bucket", "prefix"]))
     .option("--as <NAME>", "restore into this bucket instead")
     .option("--undelete", "also restore keys that were deleted since")
     .addOption(new Option("--overwrite", "also replace newer values").conflicts("undelete"))
@@ -41,6 +42,7 @@ export function addBackups(snapshot: HutchCommand): void {
     .option(...YES)
     .examples(
       "hutch snapshot restore backup-monday",
+      "hutch snapshot restore backup-monday --key users/bob --undelete",
       "hutch snapshot restore backup-monday --bucket users --prefix eu/ --overwrite",
       "hutch snapshot restore backup-monday --bucket users --as users-monday",
     )

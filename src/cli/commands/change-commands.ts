@@ -2,6 +2,7 @@
 import { Argument, Option } from "commander";
 import type { HutchCommand } from "../console/hutch-command.ts";
 import type { Options } from "../console/option-values.ts";
+import { TypingMistake } from "../console/terminal.ts";
 import { addBackups } from "./backup-commands.ts";
 import {
   type Commands,
@@ -352,23 +353,26 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
     .requiredOption("--data-dir <DIR>", "an empty or new directory")
     .examples("hutch snapshot fetch monday --from s3://backups --node n1 --data-dir data")
     .does(async () => (await import("../snapshots/fetch.ts")).fetchSnapshot);
-  clientCommand(snapshot, "ls", "list node snapshots")
+  clientCommand(snapshot, "ls", "list node snapshots, or the backups of a place")
     .description("Lists the node snapshots, and the nodes that have each.")
-    .option("--from <PLACE>", "show the snapshots that were uploaded to this place")
+    .option("--from <PLACE>", "show the backups and the uploaded snapshots of this place")
+    .option("--key <BUCKET/KEY>", "with --from: show which backups have this key")
     .option(...ONLY_NODES)
     .addOption(jsonOption())
     .examples(
       "hutch snapshot ls",
       "hutch snapshot ls --node n2 --json",
       "hutch snapshot ls --from s3://backups/hutch",
+      "hutch snapshot ls --from s3://backups/hutch --key users/bob",
     )
     .does(async () => async (options: Options) => {
-      if (options["from"] === undefined) await (await onNodes()).listSnapshots(options);
-      else await (await inPlace()).listUploaded(options);
+      if (options["from"] !== undefined) await (await inPlace()).listUploaded(options);
+      else if (options["key"] === undefined) await (await onNodes()).listSnapshots(options);
+      else throw new TypingMistake("--key searches the backups of a place", "--from PLACE");
     });
   clientCommand(snapshot, "rm <NAME>", "remove a snapshot from all nodes")
     .description("Removes the snapshot of that name from every node that has it.")
-    .option("--from <PLACE>", "remove it from this place, and keep the files that others need")
+    .option("--from <PLACE>", "remove an uploaded snapshot or a dated backup from this place")
     .option(...ONLY_NODES)
     .option(...YES)
     .examples(

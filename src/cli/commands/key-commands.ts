@@ -168,6 +168,7 @@ export const KEY_COMMANDS: Commands = {
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
       .option("--skip-columns <NAMES>", "CSV columns to leave out, with commas")
       .option("--key <FIELD>", "the field with the key: id, _id.$oid or user,day")
+      .option("--database <NUMBER>", "the database of a Redis dump (default: 0)")
       .addOption(
         new Option("--mode <MODE>", "merge: only exported records; write: only values")
           .choices(["auto", "merge", "write"])
@@ -177,6 +178,7 @@ export const KEY_COMMANDS: Commands = {
       .examples(
         "hutch import cities cities.ndjson",
         "hutch import people people.csv --encoding windows-1252",
+        "hutch import app.db1 dump.rdb --database 1",
         "curl -s https://example.org/data.csv | hutch import data -",
       )
       .does(async () => (await import("../keys/import.ts")).importFile),

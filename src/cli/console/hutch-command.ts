@@ -39,6 +39,14 @@ const OTHER_COMMANDS: OtherWords = {
   show: ["print"],
 };
 
+/** These words have no command of their own, and a similar spelling would lead to a harmful one. */
+const PHRASES: ReadonlyMap<string, string> = new Map([
+  ["restore", "snapshot restore PLACE"],
+  ["recover", "snapshot restore PLACE"],
+  ["undelete", "snapshot restore PLACE --key BUCKET/KEY --undelete"],
+  ["undo", "snapshot restore PLACE --key BUCKET/KEY --overwrite"],
+]);
+
 const OTHER_OPTIONS: OtherWords = {
   port: ["listen", "base-port", "url"],
   p: ["listen", "base-port", "url"],
@@ -154,6 +162,8 @@ export class HutchCommand extends Command {
     const names = known.map((command) => command.name());
     const few = this.parent === null ? "" : `: there are ${names.join(", ")}`;
     const message = `There is no command "${this.#path} ${word}"${few}`;
+    const phrase = this.parent === null ? PHRASES.get(word.toLowerCase()) : undefined;
+    if (phrase !== undefined) return new TypingMistake(message, `${this.#path} ${phrase}`);
     const meant = known.find((command) => command.name() === wordFor(word, names, OTHER_COMMANDS));
     if (meant !== undefined) return new TypingMistake(message, advice(meant));
     const isKey = this.parent === null && /^[^/\s]+\/./.test(word);

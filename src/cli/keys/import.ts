@@ -4,7 +4,8 @@
  * A file is read twice: first to see that all of it is text, so that one in another character set
  * changes nothing. Then, after each chunk that the node has acknowledged, FILE.hutch-progress says
  * which record comes next. A chunk whose response was lost is sent again; importing a record is
- * idempotent. That position is valid only for the same cluster, bucket and file, read in this way;
+ * idempotent, unless it increments a counter.
+ * That position is valid only for the same cluster, bucket and file, read in this way;
  * for any other the import begins anew.
  */
 import { type Stats, readFileSync, readdirSync, statSync } from "node:fs";
@@ -12,6 +13,7 @@ import { join, sep } from "node:path";
 import { utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
 import type { Client, ImportAnswer } from "../../client/client.ts";
+import { LeftOut } from "../../records/left-out.ts";
 import { onOneLine } from "../../records/members.ts";
 import { type RowOptions, readRows } from "../../records/read-rows.ts";
 import { type Row, refusedRow } from "../../records/row.ts";
@@ -20,11 +22,12 @@ import { checkText } from "../../records/text.ts";
 import { checkBucket, connect } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
+import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 import { withRetries } from "../console/with-retries.ts";
 import { Bookmark, subjectIn } from "./bookmark.ts";
-import { type Options, wholeNumber } from "../console/option-values.ts";
+import { type Options, numberIfGiven, wholeNumber } from "../console/option-values.ts";
 import { systemReason } from "../../base/system-reason.ts";
 
 /**
@@ -44,6 +47,9 @@ const ERRORS_SHOWN_MAX = 20;
 const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 /** Tables, compressed or not. Any other format is detected from its first line. */
 const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
+const DUMP_NAME = /\.rdb(?:\.gz)?$/i;
+/** It also matches some plain values, which then only lose their retry. */
+const INCREMENT = /"patch"\s*:\s*\{.*"increment"/s;
 
 /**
  * The position at which an import resumes: the record of that number, from 0, or else the first one
@@ -61,6 +67,9 @@ export async function importFile(bucket: string, file: string, options: Options)
   const client = connect(options);
   const source = new ImportSource(file);
   const reading = rowOptionsOf(file, options);
+  const [, named] = /\.db(\d+)$/.exec(bucket) ?? [];
+  if (named !== undefined && reading.database === undefined && DUMP_NAME.test(file))
+    note(`hutch: warning: this imports database 0; --database ${named} selects the other one`);
   if (source.stats !== undefined) await checkText(source.chunks(), reading.encoding);
   const bookmark = await bookmarkOf(client, bucket, source, options);
   const place = placeOf(bookmark, options);
@@ -96,6 +105,9 @@ export async function importFile(bucket: string, file: string, options: Options)
     progress.stop(`imported ${report.imported}, failed ${failedBefore + report.failed}`);
   }
   bookmark.remove();
+  const { expired, otherDatabases } = report.leftOut;
+  if (expired > 0) note(`left out ${counted(expired, "key")} that had expired`);
+  if (otherDatabases > 0) note(`left out ${counted(otherDatabases, "key")} of other databases`);
   const { uncheckedCount } = reading.seenKeys;
   if (uncheckedCount > 0)
     note(
@@ -115,6 +127,7 @@ function rowOptionsOf(
     encoding: String(encoding ?? ""),
     skipColumns: String(skipColumns ?? "").split(","),
     keyField: String(key ?? ""),
+    database: numberIfGiven(options, "database", undefined, 0),
     seenKeys: new SeenKeys(SEEN_KEYS_BYTES_MAX),
   };
 }
@@ -124,14 +137,14 @@ async function bookmarkOf(
   client: Client,
   bucket: string,
   { path, stats }: ImportSource,
-  { format, mode, encoding, skipColumns, key }: Options,
+  { format, mode, encoding, skipColumns, key, database }: Options,
 ): Promise<Bookmark> {
   if (stats === undefined)
     return new Bookmark(
       "",
       "a pipe cannot be read again, and the files of a folder may have changed",
     );
-  const way = [format, mode, encoding, skipColumns, key].join(" ");
+  const way = [format, mode, encoding, skipColumns, key, ...(database ? [database] : [])].join(" ");
   // The ctime also changes with the content, and cannot be set by a user.
   const work = { import: bucket, size: stats.size, ctimeMs: stats.ctimeMs, way };
   return new Bookmark(`${path}.hutch-progress`, await subjectIn(client, work));
@@ -199,13 +212,19 @@ async function send(
   if (sent.length === 0) return { imported: 0, failed: 0, errors: [] };
   const lines = sent.map(({ json }) => `${json}\n`).join("");
   const only = mode === "merge" || mode === "write" ? mode : undefined;
-  return withRetries(() => client.importLines(bucket, lines, only), "trying again");
+  if (!sent.some(({ json }) => INCREMENT.test(json)))
+    return withRetries(() => client.importLines(bucket, lines, only), "trying again");
+  // A line that fails is reported, because a retry of the chunk would apply its other increments twice.
+  const span = `lines ${sent[0]!.line} to ${sent.at(-1)!.line}`;
+  const next = `trying again, which may apply the increments of ${span} twice,`;
+  return withRetries(() => client.importOnce(bucket, lines, only), next);
 }
 
 /** Counts, and the first bad records in the order of the file. */
 class Report {
   imported = 0;
   failed = 0;
+  readonly leftOut = new LeftOut();
   readonly #source: ImportSource;
 
   constructor(source: ImportSource) {
@@ -214,18 +233,20 @@ class Report {
 
   /** @param sent those of `rows` that the node has responded to, one on each line */
   add(rows: readonly Row[], sent: readonly Row[], answer: ImportAnswer): void {
-    const errors = [
-      ...rows.flatMap(({ line, refusal }) =>
-        refusal === undefined ? [] : { line, code: refusal.code, detail: refusal.message },
-      ),
-      ...answer.errors.map((error) => ({ ...error, line: sent[error.line - 1]?.line ?? 0 })),
-    ].sort((a, b) => a.line - b.line);
+    const refused = rows.flatMap((row) =>
+      row.refusal === undefined ? [] : { row, code: row.refusal.code, detail: row.refusal.message },
+    );
+    const answered = answer.errors.map(({ line, ...why }) => ({ row: sent[line - 1]!, ...why }));
+    const errors = [...refused, ...answered]
+      .filter(({ row, code }) => !this.leftOut.takes(row, code, Date.now()))
+      .map(({ row: { line }, ...why }) => ({ line, ...why }))
+      .sort((a, b) => a.line - b.line);
     const room = Math.max(0, ERRORS_SHOWN_MAX - this.failed);
     for (const { line, code, detail } of errors.slice(0, room))
       note(`${visible(this.#source.nameOf(line))}: ${code}: ${visible(detail)}`);
     if (room > 0 && errors.length > room) note("more bad records are counted, not shown");
     this.imported += answer.imported;
-    this.failed += rows.length - sent.length + answer.failed;
+    this.failed += errors.length + answer.failed - answered.length;
   }
 }
 

@@ -9,7 +9,7 @@
 import { HutchError } from "../../base/errors.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
 import { openPlace } from "../backup/open-place.ts";
-import { type Listed, type Place, shownIn } from "../backup/place.ts";
+import { type Listed, NODE_SNAPSHOTS, type Place, shownIn } from "../backup/place.ts";
 import { type Manifest, type UploadedNode, decodeManifest } from "./manifest.ts";
 
 export const MANIFEST_SUFFIX = ".manifest";
@@ -32,7 +32,7 @@ export class SnapshotArchive {
 
   constructor(place: Place) {
     this.shown = place.shown;
-    this.snapshots = place.child("node-snapshots");
+    this.snapshots = place.child(NODE_SNAPSHOTS);
     this.files = place.child("node-files");
     this.removals = place.child("node-removals");
   }

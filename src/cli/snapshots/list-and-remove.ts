@@ -2,12 +2,16 @@
 import { rfc3339 } from "../../base/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
+import { datedFolders, removeBackup } from "../backup/backup-series.ts";
+import { backupLines, backupRows, keyLines } from "../backup/list-backups.ts";
+import { openPlace } from "../backup/open-place.ts";
+import type { Place } from "../backup/place.ts";
 import { confirm } from "../console/confirm.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";
 import { type Column, sizeText, tableLines } from "../console/table.ts";
-import { print } from "../console/terminal.ts";
-import { PENDING_SUFFIX, type SnapshotArchive, bytesOf, openArchive } from "./archive.ts";
+import { print, visible } from "../console/terminal.ts";
+import { PENDING_SUFFIX, SnapshotArchive, bytesOf } from "./archive.ts";
 import { removeUploaded } from "./removal.ts";
 
 interface Row {
@@ -28,33 +32,62 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 export async function listUploaded(options: Options): Promise<void> {
-  const archive = archiveIn(options);
+  const place = placeIn(options);
+  if (options["key"] !== undefined) return listKey(place, String(options["key"]), options);
+  const archive = new SnapshotArchive(place);
+  const backups = await backupRows(place);
   const snapshots: Row[] = [];
   for (const name of await archive.names()) snapshots.push(...(await rowsOf(archive, name)));
   snapshots.sort((a, b) => (b.created ?? "").localeCompare(a.created ?? ""));
-  printAnswer({ snapshots }, options, (answer, width) =>
-    answer.snapshots.length === 0
-      ? [`no node snapshots in ${archive.shown}`]
-      : tableLines(COLUMNS, answer.snapshots, width),
-  );
+  printAnswer({ snapshots, backups }, options, (_, width) => {
+    const tables = [
+      ...(backups.length > 0 ? [backupLines(backups, width)] : []),
+      ...(snapshots.length > 0 ? [tableLines(COLUMNS, snapshots, width)] : []),
+    ];
+    if (tables.length === 0) return [`no backups and no node snapshots in ${archive.shown}`];
+    return tables.flatMap((lines, at) => (at === 0 ? lines : ["", ...lines]));
+  });
+}
+
+async function listKey(place: Place, address: string, options: Options): Promise<void> {
+  const backups = await backupRows(place, address);
+  if (backups.length === 0)
+    throw new HutchError(
+      "no-such-snapshot",
+      `Cannot search "${place.shown}": it has no backups of \`hutch snapshot save\``,
+    );
+  printAnswer({ backups }, options, (_, width) => keyLines(backups, address, width));
+  if (!backups.some(({ key }) => key?.state === "value"))
+    throw new HutchError(
+      "key-not-found",
+      `Cannot find a value of key "${visible(address)}" in any backup of "${place.shown}"`,
+    );
 }
 
 export async function removeUploadedSnapshot(name: string, options: Options): Promise<void> {
   refuseBadName(name);
-  const archive = archiveIn(options);
+  const place = placeIn(options);
+  const archive = new SnapshotArchive(place);
   const { shown } = archive;
-  if (!(await archive.names()).includes(name))
-    throw new HutchError(
-      "no-such-snapshot",
-      `Cannot find snapshot "${name}": "${shown}" has none of that name`,
-    );
+  if (!(await archive.names()).includes(name)) return removeDatedBackup(place, name, options);
   if (!(await confirm(`Remove snapshot "${name}" from ${shown}?`, options))) return;
   const freedBytes = await removeUploaded(archive, [name]);
   print(`removed snapshot ${name} from ${shown}, which freed ${sizeText(freedBytes)}`);
 }
 
-function archiveIn(options: Options): SnapshotArchive {
-  if (options["node"] === undefined) return openArchive(options["from"]);
+async function removeDatedBackup(place: Place, name: string, options: Options): Promise<void> {
+  if (!(await datedFolders(place)).includes(name))
+    throw new HutchError(
+      "no-such-snapshot",
+      `Cannot find snapshot "${name}": "${place.shown}" has none of that name`,
+    );
+  if (!(await confirm(`Remove backup "${name}" from ${place.shown}?`, options))) return;
+  await removeBackup(place.child(name));
+  print(`removed backup ${name} from ${place.shown}`);
+}
+
+function placeIn(options: Options): Place {
+  if (options["node"] === undefined) return openPlace(String(options["from"]));
   throw new HutchError("usage", "Cannot use --node with --from: a place is handled as a whole");
 }
 

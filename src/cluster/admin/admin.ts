@@ -3,7 +3,7 @@
  * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
  */
 import { offsetText } from "../../base/spellings.ts";
-import type { SelfFacts, SkewedClock } from "../../quorum/findings.ts";
+import type { SelfFacts } from "../../quorum/findings.ts";
 import type { ClockCheck } from "../clocks/clock-check.ts";
 import { hex } from "../../base/bytes.ts";
 import { type MetricsForm, metricsText } from "../../base/exposition.ts";
@@ -117,8 +117,11 @@ export class Admin {
     return this.#node.store.refusal;
   }
 
-  skewedClocks(): SkewedClock[] {
-    return this.#cluster?.clocks.skewed() ?? [];
+  clockFacts(): Pick<SelfFacts, "skewedClocks" | "clockStepMs"> {
+    const { isWrong, isOutvoted, offsetMs } = this.#node.trusted;
+    const isStepped = isWrong && !isOutvoted;
+    const skewedClocks = this.#cluster?.clocks.skewed() ?? [];
+    return { skewedClocks, ...(isStepped && { clockStepMs: offsetMs }) };
   }
 
   collectionFacts(): Pick<SelfFacts, "collectionHeldUp" | "quarantinedKeys"> {

@@ -3,7 +3,7 @@ import { readSent } from "../../base/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
 import { recordFromJson } from "../../causality/record-json.ts";
 import type { Record } from "../../causality/record.ts";
-import { liveValues } from "../../causality/restore-plan.ts";
+import { isLive, liveValues } from "../../causality/restore-plan.ts";
 import {
   type Condition,
   type ExportedKey,
@@ -46,7 +46,7 @@ export class KeyImport {
   /** Idempotent. A cache takes the newest value as a write, and so does a strong bucket that has no newer one. */
   async merge(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
-    await this.#restore.expectQuota(bucket, exported);
+    await this.#expectQuota(bucket, exported);
     const { kind, properties } = this.#node.bucket(bucket);
     if (properties.readOnly) throw isReadOnly();
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
@@ -65,8 +65,14 @@ export class KeyImport {
   async write(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
     if (this.#node.bucket(bucket).properties.readOnly) throw isReadOnly();
-    await this.#restore.expectQuota(bucket, exported);
+    await this.#expectQuota(bucket, exported);
     return this.#write(bucket, key, exported, "overwrite");
+  }
+
+  /** Throws `quota-exceeded`, unless the state holds only deletions. */
+  async #expectQuota(bucket: string, state: Record): Promise<void> {
+    if (isLive(state, this.#node.nowMs()))
+      await this.#parts.quota.expectRoom(this.#node.bucket(bucket));
   }
 
   async #write(

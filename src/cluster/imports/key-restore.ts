@@ -95,7 +95,7 @@ export class KeyRestore {
     return this.#parts.bucketAdmin.restore(bucket, saved, hlcOfWallMs(savedMs));
   }
 
-  /** The bucket's limit of size does not apply, nor does `readOnly` unless the bucket follows another cluster. */
+  /** The bucket's value limit and quota do not apply, nor does `readOnly` unless it follows another cluster. */
   async restore(
     bucket: string,
     { key, record }: ExportedKey,
@@ -109,19 +109,12 @@ export class KeyRestore {
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
     if (request.isDryRun) return plan.outcome;
-    await this.expectQuota(bucket, plan.state);
     await saved.upload(plan.state, source, (body) => this.#upload(bucket, key, body));
     const actor = plan.write === "rewrite" ? this.#actors.newRewriter() : this.#actors.newCopier();
     const state = withReplacedPayloads(plan.state, saved.uploadedAs, actor, () =>
       this.#node.tick(),
     );
     return (await this.#write(bucket, key, state, kind.name)) ? plan.outcome : "newer";
-  }
-
-  /** Throws `quota-exceeded`, unless the state holds only deletions. */
-  async expectQuota(bucket: string, state: Record): Promise<void> {
-    if (isLive(state, this.#node.nowMs()))
-      await this.#parts.quota.expectRoom(this.#node.bucket(bucket));
   }
 
   async #upload(

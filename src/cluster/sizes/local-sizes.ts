@@ -73,6 +73,27 @@ export class LocalSizes {
       ["bucket"],
       samples("bytes"),
     );
+    metrics.gauges(
+      "hutch_bucket_quota_used_ratio",
+      `Bytes of a bucket over its quota, extrapolated from this node, for the ${METERED_BUCKETS_MAX} fullest buckets`,
+      ["bucket"],
+      () => this.#quotaRatios(),
+    );
+  }
+
+  /** A survey of all nodes in each scrape of each node would cost the square of their number. */
+  #quotaRatios(): [string[], number][] {
+    const { buckets, identity, view, id } = this.#node;
+    if (!view.isServing(id)) return [];
+    return this.#known(buckets.names())
+      .flatMap(({ bucket, bytes, partitions }): [string[], number][] => {
+        const { quotaBytes = 0, cache } = buckets.get(bucket).properties;
+        if (quotaBytes === 0 || (partitions === 0 && !cache)) return [];
+        const scale = cache ? view.others.length + 1 : identity.q / partitions;
+        return [[[bucket], (bytes * scale) / quotaBytes]];
+      })
+      .sort(([, a], [, b]) => b - a)
+      .slice(0, METERED_BUCKETS_MAX);
   }
 
   /** Settles when no count reads the store any more. */

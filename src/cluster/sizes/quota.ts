@@ -2,8 +2,8 @@
  * The soft quota of a bucket, `quotaBytes`.
  *
  * Invariant: only the node that takes a client's request checks the quota, and only for a request that stores a value.
- * Deletions, a PATCH that only removes, replication, repair, hints and linked clusters are never refused. A Redis
- * command is judged by its effect, on the node that runs it (`replica/command-write.ts`).
+ * Deletions, a PATCH that only removes, restores, replication, repair, hints and linked clusters are never refused.
+ * A Redis command is judged by its effect, on the node that runs it (`replica/command-write.ts`).
  */
 import { decodeChange, onlyTakesAway } from "../../causality/change.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
@@ -37,7 +37,7 @@ export class Quota {
     throw quotaExceeded(bucket.properties);
   }
 
-  /** Throws `quota-exceeded`; for uploads, imports and restores. */
+  /** Throws `quota-exceeded`; for uploads and imports. */
   async expectRoom(bucket: Bucket): Promise<void> {
     await this.whenKnown(bucket);
     if (this.#isExceeded(bucket)) throw quotaExceeded(bucket.properties);

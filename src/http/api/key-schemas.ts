@@ -163,6 +163,8 @@ export const KEY_SCHEMAS = {
     failed: INTEGER,
     errors: LINE_ERRORS,
     unchecked: optional(about("Rows that were not checked for a repeated key.", INTEGER)),
+    expired: optional(about("Keys of a Redis dump that have expired since.", INTEGER)),
+    otherDatabases: optional(about("Keys of a Redis dump that `database` leaves out.", INTEGER)),
   }),
   RestoreReport: objectOf<RestoreAnswer>({
     counts: object(Object.fromEntries(Object.keys(noCounts()).map((name) => [name, INTEGER]))),

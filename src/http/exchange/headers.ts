@@ -43,6 +43,7 @@ import {
   parseTtl,
   textOfHeader,
 } from "../request/header-values.ts";
+import { DEFAULT_HTTP_LIMITS } from "../request/limits.ts";
 import { type Preconditions, singleCondition } from "../request/preconditions.ts";
 import { parseHttpDate } from "../../base/dates.ts";
 
@@ -125,11 +126,15 @@ export function consistencyOf(exchange: Exchange, bucket: string): Consistency {
   );
 }
 
-export function timeoutOf(exchange: Exchange): number {
+/** @param defaultMsMin for a bulk job, which waits longer than `request-timeout` */
+export function timeoutOf(exchange: Exchange, defaultMsMin = 0): number {
   const { requestTimeoutMs, requestTimeoutMsMax } = exchange.services.limits;
   const text = exchange.option("x-timeout", "timeout", "bad-timeout");
-  const timeoutMs = text === undefined ? requestTimeoutMs : parseTimeout(text, requestTimeoutMsMax);
-  return leftOf(exchange, timeoutMs);
+  // A client cannot know that the limit was lowered, so a timeout that other nodes take is shortened to it.
+  const takenMsMax = Math.max(requestTimeoutMsMax, DEFAULT_HTTP_LIMITS.requestTimeoutMsMax);
+  const timeoutMs =
+    text === undefined ? Math.max(requestTimeoutMs, defaultMsMin) : parseTimeout(text, takenMsMax);
+  return leftOf(exchange, Math.min(timeoutMs, requestTimeoutMsMax));
 }
 
 /**

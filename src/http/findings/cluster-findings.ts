@@ -5,13 +5,19 @@ import type { FindingsReport } from "../../quorum/findings.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { type CheckedNode, type UncheckedNode, findingsOf } from "./findings.ts";
 import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";
+import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
 
 export const FACTS_PATH = "/v1/admin/facts";
 
-export async function clusterFindings({ services, grant }: Exchange): Promise<FindingsReport> {
+export async function clusterFindings(exchange: Exchange): Promise<FindingsReport> {
+  const { services, grant } = exchange;
   const checked: CheckedNode[] = [{ ...ownFacts(services), name: services.kv.nodeId }];
   const unchecked: UncheckedNode[] = [];
-  for (const node of (await services.others?.survey(FACTS_PATH)) ?? []) {
+  const [surveyed = [], uses] = await Promise.all([
+    services.others?.survey(FACTS_PATH),
+    quotaUses(exchange),
+  ]);
+  for (const node of surveyed) {
     const { name, outcome } = node;
     const facts = node.outcome === "responded" ? factsIn(node.body) : undefined;
     if (facts !== undefined) checked.push({ ...facts, name });
@@ -23,7 +29,21 @@ export async function clusterFindings({ services, grant }: Exchange): Promise<Fi
     failingLinks: node.failingLinks.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
   }));
   const { nodes } = services.admin.report.compactRing();
-  return findingsOf(visible.sort(byName), unchecked, services.clock.wallMs(), nodes);
+  const nowMs = services.clock.wallMs();
+  return findingsOf(visible.sort(byName), unchecked, nowMs, nodes, quotaFindings(uses));
+}
+
+/** Only the buckets that have a quota are counted. */
+async function quotaUses({ services: { kv }, grant }: Exchange): Promise<readonly QuotaUse[]> {
+  const quotaOf = (bucket: string): number => kv.bucket(bucket).quotaBytes ?? 0;
+  const names = kv
+    .bucketNames()
+    .filter((name) => quotaOf(name) > 0 && grant?.allowsBucket(name) !== false);
+  const sizes = await kv.bucketSizes?.(names);
+  return names.map((bucket, at) => ({
+    bucket,
+    share: (sizes?.[at]?.bytes ?? 0) / quotaOf(bucket),
+  }));
 }
 
 function factsIn(body: Uint8Array): NodeFacts | undefined {

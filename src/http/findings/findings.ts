@@ -33,6 +33,7 @@ export function findingsOf(
   unchecked: readonly UncheckedNode[],
   nowMs: number,
   layoutNodes: Parameters<typeof thinNodeFindings>[0] = [],
+  ofBuckets: readonly Finding[] = [],
 ): FindingsReport {
   const findings = [
     ...uncheckedFindings(unchecked),
@@ -43,6 +44,7 @@ export function findingsOf(
     ...linkFindings(checked),
     ...openFileFindings(checked),
     ...refusalFindings(checked),
+    ...ofBuckets,
     ...strongFindings(checked),
     ...collectionFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),
@@ -159,6 +161,17 @@ function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
       },
       (_names, { name, offsetMs, reporter }) =>
         `The clock of ${name} is ${offsetText(offsetMs)} that of ${reporter}, and no majority agrees on the time.`,
+    ),
+    ...about(
+      nodes.filter(({ clockStepMs }) => clockStepMs !== undefined),
+      {
+        code: "clock-stepped",
+        severity: "problem",
+        remedy: "If the new time is wrong, correct it. Otherwise writes resume within a minute.",
+      },
+      (names, { name, clockStepMs = 0 }) =>
+        `Writes are refused on ${names}, because the clock has jumped forward ` +
+        `(${name} is ${offsetText(clockStepMs)} its earlier time).`,
     ),
   ];
 }
@@ -414,7 +427,7 @@ function namesOf(nodes: readonly Named[]): string[] {
 }
 
 /** `a, b and c`, or `a, b, c, d and 996 more`, without repetitions. */
-function listed(items: readonly string[]): string {
+export function listed(items: readonly string[]): string {
   const all = [...new Set(items)];
   const rest = all.length - NAMES_SHOWN;
   const shown = rest > 0 ? [...all.slice(0, NAMES_SHOWN), `${rest} more`] : all;

@@ -49,6 +49,10 @@ export const NODE_FACTS = z.object({
     .array(z.object({ name: z.string(), offsetMs: z.number(), isOutvoted: z.boolean() }))
     .optional()
     .describe("clocks that are off by more than drift-max, as far as this node has compared them"),
+  clockStepMs: z
+    .number()
+    .optional()
+    .describe("a step forward of the clock, because of which the node refuses writes for now"),
 });
 
 export type NodeFacts = z.output<typeof NODE_FACTS>;

@@ -8,13 +8,14 @@ export async function refuseNewKey(
   exchange: Exchange,
   bucket: string,
   key: Uint8Array,
+  keyBytesMax = exchange.services.limits.keyBytesMax,
 ): Promise<void> {
-  const { kv, limits } = exchange.services;
+  const { kv } = exchange.services;
   const { siblings } = await kv.read(bucket, key, readRequestOf(exchange, bucket));
   if (siblings.some(({ isDeleted }) => !isDeleted)) return;
   throw new HutchError(
     "key-too-long",
     `Cannot make the key: it is ${key.length} bytes long, want at most ` +
-      `${limits.keyBytesMax}; the setting key-bytes-max of the nodes raises that`,
+      `${keyBytesMax}; the setting key-bytes-max of the nodes raises that`,
   );
 }

@@ -8,7 +8,8 @@
  *
  * Memory: the records of one piece of the body, plus at most `concurrentWritesMax` writes under
  * way, each of which waits for a disk sync: that many go into one sync. Records of one key keep
- * their order. When all slots are taken the body is not read on.
+ * their order. When all slots are taken the body is not read on. The replicas therefore set the
+ * pace, and a write waits much longer for them than a client's would.
  */
 import { z } from "zod";
 import { DecodeError } from "../../base/byte-reader.ts";
@@ -25,6 +26,7 @@ import {
   emptyWrite,
 } from "../../quorum/operation.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
+import { LeftOut } from "../../records/left-out.ts";
 import { type Members, memberSteps } from "../../records/members.ts";
 import { type RowOptions, readRows, requestKeys } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
@@ -83,7 +85,16 @@ export const IMPORT_QUERY = z.object({
     .optional()
     .describe("the fields that form the key, such as `id` or `user,day`; the row is the value"),
   "skip-columns": z.string().optional().describe("CSV columns to leave out, with commas"),
+  database: z
+    .string()
+    .optional()
+    .describe("the number of the database to take from a Redis dump; the others are left out"),
 });
+
+/** The time limit of one write, unless the request or `request-timeout-max` sets another one. */
+const WRITE_TIMEOUT_MS = 10_000;
+/** A write that has timed out is retried, if that is idempotent. */
+const WRITE_ATTEMPTS_MAX = 3;
 
 /** The limits for an exported state, which includes all its siblings and their metadata. */
 export const RECORD_BOUNDS: JsonBounds = {
@@ -147,7 +158,9 @@ export async function importBucket(exchange: Exchange): Promise<Response> {
   const errors = task.errors.toSorted((a, b) => a.line - b.line);
   const headers: HeaderBlock = dropped > 0 ? { "X-Conflict-Dropped": String(dropped) } : {};
   const unchecked = task.seenKeys.uncheckedCount;
-  const report = { imported, failed, errors, ...(unchecked > 0 && { unchecked }) };
+  const { expired, otherDatabases } = task.leftOut;
+  const counts = Object.entries({ unchecked, expired, otherDatabases }).filter(([, n]) => n > 0);
+  const report = { imported, failed, errors, ...Object.fromEntries(counts) };
   return jsonAnswer(exchange, report, 200, headers);
 }
 
@@ -156,6 +169,7 @@ interface ImportStep {
   readonly key: Uint8Array;
   /** Returns how many concurrent values were dropped for it. */
   readonly run: () => Promise<number>;
+  readonly isIdempotent: boolean;
 }
 
 /** The import of one body, and its progress. */
@@ -167,6 +181,9 @@ class Import {
   /** The first `importErrorsMax`. */
   readonly errors: ImportError[] = [];
   readonly seenKeys = requestKeys();
+  readonly leftOut = new LeftOut();
+  /** After one write has used up its attempts, the others get only one. */
+  #attemptsMax = WRITE_ATTEMPTS_MAX;
   readonly #exchange: Exchange;
   readonly #bucket: string;
   readonly #mode: (typeof MODES)[number] | undefined;
@@ -180,7 +197,7 @@ class Import {
     this.#mode = exchange.query.word("mode", MODES);
     this.#properties = exchange.services.kv.bucket(bucket);
     this.#consistency = consistencyOf(exchange, bucket);
-    this.#timeoutMs = timeoutOf(exchange);
+    this.#timeoutMs = timeoutOf(exchange, WRITE_TIMEOUT_MS);
   }
 
   async run(): Promise<void> {
@@ -209,7 +226,7 @@ class Import {
           // Reading a long record and writing it are two long things.
           if (slice.isOver) await slice.next();
           await lanes.add(base64url(step.key), async () => {
-            await this.#take(step, row.line);
+            await this.#take(step, row);
             room.release(takenBytes);
           });
         }
@@ -221,18 +238,32 @@ class Import {
   }
 
   /** Never throws: a line that fails is in the report. */
-  async #take(step: ImportStep, line: number): Promise<void> {
+  async #take(step: ImportStep, row: Row): Promise<void> {
     try {
-      const dropped = await step.run();
+      const dropped = await this.#withRetries(step);
       this.dropped += dropped;
       this.imported++;
     } catch (thrown) {
-      this.#fail(line, thrown);
+      this.#fail(row, thrown);
+    }
+  }
+
+  async #withRetries({ run, isIdempotent }: ImportStep): Promise<number> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await run();
+      } catch (thrown) {
+        if (!isIdempotent || restCodeOf(thrown) !== "write-indeterminate") throw thrown;
+        if (attempt < this.#attemptsMax) continue;
+        this.#attemptsMax = 1;
+        throw thrown;
+      }
     }
   }
 
   /** `undefined` for a line that has failed. */
-  async #decoded({ line, json, refusal }: Row): Promise<ImportStep | undefined> {
+  async #decoded(row: Row): Promise<ImportStep | undefined> {
+    const { json, refusal } = row;
     try {
       if (refusal !== undefined) throw refusal;
       const { turns } = this.#exchange.services;
@@ -241,7 +272,7 @@ class Import {
       const record = await turns.run(parseJsonSteps(members.record, RECORD_BOUNDS));
       return this.#merge(members, record);
     } catch (thrown) {
-      this.#fail(line, thrown);
+      this.#fail(row, thrown);
       return undefined;
     }
   }
@@ -252,7 +283,7 @@ class Import {
     const run = this.#mode === "write" ? kv.importWrite?.bind(kv) : kv.importMerge.bind(kv);
     if (run === undefined)
       throw new HutchError("bad-request", "Cannot write an exported record; send only values");
-    return { key: exported.key, run: () => run(this.#bucket, exported) };
+    return { key: exported.key, run: () => run(this.#bucket, exported), isIdempotent: true };
   }
 
   #write(members: Members): ImportStep {
@@ -279,11 +310,14 @@ class Import {
       meta: checkMetadata(metadataOf(members.meta), limits.metadataBytesMax),
       expiry: expiryOf(members, clock.wallMs()),
     };
+    // The file may come from Redis, or from a bucket that Redis clients have written.
+    const keyBytesMax = Math.max(limits.keyBytesMax, limits.redisKeyBytesMax);
     const run = async (): Promise<number> => {
-      if (key.length > limits.keyBytesMax) await refuseNewKey(this.#exchange, this.#bucket, key);
+      if (key.length > keyBytesMax)
+        await refuseNewKey(this.#exchange, this.#bucket, key, keyBytesMax);
       return (await kv.write(this.#bucket, key, request)).state.conflictDropped;
     };
-    return { key, run };
+    return { key, run, isIdempotent: !isChange && this.#properties.blindPut !== "sibling" };
   }
 
   #keyOf(members: Members): Uint8Array {
@@ -292,10 +326,12 @@ class Import {
     return key;
   }
 
-  #fail(line: number, thrown: unknown): void {
-    this.failed++;
+  #fail(row: Row, thrown: unknown): void {
+    const { line } = row;
     const { id: requestId, services } = this.#exchange;
     const code = thrown instanceof DecodeError ? "bad-request" : restCodeOf(thrown);
+    if (this.leftOut.takes(row, code, services.clock.wallMs())) return;
+    this.failed++;
     if (code === "internal")
       services.logger.error("import_line_failed", { requestId, line, ...causeFields(thrown) });
     if (this.errors.length >= services.limits.importErrorsMax) return;
@@ -325,8 +361,15 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
     encoding: named("encoding") || (charset ?? ""),
     skipColumns: named("skip-columns").split(","),
     keyField: named("key"),
+    database: databaseOf(named("database")),
     lengthMax: exchange.services.limits.importLineBytesMax,
   };
+}
+
+function databaseOf(text: string): number | undefined {
+  if (text === "") return undefined;
+  if (/^\d{1,9}$/.test(text)) return Number(text);
+  throw new HutchError("bad-request", `Cannot use database "${text.slice(0, 32)}": want a number`);
 }
 
 function expiryOf({ ttl, expiresAt }: Members, nowMs: number): Expiry {

@@ -57,7 +57,7 @@ describe.each(Object.entries(KINDS))("above the quota of a %s bucket", (kind, pr
 });
 
 test.each(["plain", "strong"] as const)(
-  "above the quota of a %s bucket, uploads, imports and restores store nothing, and a deletion by prefix ends it",
+  "above the quota of a %s bucket, uploads and imports store nothing, a restore passes, and a deletion by prefix ends it",
   (kind) => {
     const bucket = `bulk-${kind}`;
     const cluster = fullBucket(bucket, { ...KINDS[kind], valueBytesMax: "1GiB" });
@@ -75,15 +75,16 @@ test.each(["plain", "strong"] as const)(
       expect(post(cluster, `/v1/import/${bucket}${query}`, "x-ndjson", body)).toMatchObject(
         refused,
       );
-    for (const mode of ["merge", "undelete", "overwrite"])
-      expect(post(cluster, `${restore}&mode=${mode}`, "octet-stream", saved)).toMatchObject(
-        refused,
-      );
     expect(freshSize(cluster, bucket).keys).toBe(3);
+    for (const mode of ["merge", "undelete", "overwrite"]) {
+      const answer = post(cluster, `${restore}&mode=${mode}`, "octet-stream", saved);
+      expect(answer).toMatchObject({ errors: [] });
+      expect(cluster.request(0, `/v1/kv/${bucket}/${kind}`).text).toBe("saved");
+      expectStatus(cluster, 0, `DELETE kv/${bucket}/${kind}`, 204);
+    }
 
     expectStatus(cluster, 3, `POST deletions/${bucket}?all=1`, 200);
     expect(freshSize(cluster, bucket)).toEqual({ keys: 0, bytes: 0 });
-    expect(post(cluster, restore, "octet-stream", saved)).toMatchObject({ errors: [] });
-    expect(cluster.request(0, `/v1/kv/${bucket}/${kind}`).text).toBe("saved");
+    expectStatus(cluster, 2, `PUT kv/${bucket}/text`, 200, "text");
   },
 );

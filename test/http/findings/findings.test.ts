@@ -6,6 +6,7 @@ import { doctorLines } from "../../../src/cli/admin/finding-lines.ts";
 import * as survey from "../../../src/cluster/admin/node-survey.ts";
 import { type CheckedNode, findingsOf } from "../../../src/http/findings/findings.ts";
 import { ownFacts } from "../../../src/http/findings/node-facts.ts";
+import { quotaFindings } from "../../../src/http/findings/quota-findings.ts";
 import { Access } from "../../../src/http/gate/access.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
 import type { LogFields } from "../../../src/ports/logger.ts";
@@ -51,6 +52,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
   ["values-quarantined", { quarantinedKeys: 3 }],
+  ["clock-stepped", { clockStepMs: HOUR }],
   ["writes-refused", { writeRefusal: "the disk is full" }],
 ];
 
@@ -95,7 +97,8 @@ describe("rules", () => {
       outcome: outcomes[at % 3]!,
     }));
     const thin = checked.map(({ name }) => ({ id: name, partitions: 3 }));
-    const report = findingsOf(checked, unchecked, NOW, thin);
+    const uses = checked.map((_, at) => ({ bucket: `b${at}`, share: at / 100 }));
+    const report = findingsOf(checked, unchecked, NOW, thin, quotaFindings(uses));
     expect(report.findings.map(({ code }) => code).sort()).toEqual(
       FINDING_CODES.filter((code) => code !== "backup-stale").sort(),
     );
@@ -159,6 +162,42 @@ describe("in a cluster", () => {
     };
     return { cluster, accesses, audited, send };
   }
+
+  test("a bucket is named near and above its quota, and each node has its ratio in a metric", () => {
+    const cluster = new SimCluster("findings of quotas", { nodes: 4 }).form();
+    for (let at = 0; at < 200; at++)
+      cluster.request(0, `/v1/kv/files/${1000 + at}`, { method: "PUT", body: "x".repeat(96) });
+    const foundAt = (quotaBytes: number) => {
+      const body = JSON.stringify({ quotaBytes });
+      cluster.request(0, "/v1/buckets/files", { method: "PATCH", body });
+      cluster.world.run(5000);
+      const { findings } = cluster.json<FindingsReport>(1, "/v1/cluster/findings");
+      return findings.filter(({ code }) => code.startsWith("bucket")).map(({ message }) => message);
+    };
+    expect(foundAt(40_000)).toEqual([]);
+    expect(foundAt(21_000)).toEqual(["The quota is nearly reached in bucket files (95 %)."]);
+    expect(foundAt(10_000)).toEqual([
+      "Writes are refused above the quota in bucket files (200 %).",
+    ]);
+    const ratios = cluster.present.map((index) => {
+      const { text } = cluster.request(index, "/metrics");
+      return Number(/^hutch_bucket_quota_used_ratio\{bucket="files"\} (.*)$/m.exec(text)![1]);
+    });
+    expect(ratios.reduce((sum, ratio) => sum + ratio) / ratios.length).toBeCloseTo(2, 1);
+  });
+
+  test("a single node reports the minute in which it refuses writes after a clock step", () => {
+    const cluster = new SimCluster("findings of a step", { nodes: 1 }).form();
+    const isFound = () =>
+      brief(cluster.json<FindingsReport>(0, "/v1/cluster/findings"))
+        .join()
+        .includes("clock-stepped");
+    const status = () => cluster.request(0, "/v1/kv/b/k", { method: "PUT", body: "x" }).status;
+    cluster.machines[0]!.clock.step(HOUR);
+    expect([status(), isFound()]).toEqual([503, true]);
+    cluster.world.run(61_000);
+    expect([status(), isFound()]).toEqual([204, false]);
+  });
 
   test("a node that missed a revocation is named, and so is one that is silent or down", () => {
     const { cluster, accesses, send } = site("findings", 3);

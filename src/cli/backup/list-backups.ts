@@ -1,0 +1,121 @@
+/** The backups of a place as a table, and with `--key` what each of them holds of one key. */
+
+import { equalBytes, utf8 } from "../../base/bytes.ts";
+import { rfc3339 } from "../../base/dates.ts";
+import { splitAddress } from "../console/connect.ts";
+import { shellWord } from "../console/shell-word.ts";
+import { type Column, countText, sizeText, tableLines } from "../console/table.ts";
+import { visible } from "../console/terminal.ts";
+import { type SeriesEntry, damageOf, seriesIn } from "./backup-series.ts";
+import { type Backup, spanOf } from "./manifest.ts";
+import type { Place } from "./place.ts";
+import { SavedKeys } from "./saved-keys.ts";
+import { parseSavedLine } from "./saved-line.ts";
+
+export interface BackupRow {
+  /** `.` for a backup that is in the place itself. */
+  readonly name: string;
+  /** The argument of `restore` that selects this backup. */
+  readonly place: string;
+  readonly state: SeriesEntry["state"];
+  readonly created: string | null;
+  readonly cluster: string | null;
+  readonly buckets: number | null;
+  /** The counts are `null` for a backup of the first two releases. */
+  readonly keys: number | null;
+  readonly bytes: number | null;
+  readonly key?: KeyInBackup;
+}
+
+interface KeyInBackup {
+  readonly state: "value" | "deleted" | "absent" | "damaged";
+  /** The time of its last write or delete. */
+  readonly written: string | null;
+}
+
+const timeText = (time: string | null): string => time?.replace("T", " ").slice(0, 19) ?? "";
+
+const FIRST_COLUMNS: readonly Column<BackupRow>[] = [
+  { title: "backup", widthMin: 24, cell: ({ name }) => name },
+  { title: "taken (UTC)", cell: ({ created }) => timeText(created) },
+];
+
+const SIZE_COLUMNS: readonly Column<BackupRow>[] = [
+  { title: "state", cell: ({ state }) => state },
+  { title: "cluster", cell: ({ cluster }) => visible(cluster ?? "") },
+  { title: "buckets", align: "right", cell: ({ buckets }) => buckets ?? "" },
+  { title: "keys", align: "right", cell: ({ keys }) => (keys === null ? "" : countText(keys)) },
+  { title: "data", align: "right", cell: ({ bytes }) => (bytes === null ? "" : sizeText(bytes)) },
+];
+
+const KEY_COLUMNS: readonly Column<BackupRow>[] = [
+  { title: "key", cell: ({ key, state }) => key?.state ?? state },
+  { title: "written (UTC)", cell: ({ key }) => timeText(key?.written ?? null) },
+];
+
+/**
+ * The newest backup is first.
+ *
+ * @param address `BUCKET/KEY`; the file of that bucket is then read in each backup
+ */
+export async function backupRows(place: Place, address?: string): Promise<readonly BackupRow[]> {
+  const wanted = address === undefined ? undefined : splitAddress(address);
+  const rows: BackupRow[] = [];
+  for await (const entry of seriesIn(place)) {
+    const row = rowOf(entry);
+    if (wanted === undefined || entry.backup === undefined) rows.push(row);
+    else {
+      const key = await findKey(entry.backup, wanted.bucket, utf8(wanted.key)).catch(damageOf);
+      rows.push({
+        ...row,
+        key: typeof key === "string" ? { state: "damaged", written: null } : key,
+      });
+    }
+  }
+  return rows;
+}
+
+function rowOf({ name, place, state, backup }: SeriesEntry): BackupRow {
+  const { at = null, cluster = null, buckets, contents } = backup?.manifest ?? {};
+  return {
+    name,
+    place: place.shown,
+    state,
+    created: at,
+    cluster,
+    buckets: buckets?.length ?? null,
+    keys: contents?.reduce((sum, { keys }) => sum + keys, 0) ?? null,
+    bytes: contents?.reduce((sum, one) => sum + one.file.bytes + one.largeBytes, 0) ?? null,
+  };
+}
+
+async function findKey(backup: Backup, bucket: string, key: Uint8Array): Promise<KeyInBackup> {
+  const savedMs = spanOf(backup.manifest).untilMs;
+  for await (const { line } of SavedKeys.of(backup).get(bucket) ?? []) {
+    const saved = parseSavedLine(line, savedMs);
+    if (equalBytes(saved.key, key))
+      return { state: saved.isLive ? "value" : "deleted", written: rfc3339(saved.writtenByMs) };
+  }
+  return { state: "absent", written: null };
+}
+
+export function backupLines(rows: readonly BackupRow[], width: number): readonly string[] {
+  return tableLines([...FIRST_COLUMNS, ...SIZE_COLUMNS], rows, width);
+}
+
+/** The table, and the command that restores the newest saved value. */
+export function keyLines(
+  rows: readonly BackupRow[],
+  address: string,
+  width: number,
+): readonly string[] {
+  const table = tableLines([...FIRST_COLUMNS, ...KEY_COLUMNS], rows, width);
+  const newest = rows.find(({ key }) => key?.state === "value");
+  if (newest === undefined) return table;
+  return [
+    ...table,
+    "",
+    "This command restores the newest saved value of a deleted key; --overwrite replaces a live one:",
+    `  hutch snapshot restore ${shellWord(newest.place)} --key ${shellWord(address)} --undelete`,
+  ];
+}

@@ -1,0 +1,99 @@
+/** The way from a lost key to the backup that has it, and restores that meet a bucket which cannot take everything. */
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { HAS_S3_SERVER } from "../support/s3-server.ts";
+import { backupsIn, expectExit, expectFailure, MANIFEST, Site, type Store } from "./fixture.ts";
+
+setDefaultTimeout(120_000);
+
+const site = new Site();
+let store: Store;
+
+beforeAll(async () => {
+  store = await site.node();
+});
+afterAll(() => site[Symbol.asyncDispose]());
+
+const snapshot = (...args: readonly string[]) => store.run("snapshot", ...args);
+
+test("the commands' own output leads to a key that was deleted three backups ago", async () => {
+  const s3 = HAS_S3_SERVER ? await site.s3() : undefined;
+  const user = store.with(s3?.environment ?? {});
+  const place = s3 === undefined ? site.path("nightly") : "s3://backups/nightly";
+  const follow = (text: string, pattern: RegExp, ...more: readonly string[]) => {
+    const command = pattern.exec(text)?.[1];
+    expect(command, text).toBeDefined();
+    const words = command!.replace("PLACE", place).replace("BUCKET/KEY", "users/bob").split(" ");
+    return user.run(...words, ...more);
+  };
+  await user.put("users/bob", "Bob");
+  await user.put("users/bobby", "Bobby");
+  await user.save(place, "--keep", "4");
+  await user.delete("users/bob");
+  await user.delete("users/bobby");
+  for (let night = 0; night < 3; night++) await user.save(place, "--keep", "4");
+
+  const guess = await user.run("undelete");
+  const newest = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/, "--yes");
+  expect(newest.stdout).toStartWith("restored 0 keys");
+  const found = expectExit(await follow(newest.stderr, /`hutch (snapshot ls .*)`/), 0);
+  expect(found.stdout.match(/ (deleted|value) {2}/g)?.map((state) => state.trim())).toEqual([
+    ...["deleted", "deleted", "deleted", "value"],
+  ]);
+  expectExit(await follow(found.stdout, /hutch (snapshot restore .*)/, "--yes"), 0);
+  expect(await user.bodies("users")).toEqual({ bob: "Bob" });
+});
+
+test("`ls --from` lists complete, unfinished and damaged backups, and `rm` takes their names", async () => {
+  const place = site.path("series");
+  await store.put("listed/a", "1");
+  for (let night = 0; night < 2; night++) await store.save(place, "--keep", "3");
+  const [damaged, whole] = backupsIn(place) as [string, string];
+  writeFileSync(join(place, damaged, MANIFEST), "{");
+  mkdirSync(join(place, "2020-01-01t00-00-00z"));
+  const listing = expectExit(await snapshot("ls", "--from", place, "--json"), 0);
+  expect(JSON.parse(listing.stdout)).toMatchObject({
+    snapshots: [],
+    backups: [
+      { name: whole, state: "complete", keys: expect.any(Number) },
+      { name: damaged, state: "damaged" },
+      { state: "unfinished" },
+    ],
+  });
+  expectExit(await snapshot("ls", "--from", place, "--key", "listed/b"), 1);
+  expectExit(await snapshot("rm", damaged, "--from", place, "--yes"), 0);
+  expect(readdirSync(place).sort()).toEqual(["2020-01-01t00-00-00z", whole]);
+  expectFailure(await snapshot("rm", damaged, "--from", place, "--yes"), "none of that name");
+});
+
+test("a selection that matches nothing fails, and a place of node snapshots leads to `fetch`", async () => {
+  const place = site.path("unmatched");
+  await store.put("unmatched/eu", "1");
+  await store.save(place);
+  const restore = (...args: readonly string[]) => snapshot("restore", place, "--yes", ...args);
+  expectFailure(await restore("--bucket", "unmatched", "--prefix", "us"), 'begins with "us"');
+  expectFailure(await restore("--key", "unmatched/e", "--undelete"), 'key "unmatched/e"');
+  expectExit(await snapshot("take", "monday", "--to", site.path("nodes")), 0);
+  expectFailure(await snapshot("restore", site.path("nodes"), "--yes"), "hutch snapshot fetch");
+});
+
+test("a bucket above its quota is restored whole, and an lww bucket reports the siblings that it drops", async () => {
+  const place = site.path("limits");
+  await store.fill("attachments", 200, { bytes: 1000 });
+  await store.setBucket("attachments", { quotaBytes: 1000 });
+  await store.setBucket("carts", { blindPut: "sibling" });
+  for (const value of ["tea", "milk"]) await store.put("carts/ann", value);
+  await store.put("carts/bob", "rice");
+  await store.save(place);
+
+  const target = await site.node();
+  await target.put("attachments/own", "x".repeat(2000));
+  await target.setBucket("attachments", { quotaBytes: 1000 });
+  await target.setBucket("carts", { conflicts: "lww" });
+  const { buckets, stderr } = await target.restore(place, ["--bucket", "attachments,carts"]);
+  expect(buckets).toMatchObject([{ counts: { restored: 200 } }, { withSiblings: 1 }]);
+  expect(stderr).toContain("keeps only the newest value of 1 key with siblings");
+  expect(await target.bodies("carts")).toEqual({ ann: "milk", bob: "rice" });
+  expect((await target.run("doctor")).stdout).toContain("bucket-full");
+});

@@ -1,0 +1,90 @@
+/** Redis dumps with several databases, long keys and expired keys, and nodes that time out. */
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { expectExit, expectFailure, Site, type Store } from "../backup/fixture.ts";
+
+setDefaultTimeout(120_000);
+
+const site = new Site();
+const LONG_KEY = "k".repeat(300);
+let store: Store;
+
+const text = (value: string): number[] => [
+  ...[0x40 | (value.length >> 8), value.length & 0xff],
+  ...Buffer.from(value),
+];
+const string = (key: string, value: string): number[] => [0, ...text(key), ...text(value)];
+const database = (number: number): number[] => [0xfe, number];
+const EXPIRED = [0xfd, 1, 0, 0, 1];
+
+/** Version 4 has no checksum. */
+const DUMP = new Uint8Array([
+  ...Buffer.from("REDIS0004"),
+  ...database(0),
+  ...Array.from({ length: 30 }, (_, at) => [...EXPIRED, ...string(`old${at}`, "x")]).flat(),
+  ...string("zero", "0"),
+  ...string(LONG_KEY, "long"),
+  ...database(1),
+  ...string("one", "1"),
+  0xff,
+]);
+
+function file(name: string, content: string | Uint8Array): string {
+  writeFileSync(site.path(name), content);
+  return site.path(name);
+}
+
+beforeAll(async () => {
+  store = await site.node(["--request-timeout-max", "30s"]);
+});
+afterAll(() => site[Symbol.asyncDispose]());
+
+test("expired keys are no failures, and a key of another database names --database", async () => {
+  const { stderr } = expectExit(await store.run("import", "app", file("dump.rdb", DUMP)), 78);
+  expect(stderr).toContain('"one" is in database 1, want 0; --database 1 imports that one');
+  expect(stderr).toContain("imported 2, failed 1");
+  expect(stderr).toContain("left out 30 keys that had expired");
+  expect(await store.listed("app")).toEqual({ zero: "0", [LONG_KEY]: "long" });
+});
+
+test("--database takes one database, by the command and over HTTP", async () => {
+  const dump = file("dump.rdb", DUMP);
+  const { stderr } = expectExit(await store.run("import", "app.db1", dump, "--database", "1"), 0);
+  expect(stderr).toContain("left out 32 keys of other databases");
+  expect(await store.listed("app.db1")).toEqual({ one: "1" });
+  const answer = await fetch(`${store.url}/v1/import/http?database=0`, {
+    method: "POST",
+    body: DUMP,
+  });
+  expect(await answer.json()).toEqual({
+    ...{ imported: 2, failed: 0, errors: [] },
+    ...{ expired: 30, otherDatabases: 1 },
+  });
+  const table = file("table.csv", "key,value\na,1\n");
+  expectFailure(await store.run("import", "app", table, "--database", "1"), "no dump of Redis");
+});
+
+test("a large file is stored on a node whose request-timeout-max is low", async () => {
+  await store.setBucket("media", { valueBytesMax: "64MiB" });
+  const path = file("video", "x".repeat(20 * 1024 * 1024));
+  expectExit(await store.run("put", "media/video", "--file", path), 0);
+});
+
+test("a record that times out does not make the command repeat the increments of others", async () => {
+  let requestCount = 0;
+  using node = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch(request) {
+      if (request.method !== "POST") return fetch(store.url + new URL(request.url).pathname);
+      requestCount++;
+      const errors = [{ line: 2, code: "write-indeterminate", detail: "no quorum in time" }];
+      return Response.json({ imported: 1, failed: 1, errors }, { headers: { "X-Node": "n1" } });
+    },
+  });
+  const lines = ["a", "b"].map((key) => JSON.stringify({ key, patch: { increment: 1 } }));
+  const slow = site.storeAt(node.url.origin);
+  const run = await slow.run("import", "hits", file("hits.ndjson", lines.join("\n")));
+  expect(expectExit(run, 78).stderr).toContain("line 2: write-indeterminate");
+  expect(requestCount).toBe(1);
+});
