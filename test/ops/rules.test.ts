@@ -48,6 +48,7 @@ const CAUSES = {
     hutch_store_disk_free_bytes: "5x120",
     hutch_store_disk_size_bytes: "99x120",
   },
+  HutchBucketNearlyFull: { 'hutch_bucket_quota_used_ratio{bucket="shop"}': "0.95x120" },
   HutchDiskFull: { 'hutch_http_problems_total{code="disk-full"}': "0x5 1x115" },
   HutchStorageFailed: { hutch_store_failed: "1x120" },
   HutchSyncStuck: {
@@ -55,7 +56,6 @@ const CAUSES = {
     'hutch_store_wal_sync_seconds_bucket{le="4"}': "0+9x120",
     'hutch_store_wal_sync_seconds_bucket{le="+Inf"}': "0+9x120",
   },
-  HutchBucketNearlyFull: { 'hutch_bucket_quota_used_ratio{bucket="shop"}': "0.95x120" },
   HutchDataDamaged: { hutch_store_lost_ranges: "1x120" },
   HutchCollectionHeldUp: { 'hutch_collection_held_up_seconds{member="n2"}': "60+60x120" },
   HutchValuesQuarantined: { hutch_suspects_held: "0x5 3x115" },

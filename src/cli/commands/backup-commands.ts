@@ -44,7 +44,6 @@ export function addBackups(snapshot: HutchCommand): void {
       "hutch snapshot restore backup-monday",
       "hutch snapshot restore backup-monday --key users/bob --undelete",
       "hutch snapshot restore backup-monday --bucket users --prefix eu/ --overwrite",
-      "hutch snapshot restore backup-monday --bucket users --as users-monday",
     )
     .does(async () => (await import("../backup/restore.ts")).restoreSnapshot);
 }

@@ -178,7 +178,6 @@ export const KEY_COMMANDS: Commands = {
       .examples(
         "hutch import cities cities.ndjson",
         "hutch import people people.csv --encoding windows-1252",
-        "hutch import app.db1 dump.rdb --database 1",
         "curl -s https://example.org/data.csv | hutch import data -",
       )
       .does(async () => (await import("../keys/import.ts")).importFile),
