@@ -341,7 +341,7 @@ const FURTHER: readonly PlantedBug[] = [
   {
     name: "late-revert-finished",
     what: "A proposer finishes a layout that brings back a node which has left.",
-    foundBy: "hasty operators",
+    foundBy: "rare situations",
     edits: [
       {
         file: "cluster/layout/layout-vote.ts",

@@ -3,10 +3,13 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import { plainValue } from "../../../src/causality/payload.ts";
 import { recordOf } from "../../../src/causality/record.ts";
+import { PROPOSE, VOTE } from "../../../src/cluster/layout/layout-vote.ts";
 import type { LocalNode } from "../../../src/cluster/node/local-node.ts";
 import { NativeActors } from "../../../src/cluster/node/native-actors.ts";
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
+import { layoutHash } from "../../../src/ring/layout.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { SimOperator } from "../../../src/simulator/operator.ts";
 import { countAt, get, post, put } from "../sim-requests.ts";
 import { firstFailure } from "./first-failure.ts";
 
@@ -103,11 +106,39 @@ function targetCrashesUnderHint(seed: number): void {
   if (countAt(cluster, target) !== 1) throw new Error("the hinted write is lost");
 }
 
+/** All members accept the revert of a leave, but its proposer never finishes it. The node leaves, and stays out. */
+function revertComesTooLate(seed: number): void {
+  const cluster = formed(`late revert/${seed}`, 4);
+  const leaving = 1 + (seed % 3);
+  const { local } = cluster.clusterOf(0);
+  const { id } = cluster.clusterOf(leaving).local;
+  const before = local.view.state.newest;
+  post(cluster, 0, `/v1/cluster/nodes/${cluster.names[leaving]}/leave`);
+  cluster.waitFor("the node has left", () => local.view.state.removed.has(id), WAIT_MS);
+  cluster.world.run(2000);
+  const { newest } = local.view.state;
+  const body = PROPOSE.encode({
+    kind: "accept",
+    ...{ baseVersion: newest.version, baseHash: layoutHash(newest) },
+    ballot: { round: 1, node: id },
+    proposal: { layout: local.view.state.nextAs(before), lost: [] },
+  });
+  for (const index of [0, 1, 2, 3].filter((one) => one !== leaving)) {
+    const vote = cluster.world.runUntil(cluster.clusterOf(index).layouts.votes.answer(body));
+    if (!VOTE.decode(vote).isGranted) throw new Error("the revert is not accepted");
+  }
+  if (!cluster.world.runUntil(new SimOperator(cluster).reweigh(0, 2)))
+    throw new Error("the ring cannot change any more");
+  if (local.view.state.newest.members.some((member) => member.id === id))
+    throw new Error("the node that has left is back");
+}
+
 export const RARE_SCENARIOS = [
   syncFailsOnFullDisk,
   oneRoundRepairsAll,
   hintForLeavingNode,
   targetCrashesUnderHint,
+  revertComesTooLate,
 ];
 
 /** Returns what is wrong, "" for nothing. */
