@@ -70,21 +70,27 @@ test("a large file is stored on a node whose request-timeout-max is low", async 
   expectExit(await store.run("put", "media/video", "--file", path), 0);
 });
 
-test("a record that times out does not make the command repeat the increments of others", async () => {
-  let requestCount = 0;
+test("the command retries only failed records, in the order of their key, and no increment that may be applied", async () => {
+  const bodies: string[] = [];
+  const failures = ["", "write-indeterminate", "unavailable", "write-indeterminate", "", ""];
   using node = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
-    fetch(request) {
+    async fetch(request) {
       if (request.method !== "POST") return fetch(store.url + new URL(request.url).pathname);
-      requestCount++;
-      const errors = [{ line: 2, code: "write-indeterminate", detail: "no quorum in time" }];
-      return Response.json({ imported: 1, failed: 1, errors }, { headers: { "X-Node": "n1" } });
+      const codes = bodies.push(await request.text()) === 1 ? failures : [];
+      const errors = codes.flatMap((code, at) => (code ? { line: at + 1, code, detail: "" } : []));
+      const headers = { "X-Node": "n1" };
+      return Response.json({ imported: 3, failed: errors.length, errors }, { headers });
     },
   });
-  const lines = ["a", "b"].map((key) => JSON.stringify({ key, patch: { increment: 1 } }));
+  const lines = [
+    ...["a", "b", "c"].map((key) => ({ key, patch: { increment: 1 } })),
+    ...["d", "e", "d"].map((key, at) => ({ key, value: String(at) })),
+  ].map((record) => `${JSON.stringify(record)}\n`);
   const slow = site.storeAt(node.url.origin);
-  const run = await slow.run("import", "hits", file("hits.ndjson", lines.join("\n")));
+  const run = await slow.run("import", "hits", file("hits.ndjson", lines.join("")));
   expect(expectExit(run, 78).stderr).toContain("line 2: write-indeterminate");
-  expect(requestCount).toBe(1);
+  expect(run.stderr).toContain("imported 5, failed 1");
+  expect(bodies).toEqual([lines.join(""), lines[2]! + lines[3] + lines[5]]);
 });

@@ -28,7 +28,7 @@ export interface BackupRow {
 }
 
 interface KeyInBackup {
-  readonly state: "value" | "deleted" | "absent" | "damaged";
+  readonly state: "value" | "expired" | "deleted" | "absent" | "damaged";
   /** The time of its last write or delete. */
   readonly written: string | null;
 }
@@ -93,8 +93,10 @@ async function findKey(backup: Backup, bucket: string, key: Uint8Array): Promise
   const savedMs = spanOf(backup.manifest).untilMs;
   for await (const { line } of SavedKeys.of(backup).get(bucket) ?? []) {
     const saved = parseSavedLine(line, savedMs);
-    if (equalBytes(saved.key, key))
-      return { state: saved.isLive ? "value" : "deleted", written: rfc3339(saved.writtenByMs) };
+    if (!equalBytes(saved.key, key)) continue;
+    const written = rfc3339(saved.writtenByMs);
+    if (!saved.isLive) return { state: "deleted", written };
+    return { state: parseSavedLine(line, Date.now()).isLive ? "value" : "expired", written };
   }
   return { state: "absent", written: null };
 }

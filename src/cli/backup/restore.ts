@@ -53,7 +53,8 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const backup = await findBackup(place);
   if (backup === undefined) throw await nothingToRestore(place);
   const restore = new Restore(backup, mode, selection, options);
-  const search = await searchAdvice(place, selection);
+  // A backup that was named by its own folder needs no listing.
+  const search = backup.place === place ? undefined : await searchAdvice(place, selection);
   const isDryRun = options["dryRun"] === true;
   const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets });
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
@@ -95,12 +96,14 @@ async function searchAdvice(place: Place, { address }: Selection): Promise<strin
 function expectMatch(
   { buckets, counts, refused }: Result,
   selection: Selection,
-  { place }: Backup,
+  { place, manifest }: Backup,
   search: string | undefined,
 ): void {
   if (selection.hasAllKeys || refused.length > 0 || buckets.some(({ failed }) => failed > 0))
     return;
   if (Object.values(counts).some((count) => count > 0)) return;
+  // A cache has no saved keys, which the restore has said already.
+  if (manifest.buckets.some(({ name, cache }) => cache && selection.buckets.includes(name))) return;
   const message = `Cannot find ${selection.text} in "${place.shown}"`;
   throw new HutchError("key-not-found", search === undefined ? message : `${message}; ${search}`);
 }

@@ -25,8 +25,8 @@ import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
-import { withRetries } from "../console/with-retries.ts";
 import { Bookmark, subjectIn } from "./bookmark.ts";
+import { sendChunk } from "./import-chunk.ts";
 import { type Options, numberIfGiven, wholeNumber } from "../console/option-values.ts";
 import { systemReason } from "../../base/system-reason.ts";
 
@@ -48,8 +48,6 @@ const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 /** Tables, compressed or not. Any other format is detected from its first line. */
 const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
 const DUMP_NAME = /\.rdb(?:\.gz)?$/i;
-/** It also matches some plain values, which then only lose their retry. */
-const INCREMENT = /"patch"\s*:\s*\{.*"increment"/s;
 
 /**
  * The position at which an import resumes: the record of that number, from 0, or else the first one
@@ -67,7 +65,7 @@ export async function importFile(bucket: string, file: string, options: Options)
   const client = connect(options);
   const source = new ImportSource(file);
   const reading = rowOptionsOf(file, options);
-  const [, named] = /\.db(\d+)$/.exec(bucket) ?? [];
+  const [, named] = /\.db([1-9]\d*)$/.exec(bucket) ?? [];
   if (named !== undefined && reading.database === undefined && DUMP_NAME.test(file))
     note(`hutch: warning: this imports database 0; --database ${named} selects the other one`);
   if (source.stats !== undefined) await checkText(source.chunks(), reading.encoding);
@@ -94,7 +92,7 @@ export async function importFile(bucket: string, file: string, options: Options)
         } satisfies Place);
       isFirst = false;
       const sent = chunk.rows.filter(({ refusal }) => refusal === undefined);
-      report.add(chunk.rows, sent, await send(client, bucket, sent, options));
+      report.add(chunk.rows, sent, await sendChunk(client, bucket, sent, modeOf(options)));
       progress.counted(source.bytesRead / size, line + chunk.rows.length, "lines");
       length += chunk.length;
       if (length < COLLECT_EVERY_LENGTH) continue;
@@ -114,6 +112,10 @@ export async function importFile(bucket: string, file: string, options: Options)
       `too many keys to remember: the last ${uncheckedCount} rows may have overwritten each other`,
     );
   if (failedBefore + report.failed > 0) process.exitCode = EXIT.refused;
+}
+
+function modeOf({ mode }: Options): "merge" | "write" | undefined {
+  return mode === "merge" || mode === "write" ? mode : undefined;
 }
 
 function rowOptionsOf(
@@ -200,24 +202,6 @@ async function* chunksOf(
     throw error;
   }
   if (chunk !== undefined) yield chunk;
-}
-
-/** Sends the valid records, and returns the node's response. */
-async function send(
-  client: Client,
-  bucket: string,
-  sent: readonly Row[],
-  { mode }: Options,
-): Promise<ImportAnswer> {
-  if (sent.length === 0) return { imported: 0, failed: 0, errors: [] };
-  const lines = sent.map(({ json }) => `${json}\n`).join("");
-  const only = mode === "merge" || mode === "write" ? mode : undefined;
-  if (!sent.some(({ json }) => INCREMENT.test(json)))
-    return withRetries(() => client.importLines(bucket, lines, only), "trying again");
-  // A line that fails is reported, because a retry of the chunk would apply its other increments twice.
-  const span = `lines ${sent[0]!.line} to ${sent.at(-1)!.line}`;
-  const next = `trying again, which may apply the increments of ${span} twice,`;
-  return withRetries(() => client.importOnce(bucket, lines, only), next);
 }
 
 /** Counts, and the first bad records in the order of the file. */

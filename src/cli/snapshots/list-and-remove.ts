@@ -60,7 +60,7 @@ async function listKey(place: Place, address: string, options: Options): Promise
   if (!backups.some(({ key }) => key?.state === "value"))
     throw new HutchError(
       "key-not-found",
-      `Cannot find a value of key "${visible(address)}" in any backup of "${place.shown}"`,
+      `Cannot find a value of key "${visible(address)}" in any intact backup of "${place.shown}"`,
     );
 }
 

@@ -37,7 +37,7 @@ export const DEFAULT_HTTP_LIMITS = {
   importErrorsMax: 1000,
   /** The timeout of an operation whose client sets none. */
   requestTimeoutMs: 2000,
-  /** The longest `X-Timeout`; above: 400 `bad-timeout`. */
+  /** A longer timeout is shortened to it; one that is also above the default gets 400 `bad-timeout`. */
   requestTimeoutMsMax: 60_000,
   /** Average rate that a request body must keep after `bodyGraceMs`; below: 408 `body-timeout`. */
   bodyBytesPerSecondMin: 4096,
