@@ -3,7 +3,15 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HAS_S3_SERVER } from "../support/s3-server.ts";
-import { backupsIn, expectExit, expectFailure, MANIFEST, Site, type Store } from "./fixture.ts";
+import {
+  backupsIn,
+  counts,
+  expectExit,
+  expectFailure,
+  MANIFEST,
+  Site,
+  type Store,
+} from "./fixture.ts";
 
 setDefaultTimeout(120_000);
 
@@ -15,6 +23,7 @@ beforeAll(async () => {
 });
 afterAll(() => site[Symbol.asyncDispose]());
 
+const typeOf = (headers: Headers) => ({ "Content-Type": headers.get("Content-Type") ?? "" });
 const snapshot = (...args: readonly string[]) => store.run("snapshot", ...args);
 
 test("the commands' own output leads to a key that was deleted three backups ago", async () => {
@@ -96,4 +105,34 @@ test("a bucket above its quota is restored whole, and an lww bucket reports the 
   expect(stderr).toContain("keeps only the newest value of 1 key with siblings");
   expect(await target.bodies("carts")).toEqual({ ann: "milk", bob: "rice" });
   expect((await target.run("doctor")).stdout).toContain("bucket-full");
+});
+
+test("a bucket that a node refuses does not stop the restore of the others", async () => {
+  const place = site.path("refused");
+  for (const bucket of ["first", "second"]) await store.put(`${bucket}/key`, bucket);
+  await store.save(place);
+  const target = await site.node();
+  // A node of the third release applies the quota to a restore.
+  using older = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { pathname, search } = new URL(request.url);
+      const { method, headers } = request;
+      const body = method === "GET" ? null : await request.bytes();
+      if (method !== "POST" || pathname !== "/v1/restore/first")
+        return fetch(target.url + pathname + search, { method, body, headers: typeOf(headers) });
+      const errors = [{ line: 1, code: "quota-exceeded", detail: "Cannot write above the quota" }];
+      return Response.json({ counts: counts({}), errors }, { headers: { "X-Node": "n1" } });
+    },
+  });
+  const { stderr } = await site
+    .storeAt(older.url.origin)
+    .restore(place, ["--bucket", "first,second"], 78);
+  expect(stderr).toContain("Cannot restore first");
+  expect(await target.bodies("second")).toEqual({ key: "second" });
+});
+
+test("`hutch restore` leads to `snapshot restore`", async () => {
+  expectFailure(await store.run("restore"), "hutch snapshot restore PLACE");
 });

@@ -64,6 +64,18 @@ test("--database takes one database, by the command and over HTTP", async () => 
   expectFailure(await store.run("import", "app", table, "--database", "1"), "no dump of Redis");
 });
 
+test("the bucket of another database gets a warning without --database", async () => {
+  const { stderr } = await store.run("import", "app.db2", file("dump.rdb", DUMP));
+  expect(stderr).toContain("this imports database 0; --database 2 selects");
+});
+
+test("a CSV export with a key that only Redis could write is imported", async () => {
+  await store.redis("long", `SET ${LONG_KEY} value`);
+  expectExit(await store.run("export", "long", site.path("long.csv")), 0);
+  expectExit(await store.run("import", "long-copy", site.path("long.csv")), 0);
+  expect(await store.listed("long-copy")).toEqual({ [LONG_KEY]: "value" });
+});
+
 test("a large file is stored on a node whose request-timeout-max is low", async () => {
   await store.setBucket("media", { valueBytesMax: "64MiB" });
   const path = file("video", "x".repeat(20 * 1024 * 1024));
