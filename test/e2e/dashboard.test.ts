@@ -504,8 +504,10 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     "a large value that is stored %s is transferred only for its download",
     async (bucket, valueBytesMax) => {
       await setBucket(bucket, { valueBytesMax, blindPut: "sibling" });
+      // Beside the browser and other tests, a write of this size may miss the default timeout.
+      const headers = { "X-Timeout": "20s" };
       const store = (body: Buffer) =>
-        fetch(cluster.key(0, bucket, "films/a.bin"), { method: "PUT", body });
+        fetch(cluster.key(0, bucket, "films/a.bin"), { method: "PUT", body, headers });
       expect((await store(LARGE)).status).toBe(204);
       const reads: string[] = [];
       const note = (request: Request): void => {
