@@ -1888,6 +1888,9 @@ function nodeUrl(text) {
   const trimmed = text.trim();
   if (/^\d+$/.test(trimmed))
     return;
+  const socket = /^unix:(?!\d+(?:\/|$))(?:\/\/)?(.*)$/is.exec(trimmed)?.[1];
+  if (socket !== undefined)
+    return socketUrl(socket);
   const whole = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`;
   if (!URL.canParse(whole))
     return;
@@ -1895,6 +1898,15 @@ function nodeUrl(text) {
   if (!/^https?:$/.test(protocol) || username !== "" || password !== "")
     return;
   return `${protocol}//${host}${pathname.replace(/\/(?:(?:ui|v1)(?:\/.*)?)?$/, "")}`;
+}
+function socketUrl(path) {
+  if (path === "")
+    return;
+  try {
+    return `unix:${encodeURIComponent(path.includes("/") ? path : decodeURIComponent(path))}`;
+  } catch {
+    return;
+  }
 }
 
 // src/client/node-pool.ts
