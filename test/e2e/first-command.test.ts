@@ -45,6 +45,15 @@ test("`hutch env` prints nothing for a node that is not there", async () => {
   expect(stderr).toContain(url);
 });
 
+test("`hutch env` needs only one of its addresses to respond, and names the others", async () => {
+  using node = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("ok") });
+  const down = `http://127.0.0.1:${freePort()}`;
+  const urls = `${down},${node.url.origin}`;
+  const { exitCode, stdout, stderr } = await hutch(["env", "--url", urls]);
+  expect([exitCode, stdout]).toEqual([0, `HUTCH_URL=${urls}\n`]);
+  expect(stderr).toContain(`warning: Cannot reach ${down}`);
+});
+
 test("a node of a running cluster is killed and started again by its name", async () => {
   await withDirectory(async (directory) => {
     const port = freePort();

@@ -1,7 +1,8 @@
 /** `hutch env`: the variables by which programs find the node, ready for `>> .env`; never a token. */
 import { fstatSync } from "node:fs";
+import { messageOf } from "../../base/errors.ts";
 import { urlsFrom } from "../console/connect.ts";
-import { note, print } from "../console/terminal.ts";
+import { note, print, visible } from "../console/terminal.ts";
 import { requireHealth } from "./health.ts";
 import { ownVariable } from "../console/setting-options.ts";
 import type { Options } from "../console/option-values.ts";
@@ -12,9 +13,21 @@ function isAppended(): boolean {
   return output.isFile() && output.size > 0;
 }
 
+/** Clients fail over between the addresses, so one node that responds is enough. The others get a warning. */
+async function requireOneHealthy(options: Options): Promise<void> {
+  const checks = await Promise.allSettled(
+    urlsFrom(options).map((url) => requireHealth({ ...options, url }, "/healthz")),
+  );
+  const errors = checks.flatMap((check) => (check.status === "rejected" ? [check.reason] : []));
+  const isNoneHealthy = errors.length === checks.length;
+  for (const error of errors.slice(isNoneHealthy ? 1 : 0))
+    note(`hutch: warning: ${visible(messageOf(error))}`);
+  if (isNoneHealthy) throw errors[0];
+}
+
 export async function printEnvironment(options: Options): Promise<void> {
   // An unreachable address in the file would be noticed much later.
-  await requireHealth(options, "/healthz");
+  await requireOneHealthy(options);
   // The last line of a file that people wrote may have no line end.
   if (isAppended()) print();
   print(`HUTCH_URL=${urlsFrom(options).join(",")}`);
