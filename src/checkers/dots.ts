@@ -86,10 +86,15 @@ export class DotBook {
 
 /**
  * Determines the dots of acknowledged writes. A response's context covers the write's own dot and others, and the
- * messages between nodes show which one stands for the written value. For a delete, or if no message had the value, it
- * is the newest dot that stands for nothing else.
+ * messages between nodes and the reads show which one stands for the written value. For a delete, or if nothing showed
+ * the value, it is the newest dot that stands for nothing else.
  */
 export function nameDots(history: History, book: DotBook): void {
+  // A write that two nodes have coordinated has two dots, and only a read may have shown the second.
+  for (const read of history.operations)
+    for (const { dot, value } of read.versions)
+      if (value !== undefined && book.meaningOf(dot) === undefined)
+        book.note(dot, value, placeOf(read));
   for (const write of history.operations) {
     if (!isWrite(write) || write.outcome !== "ok") continue;
     const meaning = write.kind === "put" ? write.value : DELETED;

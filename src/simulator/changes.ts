@@ -205,11 +205,14 @@ export class Changes {
     await cluster.sleep(prng.between(0, 4000));
   }
 
-  /** The loss lasts until the node has given up the corrupt tables. */
+  /** The loss lasts until the node has given up the corrupt tables. It still reads a missing one that is mapped. */
   private async followDamage(loss: Loss, index: number, hit: readonly string[]): Promise<void> {
     const { cluster } = this;
     loss.untilMs = Infinity;
-    await this.until(() => !tablesOf(cluster, index).some((path) => hit.includes(path)));
+    const inUse = (): readonly string[] =>
+      cluster.isStarted(index) ? cluster.node(index).inside.store.tableFiles : [];
+    const isHit = (path: string): boolean => hit.includes(path);
+    await this.until(() => ![...tablesOf(cluster, index), ...inUse()].some(isHit));
     loss.untilMs = cluster.nowMs;
   }
 

@@ -290,6 +290,11 @@ export class Store {
     return sampleRange(this.views.current.levels, lower, upper, count);
   }
 
+  /** The names of the SSTables in use. A mapped one may be in use after its file was removed. */
+  get tableFiles(): readonly string[] {
+    return this.tables.manifest.state.levels.tables.flat().map(({ id }) => fileName("table", id));
+  }
+
   /** Reports corruption that a scan has hit, which takes the SSTable out of service. Other errors are ignored. */
   reportDamage(error: unknown): void {
     if (error instanceof CorruptionError && error.file !== "")

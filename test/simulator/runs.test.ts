@@ -49,6 +49,11 @@ describe("every invariant holds:", () => {
     for (const seed of freshSeeds(1)) held(seed, { changes: [], counters: 3 });
   }, 120_000);
 
+  test.each([
+    ["a removed table is lost only when its node stops using the map", 370796397],
+    ["only a read shows the second dot of a write that two nodes have coordinated", 370796468],
+  ])("%s", (_, seed) => void held(seed), 120_000);
+
   test("seven nodes in three racks", () => {
     for (const seed of freshSeeds(1))
       held(seed, { nodes: 7, racks: 3, durationMs: 8000, changes: [] });
