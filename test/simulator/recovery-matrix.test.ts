@@ -5,7 +5,7 @@ import { LOSSES } from "../../src/cluster/node/replica-state.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 import { CAUSES } from "../support/recovery/causes.ts";
-import { FEATURES, nameOf, rowsOf, runRow } from "../support/recovery/matrix.ts";
+import { FEATURES, nameOf, rowsOf, runRecovery, runRow } from "../support/recovery/matrix.ts";
 import { OWN_CLUSTERS } from "../support/recovery/own-clusters.ts";
 
 const SEED = freshSeed();
@@ -27,6 +27,10 @@ for (const row of sliced(ROWS, ONE_PER_CAUSE))
   test(`${nameOf(row)}: all features recover (seed ${SEED})`, () => {
     expect(runRow(row)).toEqual([]);
   }, 120_000);
+
+test("a write is rolled back although the victim is the first replica of few keys (seed 47459136)", () => {
+  expect(runRecovery(47459136)).toBe("");
+}, 120_000);
 
 for (const scenario of OWN_CLUSTERS)
   test(`in a cluster of its own: ${scenario.name} (seed ${SEED})`, () => {

@@ -127,9 +127,14 @@ function damagedTable(stage: Stage): Loss {
   };
 }
 
+/**
+ * Only a write that the victim coordinates has its actor, and the coordinator is the key's first replica. That write
+ * comes first, because a store that knows its disk to be full refuses a write before it has a version.
+ */
 function fullDisk(stage: Stage): Loss {
   const { cluster } = stage;
-  const places = stage.places("plain", 4);
+  const coordinated = stage.place("plain", ([first]) => first === VICTIM);
+  const places = [coordinated, ...stage.places("plain", 3)];
   return {
     strike() {
       const { faults } = cluster.machines[VICTIM]!.disk;
