@@ -6,6 +6,10 @@ test.each([1, 4] as const)("no request to %d nodes blocks on a cold disk", (node
   expect(runColdPaths(1, nodes)).toBe("");
 });
 
+test("a request from a node that gossip has not shown yet does not block, seed 773005874", () => {
+  expect(runColdPaths(773005874, 4)).toBe("");
+});
+
 test.each([1, freshSeed()])(
   "no write is lost or reordered while others wait for the disk, seed %d",
   (seed) => {

@@ -4,7 +4,9 @@
  * checked against lost ranges.
  */
 import { compareBytes, concatBytes, prefixSuccessor, utf8, utf8Text } from "../../base/bytes.ts";
-import { CorruptionError } from "../../base/errors.ts";
+import { DecodeError } from "../../base/byte-reader.ts";
+import { attempt, CorruptionError } from "../../base/errors.ts";
+import type { Message } from "../../base/message-table.ts";
 import type { LostRange, ScanIterator, Store, VisibleIterator } from "../../storage/store.ts";
 import { asCorruption, systemKey } from "./replica-store.ts";
 
@@ -117,6 +119,26 @@ export class OwnTable {
       store.reportDamage(error);
       return false;
     }
+  }
+
+  /**
+   * The readable entries by name, without those that healing will delete. A small table is loaded at the start, so that
+   * no later lookup blocks on a cold disk.
+   */
+  load<Value>(store: Store, format: Message<Value>): Map<string, Value> {
+    const entries = new Map<string, Value>();
+    const voided = this.keepsSurvivors ? [] : store.lostRanges;
+    this.read(store, (rest, stored) => {
+      const key = this.key(rest);
+      if (
+        voided.some(({ start, end }) => compareBytes(start, key) <= 0 && compareBytes(key, end) < 0)
+      )
+        return;
+      const name = utf8Text(rest);
+      const value = attempt(DecodeError, () => format.decode(stored.slice()));
+      if (name !== undefined && value !== undefined) entries.set(name, value);
+    });
+    return entries;
   }
 
   /** @param after the key suffix of the last entry to skip */

@@ -236,6 +236,8 @@ export class LayoutVotes {
   }
 
   private async vote(question: Question): Promise<Vote> {
+    const fetching = this.whenCached();
+    if (fetching !== undefined) await fetching;
     const { baseVersion, baseHash, ballot } = question;
     const { newest, conflicts, nextVersion } = this.node.view.state;
     const isSameBase = baseVersion === newest.version && baseHash === layoutHash(newest);
@@ -369,11 +371,18 @@ export class LayoutVotes {
   forgetAbsences(saved: LayoutState): Promise<void> {
     const { store } = this.node;
     return this.turns.run(async () => {
+      const fetching = this.whenCached();
+      if (fetching !== undefined) await fetching;
       // Healing replaces an unreadable entry.
       const kept = attempt(CorruptionError, () => ownEntry(store, PROMISE.start, KEPT));
       if (kept?.vote.accepted?.proposal.absent !== undefined && kept.version < saved.nextVersion)
         await store.apply(new WriteBatch().delete(PROMISE.start));
     });
+  }
+
+  /** Waits for the stored vote; see `Store.whenCached`. */
+  private whenCached(): Promise<void> | undefined {
+    return this.node.store.whenCached(PROMISE.start);
   }
 
   /** A vote for an earlier version is ignored. */

@@ -73,6 +73,10 @@ export class ShipReceiver {
   /** Answers topic `ship`. */
   async answer(body: Uint8Array, from: NodeId, budgetMs: number): Promise<Uint8Array> {
     const request = SHIP.decode(body);
+    // A shipment begins at its saved progress.
+    const isNew = !this.shipments.has(request.tree.partition);
+    const fetching = isNew ? this.side.node.store.whenCached(keyOf(request.tree)) : undefined;
+    if (fetching !== undefined) await fetching;
     return SHIP_PROGRESS.encode(await this.progress(request, from, budgetMs));
   }
 

@@ -5,13 +5,11 @@
  *
  * There is one entry per member. A lost or unwritten entry only means one witness fewer.
  */
-import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Member, type NodeId, generationOf } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
-import { ownEntry } from "../keyspace/replica-store.ts";
 import { type Message, type ValueOf, message, struct, u64 } from "../../base/message-table.ts";
 
 /** By node id. */
@@ -25,10 +23,11 @@ const NONE: Lives = { last: 0, before: 0 };
 
 export class MemberLives {
   private readonly node: LocalNode;
-  private readonly seen = new Map<NodeId, Lives>();
+  private readonly seen: Map<NodeId, Lives>;
 
   constructor(node: LocalNode) {
     this.node = node;
+    this.seen = LIVES.load(node.store, ENTRY);
     node.events.viewChanged.on((changes) => {
       for (const { id, after } of changes) if (id !== node.id) this.changed(id, after);
     });
@@ -55,18 +54,11 @@ export class MemberLives {
 
   /** The node is no longer a member. */
   private forget(node: NodeId): void {
-    const isStored = this.of(node) !== NONE;
-    this.seen.delete(node);
-    if (isStored) void this.save(new WriteBatch().delete(LIVES.key(node)));
+    if (this.seen.delete(node)) void this.save(new WriteBatch().delete(LIVES.key(node)));
   }
 
   private of(node: NodeId): Lives {
-    return this.seen.getOrInsertComputed(node, () => this.stored(node));
-  }
-
-  private stored(node: NodeId): Lives {
-    const { store } = this.node;
-    return attempt(CorruptionError, () => ownEntry(store, LIVES.key(node), ENTRY)) ?? NONE;
+    return this.seen.get(node) ?? NONE;
   }
 
   private save(batch: WriteBatch): Promise<void> {

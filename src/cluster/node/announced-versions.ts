@@ -9,13 +9,11 @@
  * Invariant: a version is known for one member at a time, and the record of a later process replaces it. A downgrade or
  * the join of an older node therefore makes `allSpeak` false again, as soon as gossip or the layout shows it.
  */
-import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Message, message, u8 } from "../../base/message-table.ts";
 import { type Member, type NodeId, announcedIn } from "../../gossip/member.ts";
 import { type Logger, unattended } from "../../ports/logger.ts";
 import { type Store, WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
-import { ownEntry } from "../keyspace/replica-store.ts";
 import type { Peers } from "../peers/peer-messages.ts";
 import { VERSIONS } from "../peers/peer-protocol.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
@@ -48,11 +46,12 @@ interface Parts {
 
 export class AnnouncedVersions {
   readonly #parts: Parts;
-  /** The entries that have been read or written, at most one for each member. */
-  readonly #entries = new Map<NodeId, number | undefined>();
+  /** The stored entries, at most one for each member. */
+  readonly #entries: Map<NodeId, number>;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#entries = ANNOUNCED.load(parts.store, ENTRY);
     parts.events.viewChanged.on((changes) => {
       for (const { id, after } of changes) this.#changed(id, after);
     });
@@ -74,7 +73,7 @@ export class AnnouncedVersions {
     const announced = record && announcedIn(record);
     if (announced !== undefined) return announced;
     const linked = peers.versionsOf(member)?.max;
-    const entry = this.#entryOf(member);
+    const entry = this.#entries.get(member);
     // The handshake may be that of the process before the downgrade.
     if (entry === DOWNGRADED) return linked && Math.min(linked, UNANNOUNCED_VERSION_MAX);
     // A node that is still starting has not yet heard what the others know about the member.
@@ -86,7 +85,7 @@ export class AnnouncedVersions {
     const { view } = this.#parts.views;
     if (!view.isServing(view.self)) return [];
     return view.others.flatMap((id) => {
-      const version = this.#hasRecord(id) ? undefined : this.#entryOf(id);
+      const version = this.#hasRecord(id) ? undefined : this.#entries.get(id);
       return version === undefined ? [] : [{ id, version }];
     });
   }
@@ -95,7 +94,7 @@ export class AnnouncedVersions {
   adopt(entries: readonly Remembered[]): void {
     const { view } = this.#parts.views;
     for (const { id, version } of entries.toSorted((a, b) => a.version - b.version))
-      if (view.planned.has(id) && !this.#hasRecord(id) && this.#entryOf(id) === undefined)
+      if (view.planned.has(id) && !this.#hasRecord(id) && !this.#entries.has(id))
         this.#store(id, version);
   }
 
@@ -105,25 +104,19 @@ export class AnnouncedVersions {
 
   #changed(id: NodeId, member: Member | undefined): void {
     if (id === this.#parts.views.view.self || member?.record.version === 0) return;
-    const before = this.#entryOf(id);
+    const before = this.#entries.get(id);
     const unannounced = before === undefined ? undefined : DOWNGRADED;
     const entry = member && (announcedIn(member.record) ?? unannounced);
     if (entry !== before) this.#store(id, entry);
-    if (member === undefined) this.#entries.delete(id);
   }
 
   #store(id: NodeId, entry: number | undefined): void {
-    this.#entries.set(id, entry);
+    if (entry === undefined) this.#entries.delete(id);
+    else this.#entries.set(id, entry);
     const [key, batch] = [ANNOUNCED.key(id), new WriteBatch()];
     if (entry === undefined) batch.delete(key);
     else batch.put(key, ENTRY.encode(entry));
     const { logger, store } = this.#parts;
     void unattended(logger, "member_version_not_saved", () => store.apply(batch));
-  }
-
-  #entryOf(id: NodeId): number | undefined {
-    return this.#entries.getOrInsertComputed(id, () =>
-      attempt(CorruptionError, () => ownEntry(this.#parts.store, ANNOUNCED.key(id), ENTRY)),
-    );
   }
 }

@@ -27,6 +27,8 @@ const LAST = 0xffffffff;
 
 export class FallbackActor {
   private readonly node: LocalNode;
+  /** Read at the start, so that the first lease does not block on a cold disk. `undefined` if it is damaged. */
+  private readonly storedEnd: number | undefined;
   /** 0 before the first lease. */
   private next = 0;
   private leaseEnd = 0;
@@ -36,6 +38,10 @@ export class FallbackActor {
 
   constructor(node: LocalNode) {
     this.node = node;
+    this.storedEnd = attempt(
+      CorruptionError,
+      () => ownEntry(node.store, LEASE.start, LEASE_END) ?? FIRST,
+    );
   }
 
   /** The number of hints that have been removed so far, for any reason. */
@@ -68,9 +74,7 @@ export class FallbackActor {
   }
 
   private lastLeaseEnd(): number {
-    const { store } = this.node;
-    const end = attempt(CorruptionError, () => ownEntry(store, LEASE.start, LEASE_END) ?? FIRST);
-    return end ?? this.afterLoss();
+    return this.storedEnd ?? this.afterLoss();
   }
 
   /** No lease has reached as far as the time in seconds. */

@@ -32,6 +32,7 @@ function layoutOf(count: number, version: number, previous?: Layout): Layout {
 function diskOf(): Store {
   const entries = new Map<string, Uint8Array>();
   const store = {
+    whenCached: () => undefined,
     get: (key: Uint8Array) => {
       const value = entries.get(key.toHex());
       return value && { value, sequence: 1 };

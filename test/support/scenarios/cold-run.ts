@@ -151,12 +151,15 @@ class ColdPaths {
     );
     cluster.restart(3);
     this.#step("hinted handoff", () => (cluster.quiesce(), cluster.hintCount() === 0));
-    this.#step("handover to a new node", () => {
+    const join = (): boolean => {
       cluster.add();
       cluster.waitFor("the node has joined", () => cluster.isSettled(), 60_000);
       cluster.quiesce();
       return this.#send(`/v1/kv/plain/blob`) === BLOB;
-    });
+    };
+    this.#step("handover to a new node", join);
+    // The votes and the progress of the first handover are in SSTables by now.
+    this.#step("second handover", join);
   }
 
   /** @param work true where the answers are right */
