@@ -5,13 +5,14 @@
  *   a failed PATCH -> read again -> done if the bucket matches now, else retry or throw
  *
  * - A bucket that already has its properties is only read, so the role `read` is enough then.
+ * - The error for one bucket also names all others that still differ, so that one failed start shows all that is to do.
  * - A property that is not declared keeps its value.
  * - Concurrent calls with the same declaration send the same idempotent request, and a call that loses the race
  *   succeeds when it reads the winner's result.
  * - A property that the node does not show counts as different. The node then sets it, or refuses it as unknown.
  */
 
-import { parseDurationMs, parseSizeBytes } from "../base/spellings.ts";
+import { parseDurationMs, parseSizeBytes, parseSwitch } from "../base/spellings.ts";
 import type { Calls } from "./calls.ts";
 import { RequestError } from "./errors.ts";
 import { sleep } from "./platform.ts";
@@ -21,6 +22,7 @@ import { bucketPath } from "./wire.ts";
 
 const ENSURE_ATTEMPTS_MAX = 6;
 const PAUSE_MS_MIN = 100;
+const EMPTIES = "another size or policy empties the cache";
 
 type Properties = Readonly<Record<string, unknown>>;
 
@@ -35,12 +37,26 @@ export async function ensureBuckets(
     const bucket = new DeclaredBucket(name, declared, calls, options);
     if (await bucket.settle(false)) differing.push(bucket);
   }
-  for (const bucket of differing) await bucket.settle(true);
+  // Resized caches come first, so that they are refused before any bucket is changed.
+  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
+  for (const bucket of unsettled) {
+    unsettled.delete(bucket);
+    await bucket.settle(true).catch((error: Error) => {
+      if (error instanceof RequestError)
+        for (const other of unsettled) {
+          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
+          error.message += `\nBucket "${other.name}" differs too${warning}: ${other.command()}`;
+        }
+      throw error;
+    });
+  }
   return differing.map(({ name }) => name);
 }
 
 class DeclaredBucket {
   readonly name: string;
+  /** As of the last read. */
+  isResizeRefused = false;
   readonly #declared: Properties;
   readonly #calls: Calls;
   readonly #options: EnsureOptions;
@@ -61,6 +77,8 @@ class DeclaredBucket {
       try {
         const differs = this.#differsFrom(await this.#send("GET"));
         if (!differs || !isSetting) return differs;
+        if (this.isResizeRefused)
+          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
         if (refusal !== undefined) throw refusal;
         await this.#send("PATCH", JSON.stringify(this.#declared));
         return true;
@@ -87,10 +105,7 @@ class DeclaredBucket {
     // A node omits a quota that is not set.
     const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
     const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
-    if (isResized && this.#options.resizeCaches !== true)
-      throw this.#refusal(
-        `another size or policy empties the cache; pass "resizeCaches", or run: ${this.#command()}`,
-      );
+    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
     return names.length > 0;
   }
 
@@ -110,12 +125,13 @@ class DeclaredBucket {
     const { code, status, retry, requestId, message } = cause;
     const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
     const hasRemedy = code === "bucket-not-empty" || status === 403;
-    const remedy = hasRemedy ? `. ${who}, run: ${this.#command()}` : "";
+    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
     const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
     return new RequestError(code, detail, { status, retry, requestId, cause });
   }
 
-  #command(): string {
+  /** The command that gives the bucket its declared properties. */
+  command(): string {
     const { cache, links, ...rest } = this.#declared;
     // A cache without a size or a policy still needs one flag.
     const cacheFlags = isObject(cache)
@@ -133,8 +149,10 @@ function isObject(value: unknown): value is Properties {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** A node shows `"2h"` as 7200 and `"1KiB"` as 1024, and accepts words in any letter case. */
+/** A node shows `"2h"` as 7200, `"1KiB"` as 1024 and `"yes"` as true, and accepts words in any letter case. */
 function isSame(name: string, wanted: unknown, found: unknown): boolean {
+  if (typeof wanted === "string" && typeof found === "boolean")
+    return parseSwitch(wanted) === found;
   if (typeof wanted === "string" && typeof found === "number")
     return name === "ttl"
       ? parseDurationMs(wanted, 1000) === found * 1000

@@ -112,6 +112,28 @@ describe("on three nodes", () => {
     expect(await app.ensure(buckets)).toEqual([]);
   });
 
+  test("one error names every bucket that differs, with its command", async () => {
+    const buckets = { one: { ttl: 5 }, same: { ttl: 0 }, two: { strong: true }, three: { n: 2 } };
+    const { code, message } = await errorOf(app.ensure(buckets));
+    expect(code).toBe("forbidden");
+    expect(message.match(/hutch buckets set .*/g)).toEqual([
+      "hutch buckets set one --ttl 5",
+      "hutch buckets set two --strong true",
+      "hutch buckets set three --n 2",
+    ]);
+    await admin.ensure({ c1: { cache: {} }, c2: { cache: {} } });
+    const resized = { cache: { policy: "lfu" } } as const;
+    const refusal = await errorOf(admin.ensure({ one: { ttl: 5 }, c1: resized, c2: resized }));
+    expect(refusal.message).toMatch(/"c1".*empties.*\n.*"c2".*empties.*\n.*"one" differs too: /);
+  });
+
+  test("a switch in words is set once", async () => {
+    const buckets = { worded: { strong: "true", readOnly: "no" } } as never;
+    expect(await admin.ensure(buckets)).toEqual(["worded"]);
+    expect(await app.ensure(buckets)).toEqual([]);
+    expect(await admin.ensure({ worded: { strong: "off" } } as never)).toEqual(["worded"]);
+  });
+
   test("a bucket with keys does not become strong", async () => {
     await app.bucket("used").put("k", 1);
     const { code, message } = await errorOf(admin.ensure({ used: { strong: true } }));
