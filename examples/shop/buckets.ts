@@ -5,5 +5,7 @@ export const buckets = {
   carts: { ttl: "7d" },
   limits: { cache: { bytesMax: "16MiB" }, ttl: 60 },
   names: { strong: true },
+  users: { strong: true },
+  emails: { strong: true },
   avatars: { conflicts: "lww", valueBytesMax: "20MiB" },
 } satisfies BucketDeclarations;

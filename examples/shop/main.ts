@@ -4,6 +4,7 @@ import { start } from "hutch/dev";
 import { avatar } from "./avatar.ts";
 import { buckets } from "./buckets.ts";
 import { cart } from "./cart.ts";
+import { email } from "./email.ts";
 import { limit } from "./limit.ts";
 import { live } from "./live.ts";
 import { name } from "./name.ts";
@@ -20,6 +21,7 @@ const app = new Hono()
   .get("/", (c) => c.html(page))
   .route("/cart", cart(hutch))
   .route("/name", name(hutch))
+  .route("/email", email(hutch))
   .route("/avatar", avatar(hutch))
   .route("/live", live(hutch));
 

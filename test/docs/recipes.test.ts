@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { buckets } from "../../examples/shop/buckets.ts";
+import { findUser, setEmail } from "../../examples/shop/email.ts";
 import { type DevNode, start } from "../../src/cli/dev/start.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
 import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
@@ -120,6 +121,72 @@ describe("the four mistakes happen, and their remedies work", () => {
     expect((await add().catch((error) => error)).status).toBe(409);
     await carts.delete("c");
     expect(await add()).toEqual({ tea: 1 });
+  });
+});
+
+describe("the index", () => {
+  beforeAll(() => client.ensure(buckets));
+
+  const ownerOf = async (email: string) => (await findUser(client, email))?.id;
+  /** A process of the shop that runs `before` ahead of its request number `at`, and crashes if that throws. */
+  function interrupted(at: number, before: () => Promise<unknown>) {
+    let count = 0;
+    const bucket = (name: string) =>
+      new Proxy(client.bucket(name), {
+        get:
+          (real, method) =>
+          async (...args) => {
+            if (++count === at) await before();
+            return real[method](...args);
+          },
+      });
+    return { bucket } as never;
+  }
+  async function expectOneOwner(email: string, ids: string[]) {
+    const users = await Promise.all(ids.map((id) => client.bucket("users").get(id)));
+    expect(ids.filter((_, index) => users[index]?.email === email)).toEqual([await ownerOf(email)]);
+  }
+  /** With a former owner, `setEmail` takes six requests. */
+  const STEPS = [1, 2, 3, 4, 5, 6];
+  async function leftBehind(email: string) {
+    await setEmail(client, `former ${email}`, email);
+    await setEmail(client, `former ${email}`, `new.${email}`);
+    return email;
+  }
+
+  test.each(STEPS)("a crash before request %d blocks no address and loses no user", async (at) => {
+    const email = await leftBehind(`crash${at}@a`);
+    await setEmail(client, `ann ${email}`, `old.${email}`);
+    const crashing = interrupted(at, () => Promise.reject(new Error("crash")));
+    await expect(setEmail(crashing, `ann ${email}`, email)).rejects.toThrow("crash");
+    expect([await ownerOf(email), await ownerOf(`old.${email}`)]).toEqual([
+      undefined,
+      `ann ${email}`,
+    ]);
+    expect(await setEmail(client, `bob ${email}`, email)).toBe(true);
+    expect(await setEmail(client, `ann ${email}`, email)).toBe(false);
+    await expectOneOwner(email, [`ann ${email}`, `bob ${email}`]);
+  });
+
+  test.each(STEPS)("a rival that overtakes before request %d is the only owner", async (at) => {
+    for (const isKnown of [false, true]) {
+      const email = await leftBehind(`race${at}${isKnown}@a`);
+      const [ann, bob] = [`ann ${email}`, `bob ${email}`];
+      if (isKnown) await setEmail(client, ann, `old.${email}`);
+      const overtaken = interrupted(at, () => setEmail(client, bob, email));
+      expect(await setEmail(overtaken, ann, email)).toBe(false);
+      await expectOneOwner(email, [ann, bob]);
+    }
+  });
+
+  test("of concurrent sign-ups in the shop, one gets the address", async () => {
+    await using shop = await startShop({ HUTCH_URL: node.url });
+    const signUp = async (body: string) =>
+      (await fetch(`${shop.url}/email`, { method: "PUT", body })).status;
+    const statuses = await Promise.all(Array.from({ length: 4 }, () => signUp("Ann@example.org")));
+    expect(statuses.sort()).toEqual([204, 409, 409, 409]);
+    expect(await ownerOf("ann@example.org")).toBeString();
+    expect(await signUp("ann")).toBe(400);
   });
 });
 
