@@ -8,6 +8,9 @@
  * and keeps its path below `src`; in a package it is JavaScript, as this file is then.
  */
 
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+
 /** Where an executable keeps the files that it is made of. */
 const EMBEDDED_ROOT = "/$bunfs/root/";
 
@@ -28,4 +31,11 @@ export const MAIN = "cli/main.ts";
 export function addressOf(file: (typeof LOADED_BY_ADDRESS)[number] | typeof MAIN): string {
   const path = file.replace(/\.ts$/, isExecutable ? ".js" : EXTENSION);
   return isExecutable ? EMBEDDED_ROOT + path : new URL(path, FILES_ROOT).href;
+}
+
+/** False inside the bundle or executable of an application, which has hutch's modules but not these files. */
+export function hasWorkerFiles(): boolean {
+  return LOADED_BY_ADDRESS.map(addressOf).every((address) =>
+    existsSync(isExecutable ? address : fileURLToPath(address)),
+  );
 }

@@ -149,6 +149,10 @@ export class RedisListener {
     socket.data = { outlet, client: this.#options.accept(outlet) };
   }
 
+  get port(): number {
+    return this.#listener.port;
+  }
+
   get clientCount(): number {
     return this.#sockets.size;
   }

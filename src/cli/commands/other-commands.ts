@@ -5,6 +5,7 @@ import type { Shell } from "../completions/completions.ts";
 import { briefHelp } from "../console/brief-help.ts";
 import { addSettingOptions } from "../console/setting-options.ts";
 import { print } from "../console/terminal.ts";
+import type { DevOptions } from "../dev/dev-node.ts";
 import { type Commands, CONFIG_OPTION, clientCommand } from "./command-parts.ts";
 
 export const OTHER_COMMANDS: Commands = {
@@ -58,9 +59,11 @@ export const OTHER_COMMANDS: Commands = {
     program
       .command("dev", { hidden: true })
       .description(
-        "Runs one node on a free port until its standard input ends. Its address is the first line that it prints.",
+        "Runs one node until its standard input ends. The first line that it prints has its addresses.",
       )
       .option("--data-dir <DIR>", "data directory; a temporary one unless given")
+      .option("--port <PORT>", "HTTP port; a free one unless given", Number)
+      .option("--redis-port <PORT>", "Redis port, 0 for a free one; none unless given", Number)
       .examples("hutch dev", "hutch dev --data-dir .hutch/dev")
       .action(runDev),
 
@@ -106,10 +109,10 @@ export function versionLine(): string {
   return `hutch ${VERSION} (bun ${Bun.version}, ${process.platform} ${process.arch})`;
 }
 
-async function runDev(options: { readonly dataDir?: string }): Promise<void> {
+async function runDev(options: DevOptions): Promise<void> {
   const { start } = await import("../dev/start.ts");
   const node = await start(options);
-  print(node.url);
+  print(node.redisUrl === undefined ? node.url : `${node.url} ${node.redisUrl}`);
   await Bun.stdin.stream().pipeTo(new WritableStream());
   await node.stop();
 }

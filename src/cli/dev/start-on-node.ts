@@ -14,27 +14,49 @@ import { type DevNode, type DevOptions, runningOr, type Started } from "./dev-no
 export type { DevNode, DevOptions } from "./dev-node.ts";
 
 export function start(options: DevOptions = {}): Promise<DevNode> {
-  return runningOr(options, startChild);
+  return runningOr(options, (dataDir) => startChild(dataDir, options));
 }
 
-async function startChild(dataDir: string | undefined): Promise<Started> {
-  const manifest = createRequire(import.meta.url).resolve("hutch/package.json");
-  const args = dataDir === undefined ? [] : ["--data-dir", dataDir];
-  const child = spawn(join(dirname(manifest), "hutch"), ["dev", ...args], {
+async function startChild(
+  dataDir: string | undefined,
+  { port, redisPort }: DevOptions,
+): Promise<Started> {
+  const flags = Object.entries({
+    "--data-dir": dataDir,
+    "--port": port,
+    "--redis-port": redisPort,
+  });
+  const args = flags.flatMap(([flag, value]) => (value === undefined ? [] : [flag, `${value}`]));
+  const child = spawn(launcherPath(), ["dev", ...args], {
     stdio: ["pipe", "pipe", "inherit"],
     // Ctrl-C is for this process, which may still need the node for its own end.
     detached: true,
   });
   const ended = once(child, "exit");
   const lines = createInterface(child.stdout);
-  const url = await Promise.race([once(lines, "line"), ended.then(() => undefined)]);
-  if (url === undefined)
+  const line = await Promise.race([once(lines, "line"), ended.then(() => undefined)]);
+  if (line === undefined)
     throw new HutchError("unavailable", "Cannot start a node: the lines above say why");
+  const [url = "", redisUrl] = String(line[0]).split(" ");
   return {
-    url: String(url[0]),
+    url,
+    redisUrl,
     async stop() {
       child.stdin.end();
       await ended;
     },
   };
+}
+
+function launcherPath(): string {
+  try {
+    return join(dirname(createRequire(import.meta.url).resolve("hutch/package.json")), "hutch");
+  } catch (cause) {
+    throw new HutchError(
+      "bad-config",
+      "Cannot start a node: on Node it runs from the package hutch, which this program cannot find; " +
+        "install the package beside the bundle, or bundle with --target bun and run on Bun",
+      { cause },
+    );
+  }
 }

@@ -3,13 +3,17 @@
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type FetchApp, startHttpServer } from "../../bun/http-server.ts";
+import { startHttpServer } from "../../bun/http-server.ts";
 import { writeToStandardError } from "../../bun/logger.ts";
+import { RedisListener } from "../../bun/redis-listener.ts";
+import { SETTINGS } from "../../config.ts";
 import { loadConfig } from "../../config/load-config.ts";
 import { type Node, startNode } from "../../node.ts";
 import { type Logger, silentLogger } from "../../ports/logger.ts";
 import { harmless } from "../console/terminal.ts";
 import { createBunPorts } from "../serve/bun-ports.ts";
+import { Door } from "../serve/door.ts";
+import { redisClientOf } from "../serve/redis-port.ts";
 import { type DevNode, type DevOptions, runningOr, type Started } from "./dev-node.ts";
 
 export type { DevNode, DevOptions } from "./dev-node.ts";
@@ -26,7 +30,7 @@ const logger: Logger = {
 };
 
 /**
- * Starts a node for development and tests, on a free port.
+ * Starts a node for development and tests, on a free port unless `port` names one.
  *
  * @example
  * await using node = await start();
@@ -34,29 +38,42 @@ const logger: Logger = {
  */
 export function start(options: DevOptions = {}): Promise<DevNode> {
   return runningOr(options, async (dataDir) => {
-    if (dataDir === undefined) return startTemporary();
+    if (dataDir === undefined) return startTemporary(options);
     mkdirSync(dataDir, { recursive: true });
-    return startIn(dataDir);
+    return startIn(dataDir, options);
   });
 }
 
-async function startIn(dataDir: string): Promise<Started> {
+async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Promise<Started> {
   let node: Node;
-  // Clients learn the port from the node, so it has to be known first; no request arrives before
-  // `start` returns.
-  const app: FetchApp = { fetch: (request, timeouts) => node.app.fetch(request, timeouts) };
-  const server = startHttpServer({ app, hostname: HOST, port: 0, logger });
+  let redis: RedisListener | undefined;
+  // Clients learn the port from the node, so it has to be known first. A client that knows it
+  // already is told to retry until the node is open.
+  const door = new Door(SETTINGS.nodeId.default);
+  const server = startHttpServer({ app: door, hostname: HOST, port, logger });
   const listen = `${HOST}:${server.port}`;
   try {
+    if (redisPort !== undefined)
+      redis = new RedisListener({
+        hostname: HOST,
+        port: redisPort,
+        isShared: false,
+        certificate: undefined,
+        accept: (outlet) => redisClientOf(node, outlet),
+      });
     const { config } = loadConfig({ flags: { listen }, environment: {} });
     node = await startNode(config, () => createBunPorts({ dataDir, logger, server }));
   } catch (error) {
+    redis?.stop();
     await server.stop(0);
     throw error;
   }
+  door.open(node);
   return {
     url: `http://${listen}`,
+    redisUrl: redis && `redis://${HOST}:${redis.port}`,
     async stop() {
+      redis?.stop();
       await Promise.race([node.drain(), Bun.sleep(GRACE_MS)]);
       await server.stop(GRACE_MS);
       await node.close();
@@ -69,7 +86,7 @@ async function startIn(dataDir: string): Promise<Started> {
  * its input closes, which happens when this process is gone. The shell has its own process group,
  * so Ctrl-C does not reach it.
  */
-async function startTemporary(): Promise<Started> {
+async function startTemporary(options: DevOptions): Promise<Started> {
   const folder = mkdtempSync(join(tmpdir(), "hutch-dev-"));
   const remover = Bun.spawn(["sh", "-c", 'read -r _; rm -rf "$1"', "hutch", folder], {
     stdio: ["pipe", "ignore", "ignore"],
@@ -81,8 +98,8 @@ async function startTemporary(): Promise<Started> {
     await remover.exited;
   };
   try {
-    const { url, stop } = await startIn(join(folder, "node"));
-    return { url, stop: () => stop().finally(remove) };
+    const started = await startIn(join(folder, "node"), options);
+    return { ...started, stop: () => started.stop().finally(remove) };
   } catch (error) {
     await remove();
     throw error;

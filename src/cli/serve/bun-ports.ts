@@ -3,18 +3,20 @@
 import { zstdCompression } from "../../bun/compression.ts";
 import { BunClock } from "../../bun/clock.ts";
 import { BunDisk } from "../../bun/disk.ts";
+import { InlineWorkers } from "../../bun/inline-workers.ts";
 import { BunLoadMeter } from "../../bun/load-meter.ts";
 import { MemoryGuard } from "../../bun/memory-guard.ts";
 import { BunOutbound } from "../../bun/outbound.ts";
 import { BunProcessMeter, type ServerLoad } from "../../bun/process-meter.ts";
 import "../../bun/native-kernels.ts";
-import { addressOf } from "../../bun/own-files.ts";
+import { addressOf, hasWorkerFiles } from "../../bun/own-files.ts";
 import { BunRandom } from "../../bun/random.ts";
 import { BunWorkers } from "../../bun/workers.ts";
 import type { NodePorts } from "../../node-ports.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { PeerPorts } from "../../ports/transport.ts";
+import type { Workers } from "../../ports/workers.ts";
 import { storageJobs } from "./storage-jobs.ts";
 import { VERSION } from "../../base/version.ts";
 
@@ -35,12 +37,7 @@ export interface BunPortsOptions {
 export function createBunPorts(options: BunPortsOptions): NodePorts {
   const { dataDir, logger, memoryLimitBytes = 0, peers, server, tracer } = options;
   const disk = new BunDisk(dataDir);
-  const workers = new BunWorkers({
-    disk,
-    jobs: storageJobs,
-    jobsModule: addressOf("cli/serve/storage-jobs.ts"),
-    jobsExport: "storageJobs",
-  });
+  const workers = workersOf(disk, logger);
   const memory = new MemoryGuard(memoryLimitBytes);
   const meter = new BunProcessMeter(VERSION, server);
   return {
@@ -57,4 +54,12 @@ export function createBunPorts(options: BunPortsOptions): NodePorts {
     ...(tracer && { tracer }),
     ...(peers && { peers, scheduleFlush: (run) => void setImmediate(run) }),
   };
+}
+
+function workersOf(disk: BunDisk, logger: Logger): Workers {
+  const jobsModule = addressOf("cli/serve/storage-jobs.ts");
+  if (hasWorkerFiles())
+    return new BunWorkers({ disk, jobs: storageJobs, jobsModule, jobsExport: "storageJobs" });
+  logger.warn("jobs_on_main_thread", { want: "a bundle built with --external hutch" });
+  return new InlineWorkers(storageJobs, { disk, clock: new BunClock() });
 }

@@ -45,24 +45,11 @@ export class RedisPort {
         port: redisPort,
         isShared: this.#isShared,
         certificate: this.#security.certificate,
-        accept: (outlet) => this.#accept(outlet),
+        accept: (outlet) => redisClientOf(this.#node, outlet),
       });
     } catch (error) {
       throw withPortAdvice(error, "--redis-port");
     }
-  }
-
-  #accept(outlet: SocketOutlet): SocketClient {
-    if (this.#node !== undefined) return new RespConnection(this.#node.redis, outlet);
-    return {
-      receive: () => {
-        outlet.write(LOADING, LOADING.length);
-        outlet.end();
-      },
-      drained: () => undefined,
-      ended: () => outlet.end(),
-      closed: () => undefined,
-    };
   }
 
   useCertificate(certificate: Certificate): void {
@@ -72,4 +59,18 @@ export class RedisPort {
   stop(): void {
     this.#listener?.stop();
   }
+}
+
+/** Serves a new connection. @param node `undefined` while it is starting */
+export function redisClientOf(node: Node | undefined, outlet: SocketOutlet): SocketClient {
+  if (node !== undefined) return new RespConnection(node.redis, outlet);
+  return {
+    receive: () => {
+      outlet.write(LOADING, LOADING.length);
+      outlet.end();
+    },
+    drained: () => undefined,
+    ended: () => outlet.end(),
+    closed: () => undefined,
+  };
 }

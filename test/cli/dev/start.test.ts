@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { start } from "../../../src/cli/dev/start.ts";
 import { HutchClient, text } from "../../../src/client/index.ts";
-import { withDirectory } from "../../e2e/node-process.ts";
+import { freePort, withDirectory } from "../../e2e/node-process.ts";
 import { ROOT } from "../../support/pages.ts";
 
 const bucketOf = ({ url }) => new HutchClient({ urls: [url] }).bucket("demo", { codec: text() });
@@ -54,6 +54,28 @@ describe("start()", () => {
       expect(again).not.toBe(node);
       expect(await bucketOf(again).get("k")).toBe("kept");
     });
+  });
+
+  test("takes the given ports, and keeps them while it runs", async () => {
+    await withDirectory(async (dataDir) => {
+      const [port, redisPort] = [freePort(), freePort()];
+      await using node = await start({ dataDir, port, redisPort });
+      expect(node.url).toBe(`http://127.0.0.1:${port}`);
+      expect(node.redisUrl).toBe(`redis://127.0.0.1:${redisPort}`);
+      const redis = new Bun.RedisClient(node.redisUrl);
+      await redis.set("k", "v");
+      redis.close();
+      expect(await (await fetch(`${node.url}/v1/kv/app/k`)).text()).toBe("v");
+      expect(await start({ dataDir, port, redisPort: 0 })).toBe(node);
+      await expect(start({ dataDir, port: port + 1 })).rejects.toThrow(`running at ${node.url}`);
+      await expect(start({ port })).rejects.toThrow("another process has the port");
+      const free = freePort();
+      await expect(start({ port: free, redisPort })).rejects.toThrow(`:${redisPort}"`);
+      await using other = await start({ port: free });
+      expect(other.redisUrl).toBeUndefined();
+    });
+    for (const port of [-1, 1.5, 65_536, NaN, "80"])
+      await expect(start({ redisPort: port })).rejects.toThrow("want a number from 0 to 65535");
   });
 
   test("says why it cannot start, and can be asked again", async () => {
