@@ -6,7 +6,7 @@ import { datedFolders, removeBackup } from "../backup/backup-series.ts";
 import { backupLines, backupRows, keyLines } from "../backup/list-backups.ts";
 import { openPlace } from "../backup/open-place.ts";
 import type { Place } from "../backup/place.ts";
-import { confirm } from "../console/confirm.ts";
+import { confirmAsIs } from "../console/confirm.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";
 import { type Column, sizeText, tableLines } from "../console/table.ts";
@@ -70,7 +70,7 @@ export async function removeUploadedSnapshot(name: string, options: Options): Pr
   const archive = new SnapshotArchive(place);
   const { shown } = archive;
   if (!(await archive.names()).includes(name)) return removeDatedBackup(place, name, options);
-  if (!(await confirm(`Remove snapshot "${name}" from ${shown}?`, options))) return;
+  if (!(await confirmAsIs(`Remove snapshot "${name}" from ${shown}?`, options))) return;
   const freedBytes = await removeUploaded(archive, [name]);
   print(`removed snapshot ${name} from ${shown}, which freed ${sizeText(freedBytes)}`);
 }
@@ -81,7 +81,7 @@ async function removeDatedBackup(place: Place, name: string, options: Options): 
       "no-such-snapshot",
       `Cannot find snapshot "${name}": "${place.shown}" has none of that name`,
     );
-  if (!(await confirm(`Remove backup "${name}" from ${place.shown}?`, options))) return;
+  if (!(await confirmAsIs(`Remove backup "${name}" from ${place.shown}?`, options))) return;
   await removeBackup(place.child(name));
   print(`removed backup ${name} from ${place.shown}`);
 }
