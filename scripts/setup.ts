@@ -60,6 +60,8 @@ if (!isInstalled(hash)) {
   stamp(hash, new Date(0));
   // A process that has looked around before does not see what has come.
   const { exitCode } = Bun.spawnSync([process.execPath, import.meta.path], {
+    // The caller's directory may be an application's, whose bunfig.toml has a preload.
+    cwd: root,
     env,
     stdio: ["ignore", "inherit", "inherit"],
   });

@@ -9,6 +9,7 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -51,15 +52,28 @@ function closureOf(names) {
 }
 
 describe("the package", () => {
-  test("brings nothing else, and no more than 3.5 MiB of its own", () => {
+  test("brings nothing else, and no more than 3.5 MiB of its own besides the manual", () => {
     const names = readdirSync(join(installed, ".."));
     expect(names.filter((name) => !name.startsWith("."))).toEqual(["hutch"]);
-    const files = [...new Bun.Glob("**/*").scanSync(installed)];
+    const files = [...new Bun.Glob("**/*").scanSync(installed)].filter(
+      (file) => !file.startsWith("docs/"),
+    );
     const bytes = files.reduce((sum, file) => sum + Bun.file(join(installed, file)).size, 0);
     expect(bytes).toBeLessThan(3.5 * 1024 ** 2);
     for (const file of ["hutch", "LICENSE", "README.md", "program/cli/main.js"])
       expect(existsSync(join(installed, file))).toBe(true);
     expect(files.filter((file) => file.includes("test") || file.endsWith(".map"))).toEqual([]);
+  });
+
+  test("has the pages that its README links to, in no more than 2 MiB", () => {
+    const links = readFileSync(join(installed, "README.md"), "utf8").match(
+      /(?<=[("])docs\/[\w./-]+/g,
+    );
+    expect(links.length).toBeGreaterThan(10);
+    expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
+    expect(manifest.files).toContain("docs");
+    const pages = [...new Bun.Glob("docs/**/*").scanSync({ cwd: installed, absolute: true })];
+    expect(pages.reduce((sum, page) => sum + Bun.file(page).size, 0)).toBeLessThan(2 * 1024 ** 2);
   });
 
   test("has the licence text of every library that is in it", async () => {
@@ -80,12 +94,14 @@ describe("the package", () => {
     expect(stderr).not.toContain("fetching");
   });
 
-  test("with the package bun beside it", async () => {
+  test("with the package bun beside it, and without the preload of the application", async () => {
     const machine = new OtherMachine("node", "npm", "npx");
     const modules = join(machine.home, "node_modules");
     mkdirSync(join(modules, "bun", "bin"), { recursive: true });
     symlinkSync(process.execPath, join(modules, "bun", "bin", "bun.exe"));
     cpSync(installed, join(modules, "hutch"), { recursive: true });
+    writeFileSync(join(machine.home, "bunfig.toml"), 'preload = ["./preload.js"]');
+    writeFileSync(join(machine.home, "preload.js"), 'console.log("preloaded");');
     const { stdout, stderr } = await machine.run([join(modules, "hutch", "hutch"), "version"]);
     expect(stdout).toStartWith(`hutch ${manifest.version} (bun ${Bun.version}`);
     expect(stderr).toBe("");
