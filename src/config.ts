@@ -109,6 +109,11 @@ export const SETTINGS = {
   peer: setting("node", address(), loopback(7101),
     "The address for other nodes. TCP and UDP use the same port, which must differ from that of listen. An address " +
     "other than loopback needs cluster-key-file or insecure-bind-public."),
+  socket: setting("node", path("FILE"), "",
+    "A Unix socket on which the node serves clients too, as unix:FILE. It speaks HTTP without TLS, and tokens apply. " +
+    "Of several nodes on one machine, the second listens on FILE.2, and so on. Empty turns it off."),
+  socketAccess: setting("node", choice("owner", "group", "all"), "owner",
+    "The users who may connect to socket: owner (mode 0600), group (0660) or all (0666)."),
   redisPort: setting("node", count(0, 65_535), 0,
     "The port for Redis clients (RESP), usually 6379. It uses the host, tokens and certificate of listen. 0 turns " +
     "it off."),

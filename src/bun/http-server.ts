@@ -9,6 +9,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../ports/logger.ts";
 import type { Certificate } from "./certificate.ts";
 import { listenError } from "./listen-error.ts";
+import { bindSocketFile } from "./socket-file.ts";
 
 /** A Hono application, as far as a server needs to know it. */
 export interface FetchApp {
@@ -53,6 +54,11 @@ export interface HttpServer {
   stop(graceMs?: number): Promise<void>;
 }
 
+/** A server on a Unix socket, which has neither a port nor a certificate. */
+export type SocketServer = Pick<HttpServer, "pendingRequests" | "stop">;
+
+type ServingOptions = Pick<HttpServerOptions, "app" | "logger" | "idleTimeout">;
+
 /**
  * Bodies above this are refused by the parser, without a body in the response. The routes have
  * their own, lower limits and respond themselves; an import has none.
@@ -83,6 +89,21 @@ const RENEWAL_HOLD_MS = 100;
 /** @throws HutchError `port-in-use`, `permission-denied`, `bad-config` */
 export function startHttpServer(options: HttpServerOptions): HttpServer {
   return new RenewableServer(options);
+}
+
+/** Serves plain HTTP on the Unix socket `path`. @throws HutchError as `bindSocketFile` does */
+export async function startSocketServer(
+  path: string,
+  mode: number,
+  options: ServingOptions,
+): Promise<SocketServer> {
+  const server = await bindSocketFile(path, mode, () =>
+    Bun.serve({ unix: path, ...serving(options) }),
+  );
+  return {
+    pendingRequests: () => server.pendingRequests,
+    stop: (graceMs = STOP_GRACE_MS) => stop(server, graceMs),
+  };
 }
 
 class RenewableServer implements HttpServer {
@@ -145,8 +166,7 @@ class Listener {
   replaced: Promise<void> | undefined;
 
   constructor(options: HttpServerOptions) {
-    const { app, hostname, port, certificate, logger } = options;
-    const idleSeconds = allowedSilence(options.idleTimeout ?? IDLE_SECONDS);
+    const { hostname, port, certificate } = options;
     const deliver = (response: Response): Response | Promise<Response> =>
       this.replaced === undefined ? response : this.#deliverLast(response);
     try {
@@ -154,17 +174,8 @@ class Listener {
         hostname,
         port,
         ...(certificate && { tls: { cert: certificate.cert, key: certificate.key } }),
-        development: false,
         reusePort: options.isShared === true,
-        maxRequestBodySize: BODY_BYTES_MAX,
-        idleTimeout: FIRST_HEAD_SECONDS,
-        fetch: (request, timeouts) => {
-          timeouts.timeout(request, idleSeconds);
-          const response = app.fetch(request, timeouts);
-          if (certificate === undefined) return response;
-          return response instanceof Promise ? response.then(deliver) : deliver(response);
-        },
-        error: (error) => internalProblem(error, logger),
+        ...serving(options, certificate && deliver),
       });
     } catch (thrown) {
       throw listenError(thrown, `"${hostname}:${port}"`);
@@ -179,6 +190,27 @@ class Listener {
     await Bun.sleep(RENEWAL_HOLD_MS);
     return response;
   }
+}
+
+/** The options of `Bun.serve` for any kind of address. @param deliver sees each response before the client does */
+function serving(
+  { app, logger, idleTimeout = IDLE_SECONDS }: ServingOptions,
+  deliver?: (response: Response) => Response | Promise<Response>,
+) {
+  const idleSeconds = allowedSilence(idleTimeout);
+  return {
+    development: false,
+    maxRequestBodySize: BODY_BYTES_MAX,
+    // The runtime applies it to Unix sockets too, although its types allow it only for ports.
+    ...({ idleTimeout: FIRST_HEAD_SECONDS } as object),
+    fetch: (request: Request, timeouts: RequestTimeouts) => {
+      timeouts.timeout(request, idleSeconds);
+      const response = app.fetch(request, timeouts);
+      if (deliver === undefined) return response;
+      return response instanceof Promise ? response.then(deliver) : deliver(response);
+    },
+    error: (error: Error) => internalProblem(error, logger),
+  };
 }
 
 /** The timeout to give the runtime, so that it waits for at least `seconds`; 0 means no limit. */

@@ -8,6 +8,8 @@ import type { Operation } from "./workload.ts";
 export interface Target {
   readonly hostname: string;
   readonly port: number;
+  /** The path of a Unix socket, which is then used instead of the port. */
+  readonly unix?: string;
   /** Where the connection is encrypted. */
   readonly tls?: { readonly ca?: string };
 }
@@ -64,11 +66,13 @@ export class Lane {
   }
 
   async connect(): Promise<void> {
-    const { hostname, port, tls } = this.#targets[this.#current]!;
+    const { hostname, port, unix, tls } = this.#targets[this.#current]!;
     // A server with an unverified certificate gets no request.
     const how = tls && { tls: { ...tls, rejectUnauthorized: true } };
-    const where = { hostname, port, ...how };
-    const socket = await Bun.connect<Lane>({ ...where, socket: HANDLERS, data: this });
+    const handling = { socket: HANDLERS, data: this };
+    const socket = await (unix === undefined
+      ? Bun.connect<Lane>({ hostname, port, ...how, ...handling })
+      : Bun.connect<Lane>({ unix, ...handling }));
     if (this.#isClosed) return void socket.end();
     this.reader.reset();
     this.#unsent = undefined;

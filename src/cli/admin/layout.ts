@@ -164,7 +164,7 @@ async function clientBeside(name: string, options: Options): Promise<Client> {
     ({ id, state, address }) => id !== name && state === "up" && address !== "",
   );
   if (beside === undefined) return client;
-  const other = connectBeside(options, beside.address, ANSWER_TIMEOUT_MS);
+  const other = await connectBeside(options, beside.address, ANSWER_TIMEOUT_MS);
   // All nodes may be behind one address and not reachable directly. Then any node serves the next
   // request.
   return other.nodeName().then(

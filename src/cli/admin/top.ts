@@ -70,7 +70,7 @@ export async function clientOf(
   options: Options,
 ): Promise<Client> {
   const ownName = async (): Promise<string> =>
-    address === "" ? "" : connectBeside(options, address, OWN_MS_MAX).nodeName();
+    address === "" ? "" : (await connectBeside(options, address, OWN_MS_MAX)).nodeName();
   const isThere = (await ownName().catch(() => "")) === id;
   return isThere ? connectBeside(options, address) : connectTo(options, id);
 }

@@ -8,6 +8,7 @@
 
 import { writeFileSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
+import { shownUrl, socketOf } from "../../client/node-url.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { Target } from "../../load/lane.ts";
 import { type BenchNews, type BenchPhase, BenchTotals } from "./bench-figures.ts";
@@ -39,7 +40,7 @@ export async function bench(options: Options): Promise<void> {
   await checkNodes(urls, plan, options);
   const crew = new BenchCrew(sharesOf(plan, urls, options));
   const totals = await measure(plan, crew, options);
-  const report = benchReport(plan, urls, totals, new Date().toISOString());
+  const report = benchReport(plan, urls.map(shownUrl), totals, new Date().toISOString());
   const json = `${JSON.stringify(report, null, 2)}\n`;
   const { json: file } = options;
   if (typeof file === "string")
@@ -82,6 +83,8 @@ function sharesOf(plan: BenchPlan, urls: readonly string[], options: Options): B
 }
 
 function targetOf(text: string, ca: string): Target {
+  const socket = socketOf(text);
+  if (socket !== undefined) return { hostname: "localhost", port: 0, unix: socket.path };
   const { protocol, hostname, port } = new URL(text);
   const isTls = protocol === "https:";
   const target = {

@@ -3,7 +3,12 @@
 import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import type { ClusterSecurity } from "./cluster-security.ts";
-import { CLUSTER_SETTINGS, settingArguments, settingText } from "../console/setting-options.ts";
+import {
+  CLUSTER_SETTINGS,
+  settingArguments,
+  settingText,
+  socketArguments,
+} from "../console/setting-options.ts";
 import { type Options, wholeNumber } from "../console/option-values.ts";
 
 /** More nodes are useless on one machine, and exceed the limit on seeds. */
@@ -90,7 +95,8 @@ export function planCluster(
     const own = Object.entries(place).flatMap(([name, value]) => [`--${name}`, value]);
     own.push("--data-dir", dataDir, ...(security?.argsFor(id) ?? []));
     if (redis[index] !== undefined) own.push("--redis-port", redis[index].replace(/.*:/, ""));
-    const args = [...SERVE_ONE, "--node-id", id, ...own, ...common];
+    const socket = socketArguments(settingText(options, "socket"), index + 1);
+    const args = [...SERVE_ONE, "--node-id", id, ...own, ...common, ...socket];
     const url = `${scheme}://${listen}`;
     return { id, ...place, dataDir, url, redis: redis[index], credentials, wantsToken, args };
   });

@@ -3,9 +3,9 @@
 import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { HutchError } from "../../base/errors.ts";
 import { parseList } from "../../base/spellings.ts";
-import { isEverywhere } from "../../base/this-machine.ts";
+import { isEverywhere, pastProxy } from "../../base/this-machine.ts";
 import { Client, type Send } from "../../client/client.ts";
-import { nodeUrl } from "../../client/node-url.ts";
+import { nodeUrl, socketOf } from "../../client/node-url.ts";
 import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
 import { ask } from "./answers.ts";
@@ -18,6 +18,7 @@ import type { Options } from "./option-values.ts";
 const URLS_MAX = 64;
 /** For administration: nodes may ask each other, or agree on something, before they respond. */
 export const ANSWER_TIMEOUT_MS = 30_000;
+const PROBE_TIMEOUT_MS = 2000;
 
 /**
  * A client for `--url`, else `HUTCH_URL`, else the address of the local node in the configuration.
@@ -38,7 +39,7 @@ export function urlsFrom(options: Options): string[] {
   const source = options["url"] === undefined ? "HUTCH_URL" : "--url";
   throw new HutchError(
     "bad-config",
-    `Cannot use ${source} "${given}": want addresses such as localhost:7001, separated by commas`,
+    `Cannot use ${source} "${given}": want addresses such as localhost:7001 or unix:hutch.sock, separated by commas`,
   );
 }
 
@@ -91,9 +92,23 @@ function noNameIfOld(thrown: unknown): string {
  *
  * @param timeoutMs as above
  */
-export function connectBeside(options: Options, address: string, timeoutMs = 0): Client {
-  const { protocol } = new URL(urlsFrom(options)[0]!);
+export async function connectBeside(
+  options: Options,
+  address: string,
+  timeoutMs = 0,
+): Promise<Client> {
+  const given = urlsFrom(options)[0]!;
+  const protocol = socketOf(given) ? await protocolAt(address) : new URL(given).protocol;
   return connect({ ...options, url: `${protocol}//${address}` }, timeoutMs);
+}
+
+/** A socket does not show whether the ports use TLS. This request has no token, which must not travel readable. */
+function protocolAt(address: string): Promise<string> {
+  const url = `http://${address}/healthz`;
+  return fetch(url, { ...pastProxy(url), signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).then(
+    ({ ok }) => (ok ? "http:" : "https:"),
+    () => "https:",
+  );
 }
 
 /** Validates a bucket name before it is used. @throws HutchError `bad-bucket` */

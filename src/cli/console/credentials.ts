@@ -11,6 +11,7 @@ import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/home.ts";
 import { isEverywhere, isLoopback, pastProxy } from "../../base/this-machine.ts";
 import type { Send } from "../../client/client.ts";
+import { socketOf } from "../../client/node-url.ts";
 import { readSecretFile } from "./key-file.ts";
 import { noAnswer } from "./no-answer.ts";
 import { readCertificates } from "./pem-file.ts";
@@ -36,17 +37,15 @@ export function sendAs(options: Options, timeoutMs = 0): Send {
 function senderOf(options: Options, timeoutMs: number): Send {
   const token = tokenFrom(options);
   const ca = authoritiesFrom(options);
-  if (token === "" && ca === "" && timeoutMs === 0)
-    return (url, request) => fetch(url, { ...request, ...pastProxy(url) });
+  if (token === "" && ca === "" && timeoutMs === 0) return fetchDirectly;
   return (url, request) => {
     if (token !== "") warnOfReadable(url);
     const headers = new Headers(request.headers);
     if (token !== "") headers.set("Authorization", `Bearer ${token}`);
     const signals = [request.signal, timeoutMs === 0 ? undefined : AbortSignal.timeout(timeoutMs)];
     const given = signals.filter((signal) => signal !== undefined && signal !== null);
-    return fetch(url, {
+    return fetchDirectly(url, {
       ...request,
-      ...pastProxy(url),
       headers,
       // A token must go only to the named node, never to the target of a redirect.
       redirect: "error",
@@ -54,6 +53,14 @@ function senderOf(options: Options, timeoutMs: number): Send {
       ...(ca === "" ? {} : { tls: { ca } }),
     });
   };
+}
+
+/** Reaches Unix sockets, and the addresses of this machine without a proxy. */
+function fetchDirectly(url: string, request: BunFetchRequestInit): Promise<Response> {
+  const socket = socketOf(url);
+  if (socket === undefined) return fetch(url, { ...request, ...pastProxy(url) });
+  const local = `http://localhost${socket.target}`;
+  return fetch(local, { ...request, ...pastProxy(local), unix: socket.path });
 }
 
 let hasWarned = false;

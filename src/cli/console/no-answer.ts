@@ -3,6 +3,7 @@
  * messages are for programmers.
  */
 import { messageOf } from "../../base/errors.ts";
+import { socketOf } from "../../client/node-url.ts";
 
 export class NoAnswer extends Error {
   override readonly name = "NoAnswer";
@@ -33,11 +34,23 @@ const REASONS: Readonly<Record<string, readonly [reason: string, advice?: string
   ],
 };
 
+const SOCKET_REASONS: typeof REASONS = {
+  ENOENT: ["there is no such socket", "start the node with --socket FILE"],
+  ECONNREFUSED: ["nothing is listening there", "start the node with --socket FILE"],
+  EACCES: [
+    "this user may not use the socket",
+    "the node's user, or a node with --socket-access group",
+  ],
+  ENAMETOOLONG: ["the path is too long for a socket", "a shorter path, such as a relative one"],
+  ECONNRESET: ["it closed the connection", "the same again"],
+};
+
 /** @param ca the CA file that was given; "" for none */
 export function noAnswer(thrown: unknown, url: string, ca: string): unknown {
   const { code } = thrown as { readonly code?: unknown };
   if (typeof code !== "string") return thrown;
-  const [reason, advice] = REASONS[code] ?? reasonOf(code, new URL(url), ca);
+  const reasons = socketOf(url) === undefined ? REASONS : SOCKET_REASONS;
+  const [reason, advice] = reasons[code] ?? reasonOf(code, new URL(url), ca);
   return reason === "" ? thrown : new NoAnswer(code, reason, advice);
 }
 

@@ -55,6 +55,17 @@ export function settingArguments(options: Options, except: readonly SettingKey[]
     });
 }
 
+/**
+ * The arguments that give one of several nodes its own socket, because processes cannot share one. They come last, to
+ * override the setting that all nodes have.
+ *
+ * @param name appended to the path, except for node 1
+ */
+export function socketArguments(socket: string, name: number | string): string[] {
+  if (socket === "") return [];
+  return ["--socket", name === 1 ? socket : `${socket}.${name}`];
+}
+
 /** The settings that `hutch cluster` chooses for each of its nodes. */
 export const CLUSTER_SETTINGS: readonly SettingKey[] = [
   "nodeId",

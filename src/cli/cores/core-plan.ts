@@ -14,7 +14,7 @@ import { type Address, formatAddress } from "../../config/setting-kinds.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { type NodePlan, PORT_MAX, SERVE_ONE } from "../cluster/cluster-plan.ts";
 import { urlOf } from "../console/connect.ts";
-import { settingArguments } from "../console/setting-options.ts";
+import { settingArguments, socketArguments } from "../console/setting-options.ts";
 import { coreFolder } from "../serve/core-folders.ts";
 import type { Options } from "../console/option-values.ts";
 
@@ -87,6 +87,7 @@ export function planCores(request: CorePlanRequest): readonly NodePlan[] {
         ...SERVE_ONE,
         ...Object.entries(own).flatMap(([name, value]) => [`--${name}`, value]),
         ...common,
+        ...socketArguments(config.socket, core),
       ],
     };
   });

@@ -1,5 +1,6 @@
 /** `hutch link`, `hutch unlink`, `hutch links`: which clusters share a bucket. */
 import { HutchError } from "../../base/errors.ts";
+import { socketOf } from "../../client/node-url.ts";
 import type { Client } from "../../client/client.ts";
 import type { LinkSummary } from "../../quorum/administration.ts";
 import { type Answers, ask } from "../console/answers.ts";
@@ -45,6 +46,11 @@ export async function link(bucket: string, options: Options): Promise<void> {
 }
 
 async function sideOf(path: string, options: Options): Promise<Side> {
+  if (urlsFrom(options).some(socketOf))
+    throw new HutchError(
+      "usage",
+      "Cannot link through a Unix socket: each cluster is given the address of the other, so use HOST:PORT",
+    );
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const { name } = await ask(client, "/v1/cluster");
   const { links } = (await client.json(path)) as { readonly links: readonly string[] };

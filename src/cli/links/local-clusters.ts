@@ -14,7 +14,12 @@ import { clusterCommand } from "../cluster/cluster-screen.ts";
 import { type ChildNode, type ChildPlan, Crew, type NodeEnd } from "../cluster/crew.ts";
 import { ask } from "../console/answers.ts";
 import { connect } from "../console/connect.ts";
-import { CLUSTER_SETTINGS, settingArguments, settingText } from "../console/setting-options.ts";
+import {
+  CLUSTER_SETTINGS,
+  settingArguments,
+  settingText,
+  socketArguments,
+} from "../console/setting-options.ts";
 import { type Options, numberIfGiven, optionValue, wholeNumber } from "../console/option-values.ts";
 import { asCalled, note, print, styled } from "../console/terminal.ts";
 import { FarLine } from "./far-line.ts";
@@ -103,6 +108,7 @@ function sidesFrom(options: Options): readonly Side[] {
       ...["--base-port", `${ports[0]}`, "--peer-base-port", `${peerBasePort + count * at}`],
       ...(redisPort > 0 ? ["--redis-port", `${redisPort + count * at}`] : []),
       ...common,
+      ...socketArguments(settingText(options, "socket"), id),
     ];
     return { id, dataDir, ports, args };
   });

@@ -20,7 +20,8 @@ export async function announceOnceReady(
   const address = formatAddress(config.listen);
   while (!(await node.app.fetch(new Request(`http://${address}/readyz`))).ok)
     await Bun.sleep(READY_POLL_MS);
-  announce(config, `data in ${dataDir}`);
+  const socket = config.socket === "" ? "" : `, also at unix:${config.socket}`;
+  announce(config, `data in ${dataDir}${socket}`);
   if (isWelcome) welcome(config);
 }
 

@@ -1,20 +1,30 @@
 /**
  * The client addresses of a node: its own address and, where several nodes run on one machine
  * (`--cores`), the one that all of them serve. There each node listens for itself, and the kernel
- * distributes new connections among them.
+ * distributes new connections among them. A node may also listen on a Unix socket.
  */
-import { type HttpServer, type HttpServerOptions, startHttpServer } from "../../bun/http-server.ts";
-import { messageOf } from "../../base/errors.ts";
+import {
+  type HttpServer,
+  type HttpServerOptions,
+  type SocketServer,
+  startHttpServer,
+  startSocketServer,
+} from "../../bun/http-server.ts";
+import { HutchError, messageOf } from "../../base/errors.ts";
 import type { ServerLoad } from "../../bun/process-meter.ts";
 import type { Address } from "../../config/setting-kinds.ts";
+import type { Config } from "../../config.ts";
+import { TypingMistake } from "../console/terminal.ts";
 
 /** Another process may hold the shared address briefly. */
 const AGAIN_MS = 1000;
+const SOCKET_MODES = { owner: 0o600, group: 0o660, all: 0o666 } as const;
 
 export class ClientPort implements HttpServer, ServerLoad {
   readonly #own: HttpServer;
   #options: HttpServerOptions;
   #shared: HttpServer | undefined;
+  #socket: SocketServer | undefined;
   #isStopping = false;
 
   /** @throws HutchError as `startHttpServer` does */
@@ -33,6 +43,17 @@ export class ClientPort implements HttpServer, ServerLoad {
 
   get sharedPort(): number | undefined {
     return this.#shared?.port;
+  }
+
+  /** Listens on the Unix socket of the configuration, if it has one. @throws HutchError as `startSocketServer` does */
+  async takeSocket({ socket, socketAccess }: Config): Promise<void> {
+    if (socket === "") return;
+    try {
+      this.#socket = await startSocketServer(socket, SOCKET_MODES[socketAccess], this.#options);
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError)) throw thrown;
+      throw new TypingMistake(thrown.message, "another path with --socket", thrown.code);
+    }
   }
 
   /** Settles when the node also listens on the shared address. Retries until it can. */
@@ -57,7 +78,11 @@ export class ClientPort implements HttpServer, ServerLoad {
   }
 
   pendingRequests(): number {
-    return this.#own.pendingRequests() + (this.#shared?.pendingRequests() ?? 0);
+    return (
+      this.#own.pendingRequests() +
+      (this.#shared?.pendingRequests() ?? 0) +
+      (this.#socket?.pendingRequests() ?? 0)
+    );
   }
 
   async useCertificate(certificate: Parameters<HttpServer["useCertificate"]>[0]): Promise<void> {
@@ -70,6 +95,10 @@ export class ClientPort implements HttpServer, ServerLoad {
 
   async stop(graceMs?: number): Promise<void> {
     this.#isStopping = true;
-    await Promise.all([this.#own.stop(graceMs), this.#shared?.stop(graceMs)]);
+    await Promise.all([
+      this.#own.stop(graceMs),
+      this.#shared?.stop(graceMs),
+      this.#socket?.stop(graceMs),
+    ]);
   }
 }

@@ -1,5 +1,7 @@
 /** `hutch env`: the variables by which programs find the node, ready for `>> .env`; never a token. */
 import { fstatSync } from "node:fs";
+import { resolve } from "node:path";
+import { socketOf } from "../../client/node-url.ts";
 import { messageOf } from "../../base/errors.ts";
 import { urlsFrom } from "../console/connect.ts";
 import { note, print, visible } from "../console/terminal.ts";
@@ -25,12 +27,18 @@ async function requireOneHealthy(options: Options): Promise<void> {
   if (isNoneHealthy) throw errors[0];
 }
 
+/** The program that reads the address may run in another directory. */
+function fromAnywhere(url: string): string {
+  const socket = socketOf(url);
+  return socket === undefined ? url : `unix:${resolve(socket.path)}`;
+}
+
 export async function printEnvironment(options: Options): Promise<void> {
   // An unreachable address in the file would be noticed much later.
   await requireOneHealthy(options);
   // The last line of a file that people wrote may have no line end.
   if (isAppended()) print();
-  print(`HUTCH_URL=${urlsFrom(options).join(",")}`);
+  print(`HUTCH_URL=${urlsFrom(options).map(fromAnywhere).join(",")}`);
   const ca = options["ca"] ?? ownVariable("HUTCH_CA");
   if (typeof ca === "string" && ca !== "") print(`HUTCH_CA=${ca}`);
   const { tokenFile } = options;

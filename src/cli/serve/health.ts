@@ -1,6 +1,7 @@
 /** `hutch health`: is the node up, for a container's health check, which has no other program to ask with. */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
+import { shownUrl } from "../../client/node-url.ts";
 import { urlsFrom } from "../console/connect.ts";
 import { sendAs } from "../console/credentials.ts";
 import { print } from "../console/terminal.ts";
@@ -45,12 +46,16 @@ export async function requireHealth(options: Options, path: "/healthz" | "/ready
   try {
     response = await send(`${url}${path}`, {});
   } catch (cause) {
-    throw new HutchError("node-unreachable", `Cannot reach ${url}${path}: ${messageOf(cause)}`, {
-      cause,
-    });
+    throw new HutchError(
+      "node-unreachable",
+      `Cannot reach ${shownUrl(url + path)}: ${messageOf(cause)}`,
+      {
+        cause,
+      },
+    );
   }
   if (response.ok) return;
-  const refusal = `${url} responds to ${path} with ${response.status}`;
+  const refusal = `${shownUrl(url!)} responds to ${path} with ${response.status}`;
   throw new HutchError("unavailable", refusal + (await reasonIn(response)));
 }
 

@@ -64,6 +64,7 @@ export async function serve(options: Options): Promise<void> {
   let node: Node | undefined;
   try {
     redis.take();
+    await server.takeSocket(config);
     const peers = await bindPeers(config, logger);
     const world = { dataDir, logger, peers, server, tracer, sharesAddress: shared !== undefined };
     const opening = openNode(config, world, security, door);
@@ -72,10 +73,12 @@ export async function serve(options: Options): Promise<void> {
     // The node may still be opening, and its ports and timers would keep the process alive. An exit is as safe as a
     // crash, and no request has been acknowledged yet.
     complain(error);
+    void server.stop(0); // removes the file of the socket
     process.exit(exitCodeOf(error));
   }
   if (node === undefined) {
     logger.info("stopped_before_ready");
+    void server.stop(0);
     process.exit(EXIT.ok);
   }
   door.open(node);

@@ -101,7 +101,6 @@ async function* all(
   arriving: Arriving,
   bytesMax: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const isFromSocket = exchange.isUnderWay;
   yield* pieces;
   let bytes = pieces.reduce((sum, { length }) => sum + length, 0);
   for (;;) {
@@ -112,7 +111,7 @@ async function* all(
     if (bytes > bytesMax) throw tooLarge(bytesMax, raisesValues(exchange.bucket));
     yield next.value;
     // The pieces of a request that a program has made are still that program's.
-    if (isFromSocket) free(next.value);
+    if (exchange.isFromSocket) free(next.value);
   }
 }
 

@@ -59,14 +59,19 @@ export abstract class RequestContext {
     return this.pathEnd < this.url.length;
   }
 
-  /** "" where no server is beneath. */
+  /** "" where no server is beneath, and on a Unix socket. */
   get clientAddress(): string {
     return this.server?.requestIP?.(this.request)?.address ?? "";
   }
 
+  /** False for a request that a program has made in memory. */
+  get isFromSocket(): boolean {
+    return this.server?.requestIP !== undefined;
+  }
+
   /**
    * True until the last byte of the response is sent or the client disconnects; false without an
-   * underlying server.
+   * underlying server, and on a Unix socket, where the runtime does not tell.
    */
   get isUnderWay(): boolean {
     return this.clientAddress !== "";
