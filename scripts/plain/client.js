@@ -790,6 +790,11 @@ function parseSizeBytes(text) {
   const unit = (match[2] ?? "").toUpperCase();
   return Math.round(Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(unit));
 }
+function parseSwitch(text) {
+  if (/^\s*(?:true|yes|on|1)\s*$/i.test(text))
+    return true;
+  return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
+}
 
 // src/client/lease.ts
 var STRONG = { consistency: "STRONG", context: "" };
@@ -1766,6 +1771,7 @@ class Calls {
 // src/client/ensure.ts
 var ENSURE_ATTEMPTS_MAX = 6;
 var PAUSE_MS_MIN3 = 100;
+var EMPTIES = "another size or policy empties the cache";
 async function ensureBuckets(calls, buckets, options) {
   const differing = [];
   for (const [name, declared] of Object.entries(buckets)) {
@@ -1773,13 +1779,25 @@ async function ensureBuckets(calls, buckets, options) {
     if (await bucket.settle(false))
       differing.push(bucket);
   }
-  for (const bucket of differing)
-    await bucket.settle(true);
+  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
+  for (const bucket of unsettled) {
+    unsettled.delete(bucket);
+    await bucket.settle(true).catch((error) => {
+      if (error instanceof RequestError)
+        for (const other of unsettled) {
+          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
+          error.message += `
+Bucket "${other.name}" differs too${warning}: ${other.command()}`;
+        }
+      throw error;
+    });
+  }
   return differing.map(({ name }) => name);
 }
 
 class DeclaredBucket {
   name;
+  isResizeRefused = false;
   #declared;
   #calls;
   #options;
@@ -1799,6 +1817,8 @@ class DeclaredBucket {
         const differs = this.#differsFrom(await this.#send("GET"));
         if (!differs || !isSetting)
           return differs;
+        if (this.isResizeRefused)
+          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
         if (refusal !== undefined)
           throw refusal;
         await this.#send("PATCH", JSON.stringify(this.#declared));
@@ -1823,8 +1843,7 @@ class DeclaredBucket {
   #differsFrom(actual) {
     const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
     const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
-    if (isResized && this.#options.resizeCaches !== true)
-      throw this.#refusal(`another size or policy empties the cache; pass "resizeCaches", or run: ${this.#command()}`);
+    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
     return names.length > 0;
   }
   #differences(declared, actual) {
@@ -1842,11 +1861,11 @@ class DeclaredBucket {
     const { code, status, retry, requestId, message } = cause;
     const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
     const hasRemedy = code === "bucket-not-empty" || status === 403;
-    const remedy = hasRemedy ? `. ${who}, run: ${this.#command()}` : "";
+    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
     const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
     return new RequestError(code, detail, { status, retry, requestId, cause });
   }
-  #command() {
+  command() {
     const { cache, links, ...rest } = this.#declared;
     const cacheFlags = isObject(cache) ? {
       cache: cache["bytesMax"],
@@ -1860,6 +1879,8 @@ function isObject(value) {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 function isSame(name, wanted, found) {
+  if (typeof wanted === "string" && typeof found === "boolean")
+    return parseSwitch(wanted) === found;
   if (typeof wanted === "string" && typeof found === "number")
     return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
   return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();

@@ -801,6 +801,11 @@ function parseSizeBytes(text) {
   const unit = (match[2] ?? "").toUpperCase();
   return Math.round(Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(unit));
 }
+function parseSwitch(text) {
+  if (/^\s*(?:true|yes|on|1)\s*$/i.test(text))
+    return true;
+  return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
+}
 
 // src/client/lease.ts
 var STRONG = { consistency: "STRONG", context: "" };
@@ -1778,6 +1783,7 @@ class Calls {
 // src/client/ensure.ts
 var ENSURE_ATTEMPTS_MAX = 6;
 var PAUSE_MS_MIN3 = 100;
+var EMPTIES = "another size or policy empties the cache";
 async function ensureBuckets(calls, buckets, options) {
   const differing = [];
   for (const [name, declared] of Object.entries(buckets)) {
@@ -1785,13 +1791,25 @@ async function ensureBuckets(calls, buckets, options) {
     if (await bucket.settle(false))
       differing.push(bucket);
   }
-  for (const bucket of differing)
-    await bucket.settle(true);
+  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
+  for (const bucket of unsettled) {
+    unsettled.delete(bucket);
+    await bucket.settle(true).catch((error) => {
+      if (error instanceof RequestError)
+        for (const other of unsettled) {
+          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
+          error.message += `
+Bucket "${other.name}" differs too${warning}: ${other.command()}`;
+        }
+      throw error;
+    });
+  }
   return differing.map(({ name }) => name);
 }
 
 class DeclaredBucket {
   name;
+  isResizeRefused = false;
   #declared;
   #calls;
   #options;
@@ -1811,6 +1829,8 @@ class DeclaredBucket {
         const differs = this.#differsFrom(await this.#send("GET"));
         if (!differs || !isSetting)
           return differs;
+        if (this.isResizeRefused)
+          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
         if (refusal !== undefined)
           throw refusal;
         await this.#send("PATCH", JSON.stringify(this.#declared));
@@ -1835,8 +1855,7 @@ class DeclaredBucket {
   #differsFrom(actual) {
     const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
     const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
-    if (isResized && this.#options.resizeCaches !== true)
-      throw this.#refusal(`another size or policy empties the cache; pass "resizeCaches", or run: ${this.#command()}`);
+    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
     return names.length > 0;
   }
   #differences(declared, actual) {
@@ -1854,11 +1873,11 @@ class DeclaredBucket {
     const { code, status, retry, requestId, message } = cause;
     const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
     const hasRemedy = code === "bucket-not-empty" || status === 403;
-    const remedy = hasRemedy ? `. ${who}, run: ${this.#command()}` : "";
+    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
     const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
     return new RequestError(code, detail, { status, retry, requestId, cause });
   }
-  #command() {
+  command() {
     const { cache, links, ...rest } = this.#declared;
     const cacheFlags = isObject(cache) ? {
       cache: cache["bytesMax"],
@@ -1872,6 +1891,8 @@ function isObject(value) {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 function isSame(name, wanted, found) {
+  if (typeof wanted === "string" && typeof found === "boolean")
+    return parseSwitch(wanted) === found;
   if (typeof wanted === "string" && typeof found === "number")
     return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
   return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
@@ -2776,9 +2797,13 @@ function checkNumbers(timeoutMs, retries) {
 }
 
 // src/cli/dev/dev-node.ts
+var PORT_MAX = 65535;
 var shared = globalThis;
 var starts = 0;
-function runningOr({ dataDir, buckets = {} }, begin) {
+async function runningOr(options, begin) {
+  const { dataDir, buckets = {} } = options;
+  checkPort("port", options.port);
+  checkPort("redisPort", options.redisPort);
   const folder = dataDir === undefined ? undefined : resolve(dataDir);
   const isHot = process.execArgv.includes("--hot");
   const name = folder ?? (isHot ? `start ${starts++}` : undefined);
@@ -2786,6 +2811,8 @@ function runningOr({ dataDir, buckets = {} }, begin) {
   const known = name === undefined ? undefined : nodes.get(name);
   if (known !== undefined)
     return known.then(async (node) => {
+      requirePort("port", options.port, node.url);
+      requirePort("redisPort", options.redisPort, node.redisUrl);
       await new HutchClient({ urls: [node.url] }).ensure(buckets);
       return node;
     });
@@ -2796,6 +2823,17 @@ function runningOr({ dataDir, buckets = {} }, begin) {
   node.catch(forget);
   return node;
 }
+function checkPort(name, port) {
+  if (port === undefined || Number.isInteger(port) && port >= 0 && port <= PORT_MAX)
+    return;
+  const shown = typeof port === "string" ? `"${port}"` : port;
+  throw new HutchError("bad-config", `Cannot use ${name} ${shown}: want a number from 0 to ${PORT_MAX}`);
+}
+function requirePort(name, wanted, url) {
+  if (wanted === undefined || (wanted === 0 ? url !== undefined : url?.endsWith(`:${wanted}`)))
+    return;
+  throw new HutchError("bad-config", `Cannot use ${name} ${wanted}: the node is already running ${url ? `at ${url}` : "without it"}; stop it first`);
+}
 async function withBuckets(started, buckets) {
   try {
     await new HutchClient({ urls: [started.url] }).ensure(buckets, { resizeCaches: true });
@@ -2805,40 +2843,53 @@ async function withBuckets(started, buckets) {
     throw error;
   }
 }
-function devNode({ url, stop }, forget) {
+function devNode({ url, redisUrl, stop }, forget) {
   let stopped;
   const stopOnce = () => {
     forget();
     return stopped ??= stop();
   };
-  return { url, stop: stopOnce, [Symbol.asyncDispose]: stopOnce };
+  return { url, redisUrl, stop: stopOnce, [Symbol.asyncDispose]: stopOnce };
 }
 
 // src/cli/dev/start-on-node.ts
 function start(options = {}) {
-  return runningOr(options, startChild);
+  return runningOr(options, (dataDir) => startChild(dataDir, options));
 }
-async function startChild(dataDir) {
-  const manifest = createRequire(import.meta.url).resolve("hutch/package.json");
-  const args = dataDir === undefined ? [] : ["--data-dir", dataDir];
-  const child = spawn(join(dirname(manifest), "hutch"), ["dev", ...args], {
+async function startChild(dataDir, { port, redisPort }) {
+  const flags = Object.entries({
+    "--data-dir": dataDir,
+    "--port": port,
+    "--redis-port": redisPort
+  });
+  const args = flags.flatMap(([flag, value]) => value === undefined ? [] : [flag, `${value}`]);
+  const child = spawn(launcherPath(), ["dev", ...args], {
     stdio: ["pipe", "pipe", "inherit"],
     detached: true
   });
   const ended = once(child, "exit");
   const lines = createInterface(child.stdout);
-  const url = await Promise.race([once(lines, "line"), ended.then(() => {
+  const line = await Promise.race([once(lines, "line"), ended.then(() => {
     return;
   })]);
-  if (url === undefined)
+  if (line === undefined)
     throw new HutchError("unavailable", "Cannot start a node: the lines above say why");
+  const [url = "", redisUrl] = String(line[0]).split(" ");
   return {
-    url: String(url[0]),
+    url,
+    redisUrl,
     async stop() {
       child.stdin.end();
       await ended;
     }
   };
+}
+function launcherPath() {
+  try {
+    return join(dirname(createRequire(import.meta.url).resolve("hutch/package.json")), "hutch");
+  } catch (cause) {
+    throw new HutchError("bad-config", "Cannot start a node: on Node it runs from the package hutch, which this program cannot find; " + "install the package beside the bundle, or bundle with --target bun and run on Bun", { cause });
+  }
 }
 export {
   start

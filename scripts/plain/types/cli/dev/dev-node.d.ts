@@ -4,10 +4,16 @@ export interface DevOptions {
 	readonly dataDir?: string;
 	/** The properties that buckets have when the start returns, as for `client.ensure`. */
 	readonly buckets?: BucketDeclarations;
+	/** The HTTP port on 127.0.0.1. Without it, or with 0, the node takes a free one. */
+	readonly port?: number;
+	/** The port for Redis clients on 127.0.0.1; 0 takes a free one. Without it the node has none. */
+	readonly redisPort?: number;
 }
 export interface DevNode {
 	/** For `urls` of a client. */
 	readonly url: string;
+	/** For a Redis client, such as `redis://127.0.0.1:6379`, if the node was started with `redisPort`. */
+	readonly redisUrl: string | undefined;
 	/** Ends the node, and its folder where that was not named; so does `await using`. */
 	stop(): Promise<void>;
 	[Symbol.asyncDispose](): Promise<void>;
@@ -15,6 +21,7 @@ export interface DevNode {
 /** The result of an implementation's start. */
 export interface Started {
 	readonly url: string;
+	readonly redisUrl: string | undefined;
 	stop(): Promise<void>;
 }
 /**
@@ -22,4 +29,4 @@ export interface Started {
 * --hot` loaded the program anew; otherwise calls `begin`. Without `--hot` two starts are two
 * nodes, so that parallel tests are isolated.
 */
-export declare function runningOr({ dataDir, buckets }: DevOptions, begin: (dataDir: string | undefined) => Promise<Started>): Promise<DevNode>;
+export declare function runningOr(options: DevOptions, begin: (dataDir: string | undefined) => Promise<Started>): Promise<DevNode>;

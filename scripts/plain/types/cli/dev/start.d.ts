@@ -1,7 +1,7 @@
 import { type DevNode, type DevOptions } from "./dev-node.js";
 export type { DevNode, DevOptions } from "./dev-node.js";
 /**
-* Starts a node for development and tests, on a free port.
+* Starts a node for development and tests, on a free port unless `port` names one.
 *
 * @example
 * await using node = await start();
