@@ -74,6 +74,14 @@ async function withServing(
   }
 }
 
+test("the executable finds the files of its worker threads", () =>
+  withServing(emptyDirectory(), async (_, child) => {
+    child.kill("SIGTERM");
+    const log = await child.stderr.text();
+    expect(log).toContain("node_stopped");
+    expect(log).not.toContain("jobs_on_main_thread");
+  }));
+
 async function jobDone(url: string, kind: "flush" | "compact"): Promise<void> {
   const { id } = (await (await fetch(`${url}/v1/admin/${kind}`, { method: "POST" })).json()) as {
     id: string;

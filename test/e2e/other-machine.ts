@@ -106,6 +106,7 @@ export class OtherMachine {
       process.kill(-child.pid, "SIGINT");
       const said = await child.stderr.text();
       expect(said).toContain("node_stopped");
+      expect(said).not.toContain("jobs_on_main_thread");
       return said;
     } finally {
       endGroup(child.pid);
