@@ -6,6 +6,7 @@
  * valid only until the receiver's next `await`, so the receiver must copy or send them at once.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
+import type { Age } from "../base/recent-reads.ts";
 import type { TraceContext } from "../base/trace-context.ts";
 import { NO_METADATA } from "../causality/payload.ts";
 import type { LargeValue } from "../causality/large-value.ts";
@@ -102,6 +103,20 @@ export interface ReadResult extends KeyState {
   readonly readRepair: "" | "done" | "incomplete";
   /**
    * The same read gives the same result as long as `KvApi.isFresh(freshness)` holds; -1 if the result cannot be cached.
+   */
+  readonly freshness: number;
+}
+
+/** The result of a read with bounded staleness. Its bytes stay valid, and other requests share them. */
+export interface BoundedResult {
+  readonly result: ReadResult;
+  /** The time since the read of the replicas began. */
+  readonly age: Age;
+  /** The age at which a value of the result expires; `Infinity` for never. */
+  readonly expiresAtAgeMs: number;
+  /**
+   * For a cached result: no write of the key has ended on this node as long as `KvApi.isFresh(freshness)` holds. It is
+   * -1 if the request has waited for the replicas.
    */
   readonly freshness: number;
 }

@@ -11,6 +11,7 @@ import {
   checkMetadata,
   parseEtags,
   parseExpiresAt,
+  parseMaxStaleness,
   parseTimeout,
   parseTtl,
   textOfHeader,
@@ -139,6 +140,13 @@ const headers: readonly Decoder[] = [
     valid: oneOf("1ms", "250ms", "2s", "60s"),
     decode: (input) => parseTimeout(latin1(input), 60_000),
     refusals: ["bad-timeout"],
+  }),
+  decoder({
+    name: "X-Max-Staleness",
+    covers: ["http/request/header-values.ts parseMaxStaleness"],
+    valid: oneOf("0", "500ms", "2s", "1h30m"),
+    decode: (input) => parseMaxStaleness(latin1(input)),
+    refusals: ["bad-request"],
   }),
   decoder({
     name: "If-Match",

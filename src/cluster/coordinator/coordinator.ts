@@ -3,12 +3,14 @@
  *
  *   read, write   the `KeyProtocol` of the bucket's kind: `replicated/replicated-keys.ts`, `strong/strong-keys.ts` or
  *                 `cache/cache-keys.ts`
+ *   readBounded   a recent result of `read` (`bounded-reads.ts`)
  *   list          `listing.ts`
  *   watch         `watching.ts`
  *
  * A single node is a cluster of one and uses the same paths. This class is structurally the REST API's `KvApi`, which
  * this layer does not import.
  */
+import { assert } from "../../base/assert.ts";
 import { defineCounters } from "../../base/counters.ts";
 import { type Mechanism, MechanismList } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
@@ -16,6 +18,7 @@ import type { Metrics } from "../../base/metrics.ts";
 import { HutchError } from "../../base/errors.ts";
 import { type LargeValue, hasManifest, manifestOf } from "../../causality/large-value.ts";
 import {
+  type BoundedResult,
   type BucketProperties,
   type ExportedKey,
   type InventoryBucket,
@@ -63,6 +66,7 @@ import type { KeyProtocol } from "../request/key-protocol.ts";
 import { RequestGate } from "../request/request-gate.ts";
 import { BucketSizes } from "../sizes/bucket-sizes.ts";
 import { Quota } from "../sizes/quota.ts";
+import { BoundedReads } from "./bounded-reads.ts";
 import { STEP_VERSION } from "../peers/peer-protocol.ts";
 
 export class Coordinator implements Mechanism {
@@ -92,6 +96,7 @@ export class Coordinator implements Mechanism {
   private readonly voter: KindVoter;
   private readonly sizes: BucketSizes;
   private readonly quota: Quota;
+  private readonly bounded: BoundedReads;
 
   /**
    * @param guard checked before each request, because a node that was just paused may have missed writes
@@ -123,6 +128,7 @@ export class Coordinator implements Mechanism {
     this.voter = new KindVoter(node, this.caches.caches);
     this.sizes = new BucketSizes(node, this.caches.caches);
     this.quota = new Quota(this.sizes);
+    this.bounded = new BoundedReads(node);
     this.topics = {
       ...this.sizes.topics,
       ...this.kinds.topics,
@@ -157,6 +163,7 @@ export class Coordinator implements Mechanism {
   defineMetrics(metrics: Metrics): void {
     this.kinds.defineMetrics(metrics);
     this.sizes.defineMetrics(metrics);
+    this.bounded.defineMetrics(metrics);
     defineCounters(metrics, "chunks", "Chunks of large values", () => this.sweep.counters);
   }
 
@@ -188,6 +195,19 @@ export class Coordinator implements Mechanism {
     return this.protocols[bucket.kind.name].read(place, key, request);
   }
 
+  readBounded(
+    bucketName: string,
+    key: Uint8Array,
+    request: ReadRequest,
+    maxStalenessMs: number,
+  ): BoundedResult | Promise<BoundedResult> {
+    assert(request.session === "", "the read of a session is not shared");
+    this.gate.admit();
+    this.node.fences.expectReadable(bucketName);
+    const read = (): ReadResult | Promise<ReadResult> => this.read(bucketName, key, request);
+    return this.bounded.read(this.placeOf(bucketName, key), request, maxStalenessMs, read);
+  }
+
   isFresh(freshness: number): boolean {
     const { stamps, store, trusted } = this.node;
     const isOpen = !this.gate.isClosed && store.failure === undefined && !trusted.isOutvoted;
@@ -198,8 +218,9 @@ export class Coordinator implements Mechanism {
     const estimate = this.whenQuotaKnown(bucketName);
     if (estimate !== undefined) await estimate;
     const epoch = this.gate.enter();
+    let write: PendingWrite | undefined;
     try {
-      const write = this.pending(bucketName, key, request);
+      write = this.pending(bucketName, key, request);
       const { bucket } = write.place;
       if (request.session !== "") {
         expectSessions(bucket);
@@ -207,6 +228,7 @@ export class Coordinator implements Mechanism {
       }
       return await this.protocols[bucket.kind.name].write(write);
     } finally {
+      if (write !== undefined) this.bounded.written(write.place);
       this.gate.leave(epoch);
     }
   }
@@ -323,12 +345,14 @@ export class Coordinator implements Mechanism {
     );
   }
 
-  importMerge(bucketName: string, exported: ExportedKey): Promise<number> {
-    return this.imports.merge(bucketName, exported);
+  async importMerge(bucketName: string, exported: ExportedKey): Promise<number> {
+    const place = this.placeOf(bucketName, exported.key);
+    return this.imports.merge(bucketName, exported).finally(() => this.bounded.written(place));
   }
 
-  importWrite(bucketName: string, exported: ExportedKey): Promise<number> {
-    return this.imports.write(bucketName, exported);
+  async importWrite(bucketName: string, exported: ExportedKey): Promise<number> {
+    const place = this.placeOf(bucketName, exported.key);
+    return this.imports.write(bucketName, exported).finally(() => this.bounded.written(place));
   }
 
   /**
@@ -370,7 +394,7 @@ export class Coordinator implements Mechanism {
 
   flushCache(bucketName: string): Promise<void> {
     this.gate.admit();
-    return this.caches.reports.flush(bucketName);
+    return this.caches.reports.flush(bucketName).finally(() => this.bounded.allWritten());
   }
 
   /** The cache statistics of all nodes. */

@@ -8,9 +8,11 @@
 import type { BucketSize, CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
 import type {
+  BoundedResult,
   BucketProperties,
   ExportedKey,
   InventoryBucket,
+  ReadRequest,
   WatchEvents,
   WatchRequest,
   WriteRequest,
@@ -33,6 +35,13 @@ export interface KvApi extends CommandStore {
    * once the node stops.
    */
   isFresh(freshness: number): boolean;
+  /** Returns the result of a `read` that began at most `maxStalenessMs` ago. The request has no session. */
+  readBounded?(
+    bucket: string,
+    key: Uint8Array,
+    request: ReadRequest,
+    maxStalenessMs: number,
+  ): BoundedResult | Promise<BoundedResult>;
   /** A streamed PUT, visible when all of it is stored. A piece is valid only until the next one is requested. */
   writeLarge(
     bucket: string,

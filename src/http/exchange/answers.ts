@@ -142,6 +142,8 @@ const READ_HEADERS = [
   "X-Siblings",
   "X-Conflict-Dropped",
   "X-Read-Repair",
+  "X-Age",
+  "X-Expires-In",
 ] as const;
 
 /**

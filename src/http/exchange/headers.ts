@@ -9,6 +9,7 @@
  *   X-Timeout            timeout              Content-Type         content-type
  *   If-Match             if-match             Content-Encoding     content-encoding
  *   If-None-Match        if-none-match        Idempotency-Key      idempotency-key
+ *   X-Max-Staleness      max-staleness
  *   If-Modified-Since, If-Unmodified-Since, Content-Range, X-Attempt          without a twin
  *
  * A header wins over its twin; a twin is then not looked at.
@@ -39,6 +40,7 @@ import {
   isMetadataName,
   parseEtags,
   parseExpiresAt,
+  parseMaxStaleness,
   parseTimeout,
   parseTtl,
   textOfHeader,
@@ -55,6 +57,13 @@ const SILENCE_MS = 8000;
 /** The options of a read. */
 export function readRequestOf(exchange: Exchange, bucket: string): ReadRequest {
   return observed(exchange, optionsOf(exchange, bucket));
+}
+
+/** The staleness bound of a GET; `undefined` for none. */
+export function maxStalenessOf(exchange: Exchange): number | undefined {
+  const { head, hasQuery } = exchange;
+  const text = head.maxStaleness ?? (hasQuery ? exchange.query.text("max-staleness") : undefined);
+  return text === undefined ? undefined : parseMaxStaleness(text);
 }
 
 /** The options that reads and writes share. */

@@ -11,9 +11,16 @@
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
-import type { KeyState, ReadResult, ReplyCounts, Sibling } from "../../quorum/operation.ts";
+import type {
+  BoundedResult,
+  KeyState,
+  ReadResult,
+  ReplyCounts,
+  Sibling,
+} from "../../quorum/operation.ts";
 import { preferredType, requireType, mediaTypeOf } from "../text/accept.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
+import { ageHeaders } from "../gate/hot-answers.ts";
 import { type HeaderBlock, bytesAnswer, problemAnswer } from "./answers.ts";
 import { httpDate, rfc3339 } from "../../base/dates.ts";
 import type { Exchange } from "./exchange.ts";
@@ -42,21 +49,27 @@ const UNTYPED = "application/octet-stream";
 const PLAYED = /^(?:audio|video)\/[\w.+-]+(?:;[^,]*)?$/;
 const VALUE_HEADERS = new HeaderScratch();
 
-/** Serves `GET` and `HEAD`. Throws the errors for HTTP 406 and 412. */
+/**
+ * Serves `GET` and `HEAD`. Throws the errors for HTTP 406 and 412.
+ *
+ * @param bounded the origin of `result`, for a read with bounded staleness
+ */
 export function answerRead(
   exchange: Exchange,
   bucketN: number,
   result: ReadResult,
   consistency: Consistency,
+  bounded?: BoundedResult,
 ): Response | Promise<Response> {
   const headers = readHeaders(exchange, bucketN, result);
+  if (bounded !== undefined) Object.assign(headers, ageHeaders(bounded));
   exchange.readHeaders = headers;
   const notModified = checkConditions(exchange, result, headers);
   if (notModified !== undefined) return notModified;
   const response = answerState(exchange, result, headers);
   // `headers` is complete now, and of a plain request with one value the body is that value.
-  if (result.freshness >= 0)
-    exchange.services.hotAnswers.offer(exchange, consistency, result, headers);
+  if ((bounded ?? result).freshness >= 0)
+    exchange.services.hotAnswers.offer(exchange, consistency, result, headers, bounded);
   return response;
 }
 

@@ -25,6 +25,11 @@ export const RESPONSE_HEADERS = {
     "concurrent write could also have passed it.",
   "X-Replies": "The replies to a read: `ok` of `n`, of which `primary` came from replicas.",
   "X-Read-Repair": "The replicas differed, and read repair is `done` or `incomplete`.",
+  "X-Age":
+    "With `X-Max-Staleness`, the time since the read of the replicas began, such as `120ms`, rounded up.",
+  "X-Expires-In":
+    "With `X-Age`, the time for which a cache may still return the result, if it has a value that expires. It does " +
+    "not depend on the client's clock.",
   "Last-Modified": "The time of the write that stored the value.",
   "X-Meta-NAME": "The user metadata of the value.",
   "X-Tombstone":
@@ -52,6 +57,8 @@ export const READ_RESPONSE_HEADERS: readonly ResponseHeader[] = [
   ...OF_KEY,
   "X-Replies",
   "X-Read-Repair",
+  "X-Age",
+  "X-Expires-In",
   "Last-Modified",
 ];
 

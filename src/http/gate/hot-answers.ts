@@ -9,12 +9,18 @@
  * produced without waiting. Measured with 100-byte values and 64 connections: 0.59x of a bare
  * handler without; 0.89x with it on 100 keys, 0.74x on 10,000.
  *
+ * The response to a read with bounded staleness is cached in the same way, on any node. It serves
+ * only requests with a bound, and only until its result is due for a refresh, which the normal path
+ * then starts (`cluster/coordinator/bounded-reads.ts`).
+ *
  * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; unused entries are evicted first. A full cache admits
  * one in `ADMISSION_INTERVAL` of the repeated responses.
  */
+import { REFRESH_SHARE } from "../../base/recent-reads.ts";
 import { SecondChanceCache } from "../../base/second-chance.ts";
+import { parseDurationMs } from "../../base/spellings.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
-import type { ReadResult } from "../../quorum/operation.ts";
+import type { BoundedResult, ReadResult } from "../../quorum/operation.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { RequestContext, RequestIds } from "../request/request-context.ts";
 import { RequestHead } from "../request/request-head.ts";
@@ -33,6 +39,8 @@ const CANDIDATES = 16_384;
  * likely to be read next. A hot key is repeated often enough to be admitted soon anyway.
  */
 export const ADMISSION_INTERVAL = 16;
+/** The only query of a cached response. */
+const BOUND_QUERY = /^\?max-staleness=(\w+)$/;
 
 interface HotAnswer {
   readonly freshness: number;
@@ -41,6 +49,12 @@ interface HotAnswer {
   readonly body: Uint8Array<ArrayBuffer>;
   /** The counters for such a response, which counts as one replica with one value. */
   readonly level: LevelCounters;
+  /** Absent for a response that is exact until its key is written. */
+  readonly bounded: BoundedResult | undefined;
+  /** The staleness bound in the URL. */
+  readonly urlBound: string | null;
+  /** The current `X-Age` of `headers`; -1 for none. */
+  ageMs: number;
 }
 
 export class HotAnswers {
@@ -56,6 +70,8 @@ export class HotAnswers {
   readonly #candidates = new Float64Array(CANDIDATES).fill(-1);
   /** The repeated responses that found the cache full since one was last admitted. */
   #waitedCount = 0;
+  /** Most requests have the same bound as the one before. It is -1 if the text is invalid. */
+  #lastBound = { text: "", ms: -1 };
 
   /** @param access absent if reads are unrestricted */
   constructor(
@@ -86,26 +102,49 @@ export class HotAnswers {
     // The shared cache serves only tokens that may read everything. The others take the normal
     // path.
     if (this.#access?.readsFreely(head) === false) return undefined;
+    const bound = head.maxStaleness ?? answer.urlBound;
+    const ageMs = bound === null ? -1 : (answer.bounded?.age.ms ?? 0);
+    if (!this.#suits(answer, bound, ageMs)) return undefined;
+    setAge(answer, Math.ceil(ageMs));
     const counters = this.#counters;
     counters.kv.read.ok.record(0); // well below the first bucket's bound
     counters.siblings.record(1);
-    answer.level.operations.value++;
-    answer.level.primary.value++;
+    if (answer.bounded === undefined) {
+      answer.level.operations.value++;
+      answer.level.primary.value++;
+    }
     answer.headers.set("X-Request-Id", this.#requestIds.next());
     return new Response(answer.body, { headers: answer.headers });
   }
 
-  /** Called with every read of one value that holds until it is written; copies what it keeps. */
+  /** Whether a response of that age may serve a request with this staleness bound. */
+  #suits({ bounded }: HotAnswer, bound: string | null, ageMs: number): boolean {
+    if (bound === null) return bounded === undefined;
+    if (bound !== this.#lastBound.text)
+      this.#lastBound = { text: bound, ms: parseDurationMs(bound) ?? -1 };
+    const expiresAtAgeMs = bounded?.expiresAtAgeMs ?? Infinity;
+    return ageMs < Math.min(REFRESH_SHARE * this.#lastBound.ms, expiresAtAgeMs);
+  }
+
+  /** Called with every read whose result has a freshness; copies what it keeps. */
   offer(
     exchange: RequestContext,
     consistency: Consistency,
-    { freshness, siblings }: ReadResult,
+    result: ReadResult,
     headers: Record<string, string>,
+    bounded?: BoundedResult,
   ): void {
-    const { value: body, large } = siblings[0]!;
-    if (freshness < 0 || large !== undefined || body.length > VALUE_BYTES_MAX || exchange.hasQuery)
-      return;
+    const { freshness } = bounded ?? result;
+    const [only] = result.siblings;
+    if (result.siblings.length !== 1 || only!.isDeleted || only!.large !== undefined) return;
+    const body = only!.value;
+    if (freshness < 0 || body.length > VALUE_BYTES_MAX) return;
     if (exchange.request.method !== "GET" || !isPlain(exchange.head)) return;
+    const query = exchange.url.slice(exchange.pathEnd);
+    const urlBound = bounded === undefined ? null : (BOUND_QUERY.exec(query)?.[1] ?? null);
+    if (query !== "" && urlBound === null) return;
+    // The result is being refreshed, or the request is one that the cache does not serve.
+    if (bounded !== undefined && this.#holds(exchange.url, bounded)) return;
     const place = freshness % CANDIDATES;
     if (this.#candidates[place] !== freshness) {
       this.#candidates[place] = freshness;
@@ -118,8 +157,14 @@ export class HotAnswers {
       headers: new Headers(headers),
       body: new Uint8Array(body),
       level: this.#counters.levelOfReads(consistency),
+      ...{ bounded, urlBound, ageMs: -1 },
     };
     this.#answers.set(exchange.url, answer, bytes);
+  }
+
+  #holds(url: string, { result }: BoundedResult): boolean {
+    const answer = this.#answers.get(url);
+    return answer?.bounded?.result === result && this.#kv.isFresh(answer.freshness);
   }
 
   #admits(bytes: number): boolean {
@@ -127,6 +172,24 @@ export class HotAnswers {
     this.#waitedCount = (this.#waitedCount + 1) % ADMISSION_INTERVAL;
     return this.#waitedCount === 0;
   }
+}
+
+/** The headers that let a cache in front of the node keep the staleness bound and the expiry. */
+export function ageHeaders(bounded: BoundedResult, ageMs = bounded.age.ms): Record<string, string> {
+  const headers: Record<string, string> = { "X-Age": `${Math.ceil(ageMs)}ms` };
+  const leftMs = Math.max(0, Math.floor(bounded.expiresAtAgeMs - ageMs));
+  if (leftMs !== Infinity) headers["X-Expires-In"] = `${leftMs}ms`;
+  return headers;
+}
+
+/** Updates the headers at most once in a millisecond. */
+function setAge(answer: HotAnswer, ageMs: number): void {
+  if (ageMs === answer.ageMs) return;
+  const { headers, bounded } = answer;
+  answer.ageMs = ageMs;
+  if (ageMs < 0) headers.delete("X-Age");
+  else if (bounded === undefined) headers.set("X-Age", "0ms");
+  else for (const header of Object.entries(ageHeaders(bounded, ageMs))) headers.set(...header);
 }
 
 /** Any other GET requests something else, must be refused (as with several hosts), or is conditional. */

@@ -8,6 +8,7 @@
 import { HutchError } from "../../base/errors.ts";
 import { base64url, utf8 } from "../../base/bytes.ts";
 import type {
+  BoundedResult,
   KeyState,
   WriteDraft,
   ReadRequest,
@@ -18,7 +19,7 @@ import type {
 import { WHOLE_VALUE_BYTES_MAX, wholeBytesMax } from "../../quorum/whole-value.ts";
 import { type HeaderBlock, emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
-import { readRequestOf, writeRequestOf } from "../exchange/headers.ts";
+import { maxStalenessOf, readRequestOf, writeRequestOf } from "../exchange/headers.ts";
 import { pinnedCondition } from "../request/preconditions.ts";
 import { keyMember } from "../text/problem.ts";
 import type { Handler, Method } from "../exchange/route.ts";
@@ -64,6 +65,13 @@ export function getKey(exchange: Exchange, key: Uint8Array): Response | Promise<
   const properties = kv.bucket(bucket);
   const request = readRequestOf(exchange, bucket);
   if (exchange.hasQuery && exchange.query.flag("explain")) return explain(exchange, key);
+  const maxStalenessMs = maxStalenessOf(exchange);
+  if (maxStalenessMs !== undefined && request.session === "" && kv.readBounded !== undefined) {
+    const bounded = kv.readBounded(bucket, key, request, maxStalenessMs);
+    const answer = (settled: BoundedResult): Response | Promise<Response> =>
+      answerOf(exchange, properties.n, request, settled.result, settled);
+    return bounded instanceof Promise ? bounded.then(answer) : answer(bounded);
+  }
   const result = kv.read(bucket, key, request);
   return result instanceof Promise
     ? result.then((settled) => answerOf(exchange, properties.n, request, settled))
@@ -75,12 +83,14 @@ function answerOf(
   bucketN: number,
   { consistency }: ReadRequest,
   result: ReadResult,
+  bounded?: BoundedResult,
 ): Response | Promise<Response> {
   const { counters } = exchange.services;
   endOperation(exchange);
-  counters.replied(consistency, result.replies);
+  // No replica has replied to a read that is served from memory.
+  if (bounded === undefined || bounded.freshness < 0) counters.replied(consistency, result.replies);
   counters.siblings.record(result.siblings.length);
-  return answerRead(exchange, bucketN, result, consistency);
+  return answerRead(exchange, bucketN, result, consistency, bounded);
 }
 
 async function explain(exchange: Exchange, key: Uint8Array): Promise<Response> {

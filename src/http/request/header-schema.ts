@@ -50,6 +50,10 @@ const READ_FIELDS = {
 
 export const READ_HEADERS = z.object({
   ...READ_FIELDS,
+  "x-max-staleness": optionalText(
+    "How old the result may be, such as `500ms` or `2s`. The node may then respond from memory, with the result of " +
+      "a read at the same level that began at most that long ago. A read of a session ignores it.",
+  ),
   "if-modified-since": optionalText(
     "A date as in `Last-Modified`. The response is HTTP 304 unless the value is newer or the key has siblings. " +
       "`If-None-Match` overrides it.",

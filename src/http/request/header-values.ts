@@ -53,6 +53,16 @@ export function parseTimeout(text: string, timeoutMsMax: number): number {
   return timeoutMs;
 }
 
+/** A time with its unit, or 0. */
+export function parseMaxStaleness(text: string): number {
+  const maxStalenessMs = parseDurationMs(text);
+  if (maxStalenessMs !== undefined) return maxStalenessMs;
+  throw new HutchError(
+    "bad-request",
+    `Cannot use the staleness bound "${text.slice(0, 32)}": want a time with its unit, as 500ms or 2s`,
+  );
+}
+
 /** `*`, or tags without quotes. */
 export type Etags = "*" | readonly string[];
 

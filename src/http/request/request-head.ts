@@ -8,6 +8,8 @@ export class RequestHead {
   origin: string | null = null;
   accept: string | null = null;
   authorization: string | null = null;
+  /** It leaves a read plain, because the cache of responses serves such reads. */
+  maxStaleness: string | null = null;
   contentType = "";
   /** -1 if the header is absent. The HTTP parser has already refused non-numeric values. */
   contentLength = -1;
@@ -48,6 +50,9 @@ function note(this: RequestHead, value: string, name: string): void {
       return;
     case "authorization":
       this.authorization = value;
+      return;
+    case "x-max-staleness":
+      this.maxStaleness = value;
       return;
     case "origin":
       this.origin = value;

@@ -1,0 +1,198 @@
+/**
+ * Reads with bounded staleness: a cache of recent results, for a node and for the client alike.
+ *
+ *   age of the result   0 ------------- 3/4 of the bound ------------- bound -------------->
+ *   a read              gets it         gets it, and starts a refresh   loads, or joins a load
+ *
+ * Invariants (bounded staleness):
+ * - A read gets the result of a load at its own level that began at most its bound before it.
+ * - A read that begins after `written` gets the result of a load that began after that too. The entry is dropped
+ *   together with its load in flight, which then fills an entry that no read finds.
+ * - A result is not returned after its `lifeMs`.
+ *
+ * The least recently used entries are evicted at `RECENT_ENTRIES_MAX` or `RECENT_BYTES_MAX`.
+ */
+import { SecondChanceCache } from "./second-chance.ts";
+
+export const RECENT_ENTRIES_MAX: number = 16_384;
+export const RECENT_BYTES_MAX: number = 16 * 1024 * 1024;
+/** A larger result is shared with the reads that wait for it, and is not kept. */
+export const RECENT_RESULT_BYTES_MAX: number = 1024 * 1024;
+/**
+ * The share of its bound at which a result is refreshed. A client also asks a node for this share, so that a node
+ * loads a key every 9/16 of the application's bound: less than twice in a period.
+ */
+export const REFRESH_SHARE: number = 0.75;
+/** The approximate size of an entry with its name and headers. */
+const ENTRY_BYTES = 1024;
+/** A write drops one entry for each level in use. One more level than this clears the cache. */
+const LEVELS_MAX = 16;
+
+export interface AgeClock {
+  monoMs(): number;
+  wallMs(): number;
+}
+
+/** The time since an instant, by the clock that has advanced more: the monotonic one stops during sleep. */
+export class Age {
+  readonly #clock: AgeClock;
+  #monoMs: number;
+  #wallMs: number;
+
+  constructor(clock: AgeClock) {
+    this.#clock = clock;
+    this.#monoMs = clock.monoMs();
+    this.#wallMs = clock.wallMs();
+  }
+
+  get ms(): number {
+    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
+  }
+
+  add(ms: number): void {
+    this.#monoMs -= ms;
+    this.#wallMs -= ms;
+  }
+}
+
+export interface Loaded<Result> {
+  readonly result: Result;
+  readonly bytes: number;
+  /** The age of the result in the cache from which it was loaded. */
+  readonly ageMs: number;
+  /** The result expires this long after its load began; 0 if it must not be reused. */
+  readonly lifeMs: number;
+}
+
+/** @param allowedMs the staleness that the source may add */
+export type Load<Result> = (allowedMs: number) => Promise<Loaded<Result>>;
+
+export interface Recent<Result> {
+  readonly result: Result;
+  readonly age: Age;
+  /** The age at which the result expires. */
+  readonly expiresAtAgeMs: number;
+  /** Each result is refreshed once. If that fails, the reads after its bound load it, and get the error. */
+  isRefreshed: boolean;
+}
+
+interface Entry<Result> {
+  /** The monotonic time of the last write before the entry was made. */
+  readonly notBeforeMs: number;
+  recent?: Recent<Result>;
+  loading?: Loading<Result> | undefined;
+}
+
+interface Loading<Result> {
+  /** The greatest age that the result can have. */
+  readonly age: Age;
+  readonly timeoutMs: number | undefined;
+  readonly recent: Promise<Recent<Result>>;
+}
+
+export class RecentReads<Result> {
+  readonly #clock: AgeClock;
+  readonly #sourceShare: number;
+  #entries!: SecondChanceCache<string, Entry<Result>>;
+  #levels!: string[];
+  #writtenMs = -Infinity;
+
+  /** @param sourceShare the share of a bound that is passed on to a source with a cache of its own */
+  constructor(clock: AgeClock, sourceShare = 0) {
+    this.#clock = clock;
+    this.#sourceShare = sourceShare;
+    this.#reset();
+  }
+
+  /** Whether a read has used the cache since it was last cleared. */
+  get isUsed(): boolean {
+    return this.#levels.length > 0;
+  }
+
+  /**
+   * Returns no promise for a cached result.
+   *
+   * @param level names all that a result depends on besides the key
+   * @param timeoutMs that `load` obeys; only reads with the same timeout share a load
+   */
+  read(
+    key: string,
+    level: string,
+    boundMs: number,
+    timeoutMs: number | undefined,
+    load: Load<Result>,
+  ): Recent<Result> | Promise<Recent<Result>> {
+    const name = `${level} ${key}`;
+    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const { recent, loading } = entry;
+    const loadAnew = (): Promise<Recent<Result>> =>
+      this.#load(name, entry, boundMs, timeoutMs, load);
+    const ageMs = recent?.age.ms ?? Infinity;
+    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
+      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
+        recent.isRefreshed = true;
+        void loadAnew();
+      }
+      return recent;
+    }
+    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
+      return loadAnew();
+    return loading.recent.then((joined) =>
+      joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew(),
+    );
+  }
+
+  /** Call this when a write of the key has ended, whatever its outcome. Without a key, all keys are dropped. */
+  written(key?: string): void {
+    this.#writtenMs = this.#clock.monoMs();
+    if (key === undefined) this.#reset();
+    for (const level of this.#levels) this.#entries.delete(`${level} ${key}`);
+  }
+
+  #reset(): void {
+    this.#entries = new SecondChanceCache(RECENT_BYTES_MAX, RECENT_ENTRIES_MAX);
+    this.#levels = [];
+  }
+
+  #add(name: string, level: string): Entry<Result> {
+    if (!this.#levels.includes(level)) {
+      if (this.#levels.length >= LEVELS_MAX) this.#reset();
+      this.#levels.push(level);
+    }
+    const entry = { notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, ENTRY_BYTES);
+    return entry;
+  }
+
+  #load(
+    name: string,
+    entry: Entry<Result>,
+    boundMs: number,
+    timeoutMs: number | undefined,
+    load: Load<Result>,
+  ): Promise<Recent<Result>> {
+    const clock = this.#clock;
+    // The source may be another node than the one that took the last write.
+    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
+    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+    const age = new Age(clock);
+    age.add(allowedMs);
+    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
+      const addedMs = Math.min(ageMs, allowedMs);
+      age.add(addedMs - allowedMs);
+      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
+      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
+      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+        entry.recent = loaded;
+        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+      }
+      return loaded;
+    });
+    const loading = (entry.loading = { age, timeoutMs, recent });
+    const end = (): void => {
+      if (entry.loading === loading) entry.loading = undefined;
+    };
+    recent.then(end, end);
+    return recent;
+  }
+}
