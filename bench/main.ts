@@ -26,6 +26,7 @@ const FILES = {
   ring: "ring",
   merkle: "merkle",
   client: "client",
+  sidecar: "sidecar",
   bodies: "worst-bodies",
   watch: "watch",
   values: "values",

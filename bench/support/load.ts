@@ -20,6 +20,7 @@ export interface HttpLoad {
   readonly seconds: number;
   readonly valueBytes: number;
   readonly isPinned: boolean;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 async function output(command: readonly string[], isPinned: boolean): Promise<string> {
@@ -33,7 +34,7 @@ async function output(command: readonly string[], isPinned: boolean): Promise<st
 }
 
 /** Random keys `key-0` to `key-N`, by a wrk script. */
-export async function wrk(server: Server, load: HttpLoad): Promise<LoadResult> {
+export async function wrk(server: Pick<Server, "url">, load: HttpLoad): Promise<LoadResult> {
   const directory = mkdtempSync(join(tmpdir(), "hutch-wrk-"));
   const script = join(directory, "load.lua");
   writeFileSync(
@@ -49,9 +50,19 @@ done = function(summary, latency)
 end
 `,
   );
+  const headers = Object.entries(load.headers ?? {}).flatMap((header) => ["-H", header.join(": ")]);
   try {
     const text = await output(
-      ["wrk", "-t1", `-c${load.connections}`, `-d${load.seconds}s`, "-s", script, server.url],
+      [
+        "wrk",
+        "-t1",
+        `-c${load.connections}`,
+        `-d${load.seconds}s`,
+        "-s",
+        script,
+        ...headers,
+        server.url,
+      ],
       load.isPinned,
     );
     const [, rate, p50, p99, errors] = /RESULT (\S+) (\S+) (\S+) (\d+)/.exec(text) ?? [];

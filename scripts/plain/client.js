@@ -194,6 +194,39 @@ function fromBase64url(text) {
   return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
 }
 
+// src/client/node-url.ts
+function nodeUrl(text) {
+  const trimmed = text.trim();
+  if (/^\d+$/.test(trimmed))
+    return;
+  const socket = /^unix:(?!\d+(?:\/|$))(?:\/\/)?(.*)$/is.exec(trimmed)?.[1];
+  if (socket !== undefined)
+    return socketUrl(socket);
+  const whole = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`;
+  if (!URL.canParse(whole))
+    return;
+  const { protocol, host, username, password, pathname } = new URL(whole);
+  if (!/^https?:$/.test(protocol) || username !== "" || password !== "")
+    return;
+  return `${protocol}//${host}${pathname.replace(/\/(?:(?:ui|v1)(?:\/.*)?)?$/, "")}`;
+}
+function socketOf(url) {
+  const [, path, target] = /^unix:([^/]*)(.*)$/s.exec(url) ?? [];
+  return path ? { path: decodeURIComponent(path), target: target || "/" } : undefined;
+}
+function shownUrl(url) {
+  return url.replace(/^unix:[^/]*/, decodeURIComponent);
+}
+function socketUrl(path) {
+  if (path === "")
+    return;
+  try {
+    return `unix:${encodeURIComponent(path.includes("/") ? path : decodeURIComponent(path))}`;
+  } catch {
+    return;
+  }
+}
+
 // src/client/wire.ts
 var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
 var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
@@ -258,15 +291,13 @@ function escaped(value) {
     return encodeURIComponent(wellFormed(String(value)));
   return Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
 }
-function requestInit({ method, headers, body }, more, signal) {
+function requestInit({ method, headers, body }, more) {
   const given = {};
   addHeaders(given, headers);
   addHeaders(given, more);
   const request = { method, headers: given, redirect: "manual" };
   if (body !== undefined && !isOutgoing(body))
     request.body = body;
-  if (signal !== undefined)
-    request.signal = signal;
   return request;
 }
 function isOutgoing(body) {
@@ -283,7 +314,7 @@ var FOREIGN_STATUSES = [400, 413, 429, 431, 502, 503, 504];
 function checkedAnswer(response, url) {
   if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
     return response;
-  throw new RequestError("node-unreachable", `Cannot talk to ${url}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
+  throw new RequestError("node-unreachable", `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
 }
 async function problemOf(response) {
   const text = await response.text();
@@ -485,6 +516,11 @@ async function readRawEntry(response) {
   if (problem.code !== "key-not-found")
     throw problem;
   return { kind: "absent", context: problem.context };
+}
+function copyOf(raw) {
+  if (raw.kind === "value")
+    return { kind: "value", bytes: raw.bytes.slice(), headers: raw.headers };
+  return raw.kind === "absent" ? raw : { ...raw, siblings: structuredClone(raw.siblings) };
 }
 async function entryOf(raw, key, codec) {
   if (raw.kind === "absent")
@@ -1019,6 +1055,8 @@ class PrefixDeletion {
   }
   async #ask(method, options) {
     const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
+    if (status.state !== "running")
+      this.#calls.written();
     return status;
   }
 }
@@ -1027,7 +1065,7 @@ async function deleteByPrefix(calls, bucket, prefix, options) {
   const all = options.all === true ? 1 : undefined;
   const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
   const request = { method: "POST", path: bucketPath("deletions", bucket), query };
-  const answer = await calls.any(request, !isDryRun, options, readJson);
+  const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
   if (isDryRun)
     return answer;
   return new PrefixDeletion(calls, bucket, answer.id);
@@ -1165,7 +1203,8 @@ class Bucket {
     this.#options = options;
   }
   async get(key, options = {}) {
-    const raw = await this.#read(key, options);
+    const reading = this.#read(key, options);
+    const raw = "then" in reading ? await reading : reading;
     if (raw.kind === "value") {
       this.#contexts.set(key, raw.headers.get("X-Causal-Context") ?? "");
       return this.#options.codec.decode(raw.bytes);
@@ -1179,8 +1218,13 @@ class Bucket {
     return this.#entry(await this.#read(key, options), key, options);
   }
   #read(key, options) {
-    const request = { method: "GET", path: keyPath(this.name, key) };
-    return this.#calls.key(this.name, key, request, options, readRawEntry);
+    const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
+    if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
+      throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
+    const raw = this.#calls.read(this.name, key, options, maxStalenessMs);
+    if (maxStalenessMs === 0)
+      return raw;
+    return "then" in raw ? raw.then(copyOf) : copyOf(raw);
   }
   async #entry(raw, key, options) {
     const entry = await entryOf(raw, key, this.#options.codec);
@@ -1253,7 +1297,7 @@ class Bucket {
     const { resolve: _, writeBack: __, ...write } = options;
     const { platform } = this.#calls;
     for (let attempt = 0;; attempt++) {
-      const entry = await this.getEntry(key, options);
+      const entry = await this.getEntry(key, { ...options, maxStalenessMs: 0 });
       if (entry.kind === "siblings")
         throw new SiblingsError(key, entry.siblings, entry.context);
       const value = await change(entry.value);
@@ -1272,7 +1316,7 @@ class Bucket {
     }
   }
   lease(key, options = {}) {
-    const texts = new Bucket(this.name, this.#calls, { codec: text() });
+    const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     return Lease.take(texts, this.#calls.platform, key, options);
   }
   async list(options = {}) {
@@ -1314,7 +1358,11 @@ class Bucket {
       headers: { "Content-Type": "application/json", "Idempotency-Key": key },
       body: await batchBody(this.name, operations, codec)
     };
-    const answer = await this.#calls.any(request, isWrite, options, readJson);
+    const answer = await this.#calls.any(request, isWrite, options, readJson).finally(() => {
+      for (const { op, key: written } of operations)
+        if (op !== "get")
+          this.#calls.written(`${this.name}/${written}`);
+    });
     return batchResults(answer, operations, codec);
   }
   async #write(method, key, options, body) {
@@ -1341,7 +1389,7 @@ class Bucket {
         if (options.writeBack !== false)
           return await write();
       } catch (thrown) {
-        if (!(thrown instanceof HutchError && thrown.code === "read-only"))
+        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded)$/.test(thrown.code)))
           throw thrown;
       }
       return { context, etag };
@@ -1390,6 +1438,205 @@ async function changedOf(line, codec) {
   const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codec);
   return { key, keyBytes, entry };
 }
+// src/base/assert.ts
+class AssertionError extends Error {
+  name = "AssertionError";
+}
+function assert(condition, fact) {
+  if (!condition)
+    throw new AssertionError(`Invariant broken: ${fact}`);
+}
+
+// src/base/slots.ts
+class Places {
+  values = [];
+  #free = [];
+  get count() {
+    return this.values.length - this.#free.length;
+  }
+  take(value) {
+    const place = this.#free.pop();
+    if (place === undefined)
+      return this.values.push(value) - 1;
+    this.values[place] = value;
+    return place;
+  }
+  release(place) {
+    this.values[place] = undefined;
+    this.#free.push(place);
+    if (this.#free.length === this.values.length)
+      this.clear();
+  }
+  clear() {
+    this.values.length = 0;
+    this.#free.length = 0;
+  }
+}
+
+// src/base/second-chance.ts
+class SecondChanceCache {
+  usedBytes = 0;
+  #bytesMax;
+  #countMax;
+  #placeOf = new Map;
+  #places = new Places;
+  #hand = 0;
+  constructor(bytesMax, countMax = Infinity) {
+    this.#bytesMax = bytesMax;
+    this.#countMax = countMax;
+  }
+  get count() {
+    return this.#placeOf.size;
+  }
+  has(key) {
+    return this.#placeOf.has(key);
+  }
+  hasSpaceFor(bytes) {
+    return this.usedBytes + bytes <= this.#bytesMax && this.count < this.#countMax;
+  }
+  get(key) {
+    const place = this.#placeOf.get(key);
+    if (place === undefined)
+      return;
+    const kept = this.#places.values[place];
+    kept.wasUsed = true;
+    return kept.value;
+  }
+  set(key, value, bytes) {
+    assert(bytes <= this.#bytesMax, "what is kept fits into the cache");
+    this.delete(key);
+    while (!this.hasSpaceFor(bytes))
+      this.#dropOne();
+    this.#placeOf.set(key, this.#places.take({ key, value, bytes, wasUsed: false }));
+    this.usedBytes += bytes;
+  }
+  delete(key) {
+    const place = this.#placeOf.get(key);
+    if (place === undefined)
+      return;
+    this.usedBytes -= this.#places.values[place].bytes;
+    this.#placeOf.delete(key);
+    this.#places.release(place);
+  }
+  #dropOne() {
+    for (;; ) {
+      if (this.#hand >= this.#places.values.length)
+        this.#hand = 0;
+      const kept = this.#places.values[this.#hand++];
+      if (kept === undefined)
+        continue;
+      if (!kept.wasUsed)
+        return this.delete(kept.key);
+      kept.wasUsed = false;
+    }
+  }
+}
+
+// src/base/recent-reads.ts
+var RECENT_ENTRIES_MAX = 16384;
+var RECENT_BYTES_MAX = 16 * 1024 * 1024;
+var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
+var REFRESH_SHARE = 0.75;
+var ENTRY_BYTES = 1024;
+var LEVELS_MAX = 16;
+
+class Age {
+  #clock;
+  #monoMs;
+  #wallMs;
+  constructor(clock) {
+    this.#clock = clock;
+    this.#monoMs = clock.monoMs();
+    this.#wallMs = clock.wallMs();
+  }
+  get ms() {
+    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
+  }
+  add(ms) {
+    this.#monoMs -= ms;
+    this.#wallMs -= ms;
+  }
+}
+
+class RecentReads {
+  #clock;
+  #sourceShare;
+  #entries;
+  #levels;
+  #writtenMs = -Infinity;
+  constructor(clock, sourceShare = 0) {
+    this.#clock = clock;
+    this.#sourceShare = sourceShare;
+    this.#reset();
+  }
+  get isUsed() {
+    return this.#levels.length > 0;
+  }
+  read(key, level, boundMs, timeoutMs, load) {
+    const name = `${level} ${key}`;
+    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const { recent, loading } = entry;
+    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
+    const ageMs = recent?.age.ms ?? Infinity;
+    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
+      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
+        recent.isRefreshed = true;
+        loadAnew();
+      }
+      return recent;
+    }
+    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
+      return loadAnew();
+    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
+  }
+  written(key) {
+    this.#writtenMs = this.#clock.monoMs();
+    if (key === undefined)
+      this.#reset();
+    for (const level of this.#levels)
+      this.#entries.delete(`${level} ${key}`);
+  }
+  #reset() {
+    this.#entries = new SecondChanceCache(RECENT_BYTES_MAX, RECENT_ENTRIES_MAX);
+    this.#levels = [];
+  }
+  #add(name, level) {
+    if (!this.#levels.includes(level)) {
+      if (this.#levels.length >= LEVELS_MAX)
+        this.#reset();
+      this.#levels.push(level);
+    }
+    const entry = { notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, ENTRY_BYTES);
+    return entry;
+  }
+  #load(name, entry, boundMs, timeoutMs, load) {
+    const clock = this.#clock;
+    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
+    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+    const age = new Age(clock);
+    age.add(allowedMs);
+    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
+      const addedMs = Math.min(ageMs, allowedMs);
+      age.add(addedMs - allowedMs);
+      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
+      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
+      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+        entry.recent = loaded;
+        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+      }
+      return loaded;
+    });
+    const loading = entry.loading = { age, timeoutMs, recent };
+    const end = () => {
+      if (entry.loading === loading)
+        entry.loading = undefined;
+    };
+    recent.then(end, end);
+    return recent;
+  }
+}
+
 // src/client/retry.ts
 var BUSY = new Set([
   "overloaded",
@@ -1726,46 +1973,64 @@ class Calls {
     };
     yield* watchLines(open, this.platform, since, signal);
   }
+  read(bucket, key, options, maxStalenessMs) {
+    const { recent, session, transport } = this.#options;
+    if (!maxStalenessMs || recent === undefined || session !== undefined)
+      return this.key(bucket, key, { method: "GET", path: keyPath(bucket, key) }, options, readRawEntry);
+    const { consistency = this.#options.consistency, timeoutMs, signal } = options;
+    signal?.throwIfAborted();
+    const load = (allowedMs) => {
+      const headers = { "X-Max-Staleness": `${allowedMs}ms` };
+      const request = { method: "GET", path: keyPath(bucket, key), headers };
+      return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
+    };
+    const level = `${transport.token}
+${consistency}`;
+    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, timeoutMs, load);
+    if (!("then" in found))
+      return found.result;
+    return unlessAborted(found, signal).then(({ result }) => result);
+  }
+  written(place) {
+    this.#options.recent?.written(place);
+  }
   key(bucket, key, request, options, read) {
-    const { ring, session, transport } = this.#options;
+    const { ring, session, transport, kind } = this.#options;
     const isWrite = request.method !== "GET" && request.method !== "HEAD";
     const call = {
       isWrite,
       owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
       timeoutMs: options.timeoutMs,
-      signal: options.signal
+      signal: options.signal,
+      kind,
+      lane: session?.laneOf(`${bucket}/${key}`),
+      isSmall: read !== readBegun && !isOutgoing(request.body)
     };
-    const levelled = this.#levelled(request, options);
-    if (session === undefined)
-      return transport.run(levelled, call, read);
-    return this.#inSession(session, `${bucket}/${key}`, levelled, call, read);
+    const answer = transport.run(this.#levelled(request, options), call, read);
+    return isWrite ? answer.finally(() => this.written(`${bucket}/${key}`)) : answer;
   }
   any(request, isWrite, options, read) {
-    const call = { isWrite, timeoutMs: options.timeoutMs, signal: options.signal };
-    return this.#options.transport.run(this.#levelled(request, options), call, read);
+    const { transport, kind } = this.#options;
+    const call = {
+      isWrite,
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind
+    };
+    return transport.run(this.#levelled(request, options), call, read);
   }
   #levelled(request, { consistency = this.#options.consistency }) {
     if (consistency === undefined)
       return request;
     return { ...request, headers: { ...request.headers, "X-Consistency": consistency } };
   }
-  #inSession(session, place, request, call, read) {
-    const { transport } = this.#options;
-    const { platform, timeoutMs: timeoutMsDefault } = transport.options;
-    const timeoutMs = call.timeoutMs ?? timeoutMsDefault;
-    const startMs = platform.nowMs();
-    return session.run(place, call.signal, (token, keep) => {
-      const leftMs = timeoutMs - (platform.nowMs() - startMs);
-      const timed = timeoutMs === 0 ? call : { ...call, timeoutMs: Math.max(leftMs, 1) };
-      const headers = { ...request.headers, "X-Session": token };
-      return transport.run({ ...request, headers }, timed, (response) => {
-        const next = response.headers.get("X-Session");
-        if (next !== null)
-          keep(next);
-        return read(response);
-      });
-    });
-  }
+}
+async function readLoaded(response) {
+  const result = await readRawEntry(response);
+  const msOf = (name) => parseFloat(response.headers.get(name) ?? "Infinity") || 0;
+  const ageMs = msOf("X-Age");
+  const bytes = result.kind === "value" ? result.bytes.length : JSON.stringify(result).length;
+  return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
 }
 
 // src/client/ensure.ts
@@ -1892,30 +2157,99 @@ function flagOf([name, value]) {
   return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
 }
 
-// src/client/node-url.ts
-function nodeUrl(text) {
-  const trimmed = text.trim();
-  if (/^\d+$/.test(trimmed))
-    return;
-  const socket = /^unix:(?!\d+(?:\/|$))(?:\/\/)?(.*)$/is.exec(trimmed)?.[1];
-  if (socket !== undefined)
-    return socketUrl(socket);
-  const whole = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`;
-  if (!URL.canParse(whole))
-    return;
-  const { protocol, host, username, password, pathname } = new URL(whole);
-  if (!/^https?:$/.test(protocol) || username !== "" || password !== "")
-    return;
-  return `${protocol}//${host}${pathname.replace(/\/(?:(?:ui|v1)(?:\/.*)?)?$/, "")}`;
+// src/client/node-send.ts
+var DECODERS = {
+  gzip: "createGunzip",
+  deflate: "createInflate",
+  brotli: "createBrotliDecompress",
+  zstd: "createZstdDecompress"
+};
+var STATUSES_WITHOUT_BODY = [204, 205, 304];
+function withSockets(runtime, send) {
+  return (url, request) => {
+    const socket = socketOf(url);
+    if (socket === undefined)
+      return send(url, request);
+    if (runtime.versions.bun === undefined)
+      return nodeSend(runtime)(url, request);
+    return send(`http://localhost${socket.target}`, {
+      ...request,
+      unix: socket.path
+    });
+  };
 }
-function socketUrl(path) {
-  if (path === "")
-    return;
-  try {
-    return `unix:${encodeURIComponent(path.includes("/") ? path : decodeURIComponent(path))}`;
-  } catch {
-    return;
+function nodeSend(runtime, agent = false) {
+  return (url, { method = "GET", headers, body, signal }) => new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const options = { method, headers, agent };
+    const socket = socketOf(url);
+    const request = socket === undefined ? runtime.getBuiltinModule("node:https").request(url, options) : runtime.getBuiltinModule("node:http").request({ ...options, socketPath: socket.path, path: socket.target });
+    const abort = () => {
+      reject(signal.reason);
+      request.destroy();
+    };
+    signal?.addEventListener("abort", abort);
+    request.on("close", () => signal?.removeEventListener("abort", abort));
+    request.on("error", reject);
+    request.on("response", (incoming) => {
+      incoming.on("end", () => request.writableEnded || request.destroy());
+      try {
+        resolve(responseOf(runtime, incoming, method));
+      } catch (thrown) {
+        request.destroy(thrown);
+      }
+    });
+    if (body instanceof ReadableStream)
+      pump(body, request).catch((error) => request.destroy(error));
+    else
+      request.end(body);
+  });
+}
+async function pump(body, request) {
+  const reader = body.getReader();
+  const closed = new Promise((resolve) => request.on("close", resolve));
+  let wake;
+  const sent = (piece) => new Promise((resolve) => request.write(piece, wake = resolve));
+  const send = async () => {
+    await sent("");
+    while (!request.destroyed) {
+      const { done, value } = await reader.read();
+      if (done)
+        return void request.end();
+      await sent(value);
+    }
+  };
+  await Promise.all([send(), closed.then(() => (wake(), reader.cancel()))]);
+}
+function responseOf(runtime, incoming, method) {
+  const { statusCode: status = 0, rawHeaders } = incoming;
+  const headers = new Headers;
+  for (let index = 0;index < rawHeaders.length; index += 2)
+    headers.append(rawHeaders[index], rawHeaders[index + 1]);
+  if (method === "HEAD" || STATUSES_WITHOUT_BODY.includes(status)) {
+    incoming.resume();
+    return new Response(null, { status, headers });
   }
+  const name = DECODERS[formatOf(headers.get("Content-Encoding") ?? "") ?? ""] ?? "";
+  const decoder = Reflect.get(runtime.getBuiltinModule("node:zlib"), name)?.();
+  if (decoder !== undefined)
+    runtime.getBuiltinModule("node:stream").pipeline(incoming, decoder, () => {
+      return;
+    });
+  return new Response(streamOf2(decoder ?? incoming), { status, headers });
+}
+function streamOf2(source) {
+  const chunks = source[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done === true)
+        controller.close();
+      else
+        controller.enqueue(new Uint8Array(value));
+    },
+    cancel: () => void source.destroy()
+  });
 }
 
 // src/client/node-pool.ts
@@ -1932,6 +2266,9 @@ class NodePool {
     this.#order = order;
     this.#next = firstIndex;
   }
+  get size() {
+    return this.#nodes.length;
+  }
   pick(owners, tried, nowMs) {
     for (const owner of owners) {
       const node = this.#nodes.find(({ id }) => id === owner);
@@ -1941,6 +2278,9 @@ class NodePool {
     const start = this.#next;
     if (this.#order === "spread" && tried.length === 0)
       this.#next = (this.#next + 1) % this.#nodes.length;
+    const due = this.#nodes[start];
+    if (tried.length === 0 && due.badUntilMs <= nowMs)
+      return due;
     const inTurn = this.#nodes.map((_, i) => this.#nodes[(start + i) % this.#nodes.length]);
     const untried = inTurn.filter((node) => !tried.includes(node));
     const candidates = untried.length > 0 ? untried : inTurn;
@@ -1983,7 +2323,7 @@ class NodePool {
   }
 }
 function newNode(url, isGiven) {
-  return { url: url.replace(/\/+$/, ""), isGiven, id: "", badUntilMs: 0, badMs: 0 };
+  return { url: url.replace(/\/+$/, ""), isGiven, id: "", badUntilMs: 0, badMs: 0, queues: {} };
 }
 
 // src/base/byte-reader.ts
@@ -2185,35 +2525,69 @@ function lookupIn(ring) {
   return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
 }
 
+// src/client/runtime.ts
+var IDLE_MS = 4000;
+function runtimeOf() {
+  const { process: runtime, navigator } = globalThis;
+  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
+  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
+}
+
+// src/client/call-queue.ts
+var WAITING_CALLS_MAX = 1e6;
+
+class CallQueue {
+  movedMs = -Infinity;
+  waitingCount = 0;
+  #runningCount = 0;
+  #first;
+  #last;
+  enter(runningMax) {
+    if (this.#runningCount >= runningMax)
+      return false;
+    this.#runningCount++;
+    return true;
+  }
+  wait(begin, isFirst) {
+    const waiter = { begin, next: isFirst ? this.#first : undefined };
+    if (this.#first === undefined)
+      this.#first = this.#last = waiter;
+    else if (isFirst)
+      this.#first = waiter;
+    else
+      this.#last = this.#last.next = waiter;
+    this.waitingCount++;
+    return () => void (waiter.begin = undefined);
+  }
+  leave() {
+    while (this.#first !== undefined) {
+      const { begin, next } = this.#first;
+      this.#first = next;
+      this.waitingCount--;
+      if (begin !== undefined)
+        return begin();
+    }
+    this.#runningCount--;
+  }
+}
+
 // src/client/session.ts
 var SESSION_LANES = 256;
 var NEW_SESSION = "new";
 
 class Session {
-  #tokens;
-  #ends;
+  #lanes;
   constructor(token, laneCount) {
-    this.#tokens = new Array(laneCount).fill(token === "" ? NEW_SESSION : token);
-    this.#ends = new Array(laneCount).fill(undefined);
+    this.#lanes = Array.from({ length: laneCount }, () => ({
+      token: token || NEW_SESSION,
+      queue: new CallQueue
+    }));
   }
   get token() {
-    return this.#tokens.length === 1 ? this.#tokens[0] : "";
+    return this.#lanes.length === 1 ? this.#lanes[0].token : "";
   }
-  run(place, signal, call) {
-    const lane = hashOf(place) & this.#tokens.length - 1;
-    const before = this.#ends[lane];
-    const turn = async () => {
-      if (before !== undefined)
-        await unlessAborted(before, signal);
-      return call(this.#tokens[lane], (token) => void (this.#tokens[lane] = token));
-    };
-    const answer = turn();
-    const end = Promise.allSettled([before, answer]).then(() => {
-      if (this.#ends[lane] === end)
-        this.#ends[lane] = undefined;
-    });
-    this.#ends[lane] = end;
-    return answer;
+  laneOf(place) {
+    return this.#lanes[hashOf(place) & this.#lanes.length - 1];
   }
 }
 function hashOf(place) {
@@ -2273,11 +2647,22 @@ var ATTEMPT_MS_MIN = 50;
 var NODE_TIMEOUT_MS = 2000;
 var NODE_TIMEOUT_MS_MAX = 60000;
 var ANSWER_MS_MAX = 100;
-var NEVER_SENT = new Set(["ECONNREFUSED", "ConnectionRefused", "ENOTFOUND", "EAI_AGAIN"]);
+var NEVER_SENT = /^(?:E(?:CONNREFUSED|NOTFOUND|AI_AGAIN|NOENT|ACCES)|ConnectionRefused|FailedToOpenSocket)$/;
+var CONCURRENCY_DEFAULT = 128;
+var CONCURRENCY_TOTAL = 2048;
+var SHARES = {
+  read: 1,
+  write: 1,
+  lease: 1,
+  upload: 1 / 8,
+  job: 1 / 32
+};
+var OVERLOADS_MAX = 60;
 
 class Transport {
   options;
   #budget;
+  #movedMs = -Infinity;
   constructor(options) {
     this.options = options;
     this.#budget = new RetryBudget(options.platform.nowMs());
@@ -2291,6 +2676,9 @@ class Transport {
       call,
       outgoing,
       timeoutMs,
+      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
+      failedCount: 0,
+      overloadCount: 0,
       deadlineMs: outgoing === undefined ? platform.nowMs() + timeoutMs : Infinity,
       tried: [],
       failures: [],
@@ -2299,17 +2687,94 @@ class Transport {
     };
     call.signal?.throwIfAborted();
     this.#budget.pay();
-    for (let attempt = 0;; attempt++) {
-      const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
-      try {
-        return await this.#attempt(running, node, attempt, read);
-      } catch (thrown) {
-        await this.#afterFailure(running, node, attempt, thrown);
+    const lane = call.lane?.queue;
+    if (lane?.enter(1) === false)
+      await this.#wait(running, lane);
+    const kind = call.kind ?? (outgoing !== undefined ? "upload" : call.isWrite ? "write" : "read");
+    try {
+      for (;; ) {
+        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
+        const queue = node.queues[kind] ??= new CallQueue;
+        const isWaiting = !queue.enter(this.#runningMax(kind));
+        if (isWaiting)
+          await this.#wait(running, queue, node);
+        try {
+          const nowMs = isWaiting ? platform.nowMs() : Infinity;
+          if (node.badUntilMs > nowMs && pool.hasFresh(running.tried, nowMs))
+            continue;
+          const answer = await this.#attempt(running, node, read);
+          this.#moved(queue);
+          return answer;
+        } catch (thrown) {
+          await this.#afterFailure(running, node, queue, thrown);
+        } finally {
+          queue.leave();
+        }
       }
+    } finally {
+      lane?.leave();
     }
   }
-  async #afterFailure(running, node, attempt, thrown) {
-    const { platform, pool, retries, isRetryingProblems } = this.options;
+  #runningMax(kind) {
+    const { pool, concurrency } = this.options;
+    return SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size));
+  }
+  #moved(queue) {
+    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
+  }
+  async #wait(running, queue, node) {
+    const { platform } = this.options;
+    const { outgoing, isChosen, timeoutMs } = running;
+    const sinceMs = platform.nowMs();
+    const leftMs = Math.min(running.deadlineMs - sinceMs, timeoutMs);
+    const deadlineMs = () => {
+      if (outgoing !== undefined && !node?.badMs)
+        return Infinity;
+      const movedMs = node === undefined ? this.#movedMs : queue.movedMs;
+      return leftMs + (isChosen ? sinceMs : Math.max(sinceMs, movedMs));
+    };
+    const late = () => finalError(running, notSentError(running, node));
+    if (queue.waitingCount >= WAITING_CALLS_MAX)
+      throw late();
+    await this.#within(running, leftMs, deadlineMs, late, (resolve) => queue.wait(resolve, running.failedCount > 0));
+    if (outgoing !== undefined)
+      return;
+    running.deadlineMs = deadlineMs();
+    if (platform.nowMs() < running.deadlineMs)
+      return;
+    queue.leave();
+    throw late();
+  }
+  #within({ call: { signal } }, stepMs, deadlineMs, late, work) {
+    const { platform } = this.options;
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      let stopAlarm;
+      const ending = (settle) => (value) => {
+        stopAlarm?.();
+        signal?.removeEventListener("abort", onAbort);
+        settle(value);
+      };
+      const giveUp = (reason) => {
+        ending(reject)(reason);
+        cancel(reason);
+      };
+      const onAbort = () => giveUp(signal.reason);
+      const look = () => {
+        const leftMs = deadlineMs() - platform.nowMs();
+        if (leftMs > 0)
+          stopAlarm = platform.alarm(Math.min(leftMs, stepMs), look);
+        else
+          giveUp(late());
+      };
+      const cancel = work(ending(resolve), ending(reject));
+      if (stepMs < Infinity)
+        stopAlarm = platform.alarm(stepMs, look);
+      signal?.addEventListener("abort", onAbort);
+    });
+  }
+  async #afterFailure(running, node, queue, thrown) {
+    const { platform, pool, isRetryingProblems, isPatient } = this.options;
     const { call, tried, outgoing } = running;
     if (call.signal?.aborted)
       throw thrown;
@@ -2319,74 +2784,92 @@ class Transport {
       pool.failed(node, nowMs);
     if (!tried.includes(node))
       tried.push(node);
+    const isOverload = error.code === "overloaded" && error.retry === "safe";
+    if (error.status > 0 && error.status < 500)
+      this.#moved(queue);
+    const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
     const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
-    const isOver = attempt >= retries || outgoing?.isRepeatable === false;
+    const isOver = !isFree && this.#isLast(running) || outgoing?.isRepeatable === false;
     if (!isRetried || isOver)
       throw finalError(running, error);
-    const pauseMs = isRetryingProblems ? this.#pauseMs(running, attempt, error) : 0;
+    const pauseMs = isRetryingProblems ? this.#pauseMs(running, error) : 0;
     if (nowMs + pauseMs >= running.deadlineMs)
       throw finalError(running, error);
-    if (isRetryingProblems && !this.#isAffordable(running, error))
+    if (isRetryingProblems && !isFree && !this.#isAffordable(running, error))
       throw finalError(running, error);
+    running.failedCount++;
+    if (isFree)
+      running.overloadCount++;
     if (error.retry === "safe-with-idempotency-key")
       running.isUncertain = call.isWrite;
     if (pauseMs > 0)
       await sleep(platform, pauseMs, call.signal);
+  }
+  #isLast({ failedCount, overloadCount }) {
+    return failedCount - overloadCount >= this.options.retries;
   }
   #isAffordable({ tried }, error) {
     const { platform, pool } = this.options;
     const nowMs = platform.nowMs();
     return error.status === 0 && pool.hasFresh(tried, nowMs) || this.#budget.take(nowMs);
   }
-  #pauseMs({ tried }, attempt, error) {
+  #pauseMs({ tried, failedCount }, error) {
     const { platform, pool } = this.options;
     const isElsewhere = pool.hasFresh(tried, platform.nowMs());
     if (isElsewhere && error.status === 0)
       return 0;
-    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** attempt, PAUSE_MS_MAX3);
+    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** failedCount, PAUSE_MS_MAX3);
     return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
   }
-  async #attempt(running, node, attempt, read) {
+  #attempt(running, node, read) {
     const { platform, pool } = this.options;
     const { request, call, outgoing } = running;
-    const budgetMs = this.#budgetMs(running, attempt);
-    const exchange = async (signal) => {
-      const init = requestInit(request, this.#headers(running, attempt, budgetMs), signal);
-      const sender = outgoing ?? platform;
-      const response = checkedAnswer(await sender.send(addressOf(node.url, request), init), node.url);
+    const budgetMs = this.#budgetMs(running);
+    let cancel;
+    const send = (init) => {
+      if (budgetMs !== Infinity || call.signal !== undefined) {
+        const controller = new AbortController;
+        cancel = (reason) => controller.abort(reason);
+        init.signal = controller.signal;
+      }
+      return (outgoing ?? platform).send(addressOf(node.url, request), init);
+    };
+    const exchange = async () => {
+      const init = requestInit(request, this.#headers(running, budgetMs));
+      const small = call.isSmall ? platform.sendSmall?.(node.url, request.path, init, (own) => cancel = own) : undefined;
+      const response = checkedAnswer(await (small ?? send(init)), node.url);
       pool.answered(node, response.headers.get("X-Node"));
+      if (call.lane)
+        call.lane.token = response.headers.get("X-Session") ?? call.lane.token;
       return read(response);
     };
-    if (budgetMs === Infinity && call.signal === undefined)
-      return exchange(undefined);
-    const controller = new AbortController;
-    const onAbort = () => controller.abort(call.signal.reason);
-    const stopAlarm = alarmOf(platform, budgetMs, outgoing, () => controller.abort(timeoutError(running, budgetMs)));
-    call.signal?.addEventListener("abort", onAbort, { once: true });
-    try {
-      return await unlessAborted(exchange(controller.signal), controller.signal);
-    } finally {
-      stopAlarm();
-      call.signal?.removeEventListener("abort", onAbort);
-    }
+    const deadlineMs = () => (outgoing?.movedMs ?? -Infinity) + budgetMs;
+    const late = () => timeoutError(running, budgetMs);
+    return this.#within(running, budgetMs, deadlineMs, late, (resolve, reject) => {
+      exchange().then(resolve, reject);
+      return (reason) => cancel?.(reason);
+    });
   }
-  #budgetMs({ deadlineMs, timeoutMs, outgoing }, attempt) {
-    if (outgoing !== undefined)
-      return timeoutMs;
-    const leftMs = deadlineMs - this.options.platform.nowMs();
-    if (deadlineMs === Infinity || attempt >= this.options.retries)
+  #budgetMs(running) {
+    if (running.outgoing !== undefined)
+      return running.timeoutMs;
+    const leftMs = running.deadlineMs - this.options.platform.nowMs();
+    if (this.#isLast(running))
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
-  #headers({ call, request }, attempt, budgetMs) {
-    const { token, isTimeoutTold = false } = this.options;
-    const bearer = typeof token === "function" ? token() : token;
-    const isChosen = call.timeoutMs !== undefined || isTimeoutTold;
+  get token() {
+    const { token = "" } = this.options;
+    return (typeof token === "function" ? token() : token) ?? "";
+  }
+  #headers({ call, request, isChosen, failedCount }, budgetMs) {
+    const { token } = this;
     const isTold = budgetMs < NODE_TIMEOUT_MS || isChosen && budgetMs !== Infinity;
     return {
-      Authorization: bearer === undefined || bearer === "" ? undefined : `Bearer ${bearer}`,
+      Authorization: token && `Bearer ${token}`,
       "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
-      "X-Attempt": attempt === 0 && request.hasNewKey === true ? "first" : undefined
+      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
+      "X-Session": call.lane?.token
     };
   }
 }
@@ -2394,23 +2877,8 @@ function nodeTimeout(budgetMs) {
   const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
   return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
 }
-function alarmOf(platform, budgetMs, outgoing, ring) {
-  if (budgetMs === Infinity)
-    return () => {
-      return;
-    };
-  let stop;
-  const wait = (ms) => {
-    stop = platform.alarm(ms, () => {
-      const leftMs = outgoing === undefined ? 0 : outgoing.movedMs + budgetMs - platform.nowMs();
-      if (leftMs > 0)
-        wait(Math.min(leftMs, budgetMs));
-      else
-        ring();
-    });
-  };
-  wait(budgetMs);
-  return () => stop();
+function notSentError({ request }, node) {
+  return new RequestError(node?.badMs ? "node-unreachable" : "overloaded", `Cannot ${request.method} ${request.path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
 }
 function timeoutError({ request, call }, budgetMs) {
   const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
@@ -2421,7 +2889,7 @@ function asRequestError(thrown, running, url) {
     return thrown;
   if (thrown instanceof HutchError)
     return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
-  const failure = `${url} (${reasonOf(thrown)})`;
+  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
   if (!("advice" in Object(thrown)))
     running.remedy ||= certificateRemedy(thrown);
   if (!running.failures.includes(failure))
@@ -2430,14 +2898,14 @@ function asRequestError(thrown, running, url) {
   return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}` + (running.remedy && `; ${running.remedy}`), { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
 }
 function reasonOf(thrown) {
-  const { cause } = thrown;
-  return cause instanceof Error && cause.message !== "" ? cause.message : messageOf(thrown);
+  const { cause, code } = thrown;
+  return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
 }
 function wasNeverSent(thrown) {
   const { code, cause } = thrown;
   if (certificateRemedy(thrown) !== "")
     return true;
-  return NEVER_SENT.has(String(code)) || NEVER_SENT.has(String(cause?.code));
+  return NEVER_SENT.test(String(code)) || NEVER_SENT.test(String(cause?.code));
 }
 function finalError({ isUncertain, request }, error) {
   if (!isUncertain || error.retry === "safe-with-idempotency-key")
@@ -2453,87 +2921,6 @@ function finalError({ isUncertain, request }, error) {
 // src/base/home.ts
 function atHome(path, home) {
   return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
-}
-
-// src/client/node-send.ts
-var DECODERS = {
-  gzip: "createGunzip",
-  deflate: "createInflate",
-  brotli: "createBrotliDecompress",
-  zstd: "createZstdDecompress"
-};
-var STATUSES_WITHOUT_BODY = [204, 205, 304];
-function nodeSend(builtin, agent) {
-  return (url, { method = "GET", headers, body, signal }) => new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
-    const options = { method, headers, agent };
-    const request = builtin("node:https").request(url, options);
-    const abort = () => {
-      reject(signal.reason);
-      request.destroy();
-    };
-    signal?.addEventListener("abort", abort);
-    request.on("close", () => signal?.removeEventListener("abort", abort));
-    request.on("error", reject);
-    request.on("response", (incoming) => {
-      incoming.on("end", () => request.writableEnded || request.destroy());
-      try {
-        resolve(responseOf(builtin, incoming, method));
-      } catch (thrown) {
-        request.destroy(thrown);
-      }
-    });
-    if (body instanceof ReadableStream)
-      pump(body, request).catch((error) => request.destroy(error));
-    else
-      request.end(body);
-  });
-}
-async function pump(body, request) {
-  const reader = body.getReader();
-  const closed = new Promise((resolve) => request.on("close", resolve));
-  let wake;
-  const sent = (piece) => new Promise((resolve) => request.write(piece, wake = resolve));
-  const send = async () => {
-    await sent("");
-    while (!request.destroyed) {
-      const { done, value } = await reader.read();
-      if (done)
-        return void request.end();
-      await sent(value);
-    }
-  };
-  await Promise.all([send(), closed.then(() => (wake(), reader.cancel()))]);
-}
-function responseOf(builtin, incoming, method) {
-  const { statusCode: status = 0, rawHeaders } = incoming;
-  const headers = new Headers;
-  for (let index = 0;index < rawHeaders.length; index += 2)
-    headers.append(rawHeaders[index], rawHeaders[index + 1]);
-  if (method === "HEAD" || STATUSES_WITHOUT_BODY.includes(status)) {
-    incoming.resume();
-    return new Response(null, { status, headers });
-  }
-  const name = DECODERS[formatOf(headers.get("Content-Encoding") ?? "") ?? ""] ?? "";
-  const decoder = Reflect.get(builtin("node:zlib"), name)?.();
-  if (decoder !== undefined)
-    builtin("node:stream").pipeline(incoming, decoder, () => {
-      return;
-    });
-  return new Response(streamOf2(decoder ?? incoming), { status, headers });
-}
-function streamOf2(source) {
-  const chunks = source[Symbol.asyncIterator]();
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await chunks.next();
-      if (done === true)
-        controller.close();
-      else
-        controller.enqueue(new Uint8Array(value));
-    },
-    cancel: () => void source.destroy()
-  });
 }
 
 // src/base/this-machine.ts
@@ -2556,6 +2943,7 @@ var webPlatform = {
   send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
   nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
   random: () => Math.random(),
   alarm: (ms, ring) => {
     const timer = setTimeout(ring, ms);
@@ -2599,7 +2987,6 @@ function newIdempotencyKey() {
 
 // src/client/trust.ts
 var PEM = "-----BEGIN CERTIFICATE-----";
-var IDLE_MS = 4000;
 function trustingSend(ca) {
   const runtime = runtimeOf();
   if (ca === undefined) {
@@ -2625,11 +3012,6 @@ function trustingSend(ca) {
 }
 function badCa(reason) {
   return new RequestError("bad-config", `Cannot use the option ca: ${reason}`);
-}
-function runtimeOf() {
-  const { process: runtime, navigator } = globalThis;
-  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
-  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
 }
 function readAuthorities(runtime, path) {
   try {
@@ -2693,10 +3075,9 @@ function preferringFetch(trusting) {
 function sendWith(runtime, ca) {
   if (runtime.versions.bun !== undefined)
     return (url, request) => webPlatform.send(url, { ...request, tls: { ca } });
-  const builtin = (name) => runtime.getBuiltinModule(name);
-  const secureContext = builtin("node:tls").createSecureContext({ ca });
-  const { Agent } = builtin("node:https");
-  const send = nodeSend(builtin, new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS }));
+  const secureContext = runtime.getBuiltinModule("node:tls").createSecureContext({ ca });
+  const { Agent } = runtime.getBuiltinModule("node:https");
+  const send = nodeSend(runtime, new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS }));
   return (url, request) => (url.startsWith("https:") ? send : webPlatform.send)(url, request);
 }
 
@@ -2727,8 +3108,8 @@ class HutchClient {
 }
 function callsOf(options) {
   const urls = checkedUrls(options?.urls);
-  const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token } = options;
-  checkNumbers(timeoutMs, retries);
+  const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token, concurrency } = options;
+  checkNumbers(timeoutMs, retries, concurrency);
   const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
@@ -2740,15 +3121,19 @@ function callsOf(options) {
     pool,
     retries,
     isRetryingProblems: true,
+    isPatient: options.retries === undefined,
+    concurrency,
     timeoutMs,
     isTimeoutTold: options.timeoutMs !== undefined,
     token
   });
   const { routing = urls.length > 1 ? "owner" : "any" } = options;
-  const { protocol } = new URL(urls[0]);
+  const protocol = urls.map((url) => /^https?:/.exec(url)?.[0]).find(Boolean);
+  const clock = { monoMs: platform.nowMs, wallMs: platform.wallMs };
   return new Calls({
     transport,
-    ring: routing === "owner" ? new RingView(transport, pool, platform, protocol) : undefined,
+    recent: new RecentReads(clock, REFRESH_SHARE),
+    ring: routing === "owner" && protocol ? new RingView(transport, pool, platform, protocol) : undefined,
     session: sessionOf(options.session),
     consistency: options.consistency
   });
@@ -2760,8 +3145,17 @@ function sendingOf(options, urls) {
       throw badCa("it has no effect on the option fetch; pass one of them");
     return sendingBy(options.fetch);
   }
-  const send = urls.some((url) => url.startsWith("https:")) ? trustingSend(ca) : undefined;
-  return send === undefined ? {} : { send, sendWhole: undefined };
+  const has = (protocol) => urls.some((url) => url.startsWith(protocol));
+  const send = (has("https:") ? trustingSend(ca) : undefined) ?? webPlatform.send;
+  const runtime = runtimeOf();
+  if (options.platform?.send !== undefined)
+    return {};
+  if (runtime === undefined) {
+    if (has("unix:"))
+      throw badUrls(urls, "a socket needs Bun, or Node 20.16 or later");
+    return {};
+  }
+  return { send: withSockets(runtime, send), sendWhole: undefined };
 }
 function sendingBy(send) {
   return { send, sendWhole: webPlatform.sendWhole === undefined ? undefined : send };
@@ -2773,13 +3167,18 @@ function sessionOf(session) {
 }
 function checkedUrls(given) {
   if (!Array.isArray(given) || given.some((url) => typeof url !== "string"))
-    throw new RequestError("bad-config", `Cannot make a client: urls ${JSON.stringify(given)}: want strings, as in { urls: ["http://127.0.0.1:7001"] }`);
+    throw badUrls(given, 'want strings, as in { urls: ["http://127.0.0.1:7001"] }');
   const urls = given.map(nodeUrl).filter((url) => url !== undefined);
   if (urls.length > 0 && urls.length === given.length)
     return urls;
-  throw new RequestError("bad-config", `Cannot make a client: urls ${JSON.stringify(given)}: want at least one, all http:// or https://`);
+  throw badUrls(given, "want at least one, all http:// or https://, or unix:PATH");
 }
-function checkNumbers(timeoutMs, retries) {
+function badUrls(urls, why) {
+  return new RequestError("bad-config", `Cannot make a client: urls ${JSON.stringify(urls)}: ${why}`);
+}
+function checkNumbers(timeoutMs, retries, concurrency = 1) {
+  if (!(concurrency >= 1))
+    throw new RequestError("bad-config", `Cannot make a client: concurrency ${concurrency}: want at least 1`);
   if (!(timeoutMs >= 0) || !Number.isInteger(retries) || retries < 0)
     throw new RequestError("bad-config", `Cannot make a client: timeoutMs ${timeoutMs}, retries ${retries}: want numbers from 0`);
 }

@@ -74,7 +74,9 @@ var READERS = {
 
 class KvNamespace {
   #bucket;
-  constructor(client, bucket) {
+  #usesCacheTtl;
+  constructor(client, bucket, options = {}) {
+    this.#usesCacheTtl = options.cacheTtl === true;
     this.#bucket = plainBucket(client, bucket);
   }
   async get(key, wanted = "text") {
@@ -130,19 +132,20 @@ class KvNamespace {
     return { keys, list_complete: true, cacheStatus: null };
   }
   async #read(key, wanted) {
-    const { type = "text" } = typeof wanted === "string" ? { type: wanted } : wanted;
+    const { type = "text", cacheTtl = 0 } = typeof wanted === "string" ? { type: wanted } : wanted;
+    const maxStalenessMs = this.#usesCacheTtl ? 1000 * cacheTtl : 0;
     if (!Object.hasOwn(READERS, type))
       throw new TypeError(`Cannot get a value as "${type}": want ${Object.keys(READERS).join()}`);
     if (!isList(key))
-      return this.#readOne(key, type);
+      return this.#readOne(key, type, maxStalenessMs);
     if (key.length > KEYS_MAX)
       throw new TypeError(`Cannot get ${key.length} keys at once: want at most ${KEYS_MAX}`);
-    const read = async (name) => [name, await this.#readOne(name, type)];
+    const read = async (name) => [name, await this.#readOne(name, type, maxStalenessMs)];
     return new Map(await Promise.all(key.map(read)));
   }
-  async #readOne(key, type) {
+  async #readOne(key, type, maxStalenessMs) {
     checkKey("GET", key);
-    const entry = await asKv("GET", () => this.#bucket.getEntry(key, KEEP_SIBLINGS));
+    const entry = await asKv("GET", () => this.#bucket.getEntry(key, { ...KEEP_SIBLINGS, maxStalenessMs }));
     if (entry.kind !== "value")
       return { value: null, metadata: null, cacheStatus: null };
     const value = new Response(entry.value);

@@ -18,7 +18,7 @@ import type { Calls } from "./calls.ts";
 import { type Codec, bytes, encodedBy, text } from "./codecs.ts";
 import { encodeContent } from "./content-encoding.ts";
 import { ContextMemory } from "./context-memory.ts";
-import { SiblingsError, isRefused } from "./errors.ts";
+import { RequestError, SiblingsError, isRefused } from "./errors.ts";
 import { keeping, keptOf } from "./kept.ts";
 import { Lease, type LeaseOptions } from "./lease.ts";
 import { type PageJson, listedPage, listQuery, readPage } from "./listing.ts";
@@ -26,6 +26,7 @@ import {
   type RawEntry,
   absentEntry,
   bytesOfBase64url,
+  copyOf,
   entryIn,
   entryOf,
   factsOf,
@@ -83,6 +84,8 @@ export interface BucketOptions<Value, Input = Value> {
   /** For every read of this handle that finds siblings. */
   readonly resolve?: Resolve<Value, Input> | undefined;
   readonly consistency?: CallOptions["consistency"];
+  /** The staleness bound of `get` and `getEntry`. */
+  readonly maxStalenessMs?: number | undefined;
 }
 
 export class Bucket<Value, Input = Value> {
@@ -104,7 +107,8 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values and nothing resolves them
    */
   async get(key: string, options: ReadOptions<Value, Input> = {}): Promise<Value | undefined> {
-    const raw = await this.#read(key, options);
+    const reading = this.#read(key, options);
+    const raw = "then" in reading ? await reading : reading;
     if (raw.kind === "value") {
       // Looking through all headers for metadata is a third of what a read costs here.
       this.#contexts.set(key, raw.headers.get("X-Causal-Context") ?? "");
@@ -120,9 +124,16 @@ export class Bucket<Value, Input = Value> {
     return this.#entry(await this.#read(key, options), key, options);
   }
 
-  #read(key: string, options: ReadOptions<Value, Input>): Promise<RawEntry> {
-    const request = { method: "GET", path: keyPath(this.name, key) } as const;
-    return this.#calls.key(this.name, key, request, options, readRawEntry);
+  #read(key: string, options: ReadOptions<Value, Input>): RawEntry | Promise<RawEntry> {
+    const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
+    if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
+      throw new RequestError(
+        "bad-request",
+        `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`,
+      );
+    const raw = this.#calls.read(this.name, key, options, maxStalenessMs);
+    if (maxStalenessMs === 0) return raw;
+    return "then" in raw ? raw.then(copyOf) : copyOf(raw);
   }
 
   async #entry(
@@ -271,7 +282,7 @@ export class Bucket<Value, Input = Value> {
     const { resolve: _, writeBack: __, ...write } = options;
     const { platform } = this.#calls;
     for (let attempt = 0; ; attempt++) {
-      const entry = await this.getEntry(key, options);
+      const entry = await this.getEntry(key, { ...options, maxStalenessMs: 0 });
       if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
       const value = await change(entry.value);
       if (value === undefined) return { value: entry.value, written: undefined };
@@ -295,7 +306,8 @@ export class Bucket<Value, Input = Value> {
    * process holds it. The bucket has to be strong.
    */
   lease(key: string, options: LeaseOptions = {}): Promise<Lease | undefined> {
-    const texts = new Bucket(this.name, this.#calls, { codec: text() });
+    // A renewal does not wait behind a burst of other writes.
+    const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     return Lease.take(texts, this.#calls.platform, key, options);
   }
 
@@ -360,7 +372,10 @@ export class Bucket<Value, Input = Value> {
       headers: { "Content-Type": "application/json", "Idempotency-Key": key },
       body: await batchBody(this.name, operations, codec),
     } as const;
-    const answer = await this.#calls.any(request, isWrite, options, readJson);
+    const answer = await this.#calls.any(request, isWrite, options, readJson).finally(() => {
+      for (const { op, key: written } of operations)
+        if (op !== "get") this.#calls.written(`${this.name}/${written}`);
+    });
     return batchResults(answer, operations, codec);
   }
 
@@ -409,8 +424,9 @@ export class Bucket<Value, Input = Value> {
       try {
         if (options.writeBack !== false) return await write();
       } catch (thrown) {
-        // A follower serves reads; its siblings are resolved where the bucket takes writes.
-        if (!(thrown instanceof HutchError && thrown.code === "read-only")) throw thrown;
+        // A follower and a full bucket serve reads; the siblings are resolved where or when a write is taken.
+        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded)$/.test(thrown.code)))
+          throw thrown;
       }
       return { context, etag };
     };

@@ -3,15 +3,16 @@
  * transport does the rest.
  */
 
+import type { Loaded, Recent, RecentReads } from "../base/recent-reads.ts";
 import { type Incoming, openDownload } from "./download.ts";
-import type { Platform } from "./platform.ts";
-import { readBegun, readStream } from "./readings.ts";
+import { type Platform, unlessAborted } from "./platform.ts";
+import { type RawEntry, readBegun, readRawEntry, readStream } from "./readings.ts";
 import type { RingView } from "./ring-view.ts";
 import type { Session } from "./session.ts";
-import type { Transport, TransportCall } from "./transport.ts";
+import type { CallKind, Transport, TransportCall } from "./transport.ts";
 import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "./types.ts";
 import { type WatchLine, watchLines } from "./watching.ts";
-import { type HeaderFields, type WireRequest, bucketPath, keyPath } from "./wire.ts";
+import { type HeaderFields, type WireRequest, bucketPath, isOutgoing, keyPath } from "./wire.ts";
 
 export interface CallsOptions {
   readonly transport: Transport;
@@ -19,6 +20,9 @@ export interface CallsOptions {
   readonly ring?: RingView | undefined;
   readonly session?: Session | undefined;
   readonly consistency?: ConsistencyLevel | undefined;
+  /** The results of reads with a staleness bound. Without it, a bound has no effect. */
+  readonly recent?: RecentReads<RawEntry> | undefined;
+  readonly kind?: CallKind | undefined;
 }
 
 export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
@@ -87,6 +91,42 @@ export class Calls {
     yield* watchLines(open, this.platform, since, signal);
   }
 
+  /** Reads a key. The result may be shared with other reads, and must not be changed. */
+  read(
+    bucket: string,
+    key: string,
+    options: CallOptions,
+    maxStalenessMs: number | undefined,
+  ): RawEntry | Promise<RawEntry> {
+    const { recent, session, transport } = this.#options;
+    // Only a node can tell whether a result has all that a session has seen.
+    if (!maxStalenessMs || recent === undefined || session !== undefined)
+      return this.key(
+        bucket,
+        key,
+        { method: "GET", path: keyPath(bucket, key) },
+        options,
+        readRawEntry,
+      );
+    const { consistency = this.#options.consistency, timeoutMs, signal } = options;
+    signal?.throwIfAborted();
+    // Other calls may wait for the same request, so the signal ends only this call's wait.
+    const load = (allowedMs: number): Promise<Loaded<RawEntry>> => {
+      const headers = { "X-Max-Staleness": `${allowedMs}ms` };
+      const request = { method: "GET", path: keyPath(bucket, key), headers } as const;
+      return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
+    };
+    const level = `${transport.token}\n${consistency}`;
+    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, timeoutMs, load);
+    if (!("then" in found)) return found.result;
+    return unlessAborted(found, signal).then(({ result }: Recent<RawEntry>) => result);
+  }
+
+  /** Drops the cached results of a key, or of all keys, after a write has ended. */
+  written(place?: string): void {
+    this.#options.recent?.written(place);
+  }
+
   /** A request for one key. */
   key<Answer>(
     bucket: string,
@@ -95,17 +135,19 @@ export class Calls {
     options: CallOptions,
     read: Read<Answer>,
   ): Promise<Answer> {
-    const { ring, session, transport } = this.#options;
+    const { ring, session, transport, kind } = this.#options;
     const isWrite = request.method !== "GET" && request.method !== "HEAD";
     const call: TransportCall = {
       isWrite,
       owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
       timeoutMs: options.timeoutMs,
       signal: options.signal,
+      kind,
+      lane: session?.laneOf(`${bucket}/${key}`),
+      isSmall: read !== readBegun && !isOutgoing(request.body),
     };
-    const levelled = this.#levelled(request, options);
-    if (session === undefined) return transport.run(levelled, call, read);
-    return this.#inSession(session, `${bucket}/${key}`, levelled, call, read);
+    const answer = transport.run(this.#levelled(request, options), call, read);
+    return isWrite ? answer.finally(() => this.written(`${bucket}/${key}`)) : answer;
   }
 
   /** A request that is not about one key. */
@@ -115,8 +157,14 @@ export class Calls {
     options: CallOptions,
     read: Read<Answer>,
   ): Promise<Answer> {
-    const call: TransportCall = { isWrite, timeoutMs: options.timeoutMs, signal: options.signal };
-    return this.#options.transport.run(this.#levelled(request, options), call, read);
+    const { transport, kind } = this.#options;
+    const call: TransportCall = {
+      isWrite,
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind,
+    };
+    return transport.run(this.#levelled(request, options), call, read);
   }
 
   #levelled(
@@ -126,28 +174,13 @@ export class Calls {
     if (consistency === undefined) return request;
     return { ...request, headers: { ...request.headers, "X-Consistency": consistency } };
   }
+}
 
-  /** Waiting for the lane counts as time of the call. */
-  #inSession<Answer>(
-    session: Session,
-    place: string,
-    request: WireRequest,
-    call: TransportCall,
-    read: Read<Answer>,
-  ): Promise<Answer> {
-    const { transport } = this.#options;
-    const { platform, timeoutMs: timeoutMsDefault } = transport.options;
-    const timeoutMs = call.timeoutMs ?? timeoutMsDefault;
-    const startMs = platform.nowMs();
-    return session.run(place, call.signal, (token, keep) => {
-      const leftMs = timeoutMs - (platform.nowMs() - startMs);
-      const timed = timeoutMs === 0 ? call : { ...call, timeoutMs: Math.max(leftMs, 1) };
-      const headers = { ...request.headers, "X-Session": token };
-      return transport.run({ ...request, headers }, timed, (response) => {
-        const next = response.headers.get("X-Session");
-        if (next !== null) keep(next);
-        return read(response);
-      });
-    });
-  }
+/** A node of an older version says nothing of the age and the expiry, so its result is not reused. */
+async function readLoaded(response: Response): Promise<Loaded<RawEntry>> {
+  const result = await readRawEntry(response);
+  const msOf = (name: string): number => parseFloat(response.headers.get(name) ?? "Infinity") || 0;
+  const ageMs = msOf("X-Age");
+  const bytes = result.kind === "value" ? result.bytes.length : JSON.stringify(result).length;
+  return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
 }

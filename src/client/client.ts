@@ -99,7 +99,8 @@ export class Client {
     const platform = { ...webPlatform, ...given };
     const pool = new NodePool(urls, "sticky");
     const how = { retries: urls.length - 1, isRetryingProblems: false, timeoutMs: 0 };
-    this.#calls = new Calls({ transport: new Transport({ platform, pool, ...how }) });
+    const transport = new Transport({ platform, pool, ...how, concurrency: Infinity });
+    this.#calls = new Calls({ transport });
   }
 
   /** The value of a key, its siblings, or that it is absent. */

@@ -6,20 +6,23 @@
  *   await carts.put("7", { items: ["apple"] });
  *
  * One client for a process: it holds the state of the nodes. Nothing of it has to be closed; it
- * keeps no process alive. It has no dependencies and, apart from `trust.ts`, uses only the APIs
+ * keeps no process alive. It has no dependencies and, apart from `runtime.ts`, uses only the APIs
  * that browsers, Workers, Deno, Node 20 and Bun have in common.
  */
 
+import { REFRESH_SHARE, RecentReads } from "../base/recent-reads.ts";
 import { Bucket, type BucketOptions } from "./bucket.ts";
 import { Calls } from "./calls.ts";
 import { json } from "./codecs.ts";
 import { ensureBuckets } from "./ensure.ts";
 import { RequestError } from "./errors.ts";
+import { withSockets } from "./node-send.ts";
 import { nodeUrl } from "./node-url.ts";
 import { NodePool } from "./node-pool.ts";
 import type { Platform } from "./platform.ts";
 import { readJson } from "./readings.ts";
 import { RingView } from "./ring-view.ts";
+import { runtimeOf } from "./runtime.ts";
 import { SESSION_LANES, Session } from "./session.ts";
 import { Transport } from "./transport.ts";
 import { badCa, trustingSend } from "./trust.ts";
@@ -31,7 +34,7 @@ const TIMEOUT_MS_DEFAULT = 10_000;
 const RETRIES_DEFAULT = 3;
 
 export interface HutchClientOptions {
-  /** Base addresses such as `http://127.0.0.1:7001`, at least one: of nodes, or of a load balancer. */
+  /** Addresses such as `http://127.0.0.1:7001` or `unix:PATH`, at least one: of nodes, or of a load balancer. */
   readonly urls: readonly string[];
   /** The token for the `Authorization` header. A function is called for each attempt. */
   readonly token?: string | (() => string) | undefined;
@@ -42,10 +45,15 @@ export interface HutchClientOptions {
   readonly ca?: string | Uint8Array | undefined;
   /** Default: the global one. A function given here has to trust the nodes' authority by itself. */
   readonly fetch?: Send | undefined;
-  /** For a whole call with all its attempts; 0: no limit. Default: 10 s. */
+  /**
+   * For a whole call with all its attempts; 0: no limit. Default: 10 s, which do not run while the call waits behind
+   * others that get responses.
+   */
   readonly timeoutMs?: number | undefined;
-  /** Attempts after the first one. Default: 3; 0: every call is sent once. */
+  /** Attempts after the first one; 0: every call is sent once. Default: 3, besides those that get `overloaded`. */
   readonly retries?: number | undefined;
+  /** The reads, and the writes, in flight to one node; more calls wait. Default: 128, and fewer above 16 nodes. */
+  readonly concurrency?: number | undefined;
   /** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
   readonly consistency?: ConsistencyLevel | undefined;
   /**
@@ -124,9 +132,9 @@ export class HutchClient {
 function callsOf(options: HutchClientOptions): Calls {
   // JavaScript callers may pass anything.
   const urls = checkedUrls(options?.urls);
-  const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token } = options;
-  checkNumbers(timeoutMs, retries);
-  const platform: Platform = {
+  const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token, concurrency } = options;
+  checkNumbers(timeoutMs, retries, concurrency);
+  const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
     ...options.platform,
@@ -138,15 +146,23 @@ function callsOf(options: HutchClientOptions): Calls {
     pool,
     retries,
     isRetryingProblems: true,
+    isPatient: options.retries === undefined,
+    concurrency,
     timeoutMs,
     isTimeoutTold: options.timeoutMs !== undefined,
     token,
   });
   const { routing = urls.length > 1 ? "owner" : "any" } = options;
-  const { protocol } = new URL(urls[0]!);
+  // A socket does not tell whether the ports of the nodes have TLS.
+  const protocol = urls.map((url) => /^https?:/.exec(url)?.[0]).find(Boolean);
+  const clock = { monoMs: platform.nowMs, wallMs: platform.wallMs };
   return new Calls({
     transport,
-    ring: routing === "owner" ? new RingView(transport, pool, platform, protocol) : undefined,
+    recent: new RecentReads(clock, REFRESH_SHARE),
+    ring:
+      routing === "owner" && protocol
+        ? new RingView(transport, pool, platform, protocol)
+        : undefined,
     session: sessionOf(options.session),
     consistency: options.consistency,
   });
@@ -159,8 +175,15 @@ function sendingOf(options: HutchClientOptions, urls: readonly string[]): Partia
     if (ca !== undefined) throw badCa("it has no effect on the option fetch; pass one of them");
     return sendingBy(options.fetch);
   }
-  const send = urls.some((url) => url.startsWith("https:")) ? trustingSend(ca) : undefined;
-  return send === undefined ? {} : { send, sendWhole: undefined };
+  const has = (protocol: string): boolean => urls.some((url) => url.startsWith(protocol));
+  const send = (has("https:") ? trustingSend(ca) : undefined) ?? webPlatform.send;
+  const runtime = runtimeOf();
+  if (options.platform?.send !== undefined) return {};
+  if (runtime === undefined) {
+    if (has("unix:")) throw badUrls(urls, "a socket needs Bun, or Node 20.16 or later");
+    return {};
+  }
+  return { send: withSockets(runtime, send), sendWhole: undefined };
 }
 
 /** A platform that cannot send streams cannot do so through this function either. */
@@ -175,19 +198,25 @@ function sessionOf(session: boolean | string | undefined): Session | undefined {
 
 function checkedUrls(given: unknown): string[] {
   if (!Array.isArray(given) || given.some((url) => typeof url !== "string"))
-    throw new RequestError(
-      "bad-config",
-      `Cannot make a client: urls ${JSON.stringify(given)}: want strings, as in { urls: ["http://127.0.0.1:7001"] }`,
-    );
+    throw badUrls(given, 'want strings, as in { urls: ["http://127.0.0.1:7001"] }');
   const urls = given.map(nodeUrl).filter((url) => url !== undefined);
   if (urls.length > 0 && urls.length === given.length) return urls;
-  throw new RequestError(
+  throw badUrls(given, "want at least one, all http:// or https://, or unix:PATH");
+}
+
+function badUrls(urls: unknown, why: string): RequestError {
+  return new RequestError(
     "bad-config",
-    `Cannot make a client: urls ${JSON.stringify(given)}: want at least one, all http:// or https://`,
+    `Cannot make a client: urls ${JSON.stringify(urls)}: ${why}`,
   );
 }
 
-function checkNumbers(timeoutMs: number, retries: number): void {
+function checkNumbers(timeoutMs: number, retries: number, concurrency = 1): void {
+  if (!(concurrency >= 1))
+    throw new RequestError(
+      "bad-config",
+      `Cannot make a client: concurrency ${concurrency}: want at least 1`,
+    );
   if (!(timeoutMs >= 0) || !Number.isInteger(retries) || retries < 0)
     throw new RequestError(
       "bad-config",

@@ -8,6 +8,8 @@
  * backoff ends first is tried.
  */
 
+import type { CallQueue } from "./call-queue.ts";
+
 const BAD_MS_MIN = 1000;
 const BAD_MS_MAX = 16_000;
 /** Nodes beyond the given addresses come from the ring; more would be a ring that no cluster has. */
@@ -21,6 +23,8 @@ export interface PoolNode {
   id: string;
   badUntilMs: number;
   badMs: number;
+  /** By the kind of call. */
+  readonly queues: Record<string, CallQueue>;
 }
 
 /** `sticky`: the one that responded last; `spread`: each one in turn. */
@@ -37,6 +41,10 @@ export class NodePool {
     this.#next = firstIndex;
   }
 
+  get size(): number {
+    return this.#nodes.length;
+  }
+
   /**
    * The node for the next attempt.
    *
@@ -51,6 +59,8 @@ export class NodePool {
     const start = this.#next;
     if (this.#order === "spread" && tried.length === 0)
       this.#next = (this.#next + 1) % this.#nodes.length;
+    const due = this.#nodes[start]!;
+    if (tried.length === 0 && due.badUntilMs <= nowMs) return due;
     const inTurn = this.#nodes.map((_, i) => this.#nodes[(start + i) % this.#nodes.length]!);
     const untried = inTurn.filter((node) => !tried.includes(node));
     const candidates = untried.length > 0 ? untried : inTurn;
@@ -108,5 +118,5 @@ export class NodePool {
 }
 
 function newNode(url: string, isGiven: boolean): PoolNode {
-  return { url: url.replace(/\/+$/, ""), isGiven, id: "", badUntilMs: 0, badMs: 0 };
+  return { url: url.replace(/\/+$/, ""), isGiven, id: "", badUntilMs: 0, badMs: 0, queues: {} };
 }

@@ -1,6 +1,6 @@
 /**
  * `fetch` on top of `node:https`, as far as the client uses it. Node's own `fetch` takes no
- * certificate authority, so requests that need one go through a pool of connections instead.
+ * certificate authority and no Unix socket, so requests that need one go this way instead.
  *
  * Bodies stream in both directions with backpressure, a content encoding is undone, and redirects
  * are not followed. An idle connection does not keep the process alive.
@@ -10,10 +10,11 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Agent } from "node:https";
 import type { Readable, Transform } from "node:stream";
 import { formatOf } from "./content-encoding.ts";
+import { socketOf } from "./node-url.ts";
+import type { Runtime } from "./runtime.ts";
 import type { Send } from "./wire.ts";
 
-/** Loads a module of the runtime without an import, which bundlers for browsers would refuse. */
-export type Builtin = NodeJS.Process["getBuiltinModule"];
+type Incoming = Readable & Pick<IncomingMessage, "statusCode" | "rawHeaders">;
 
 const DECODERS: Readonly<Record<string, string>> = {
   gzip: "createGunzip",
@@ -23,13 +24,33 @@ const DECODERS: Readonly<Record<string, string>> = {
 };
 const STATUSES_WITHOUT_BODY = [204, 205, 304];
 
-export function nodeSend(builtin: Builtin, agent: Agent): Send {
+/** Sends to a `unix:` address through its socket, and to any other through `send`. */
+export function withSockets(runtime: Runtime, send: Send): Send {
+  return (url, request) => {
+    const socket = socketOf(url);
+    if (socket === undefined) return send(url, request);
+    if (runtime.versions.bun === undefined) return nodeSend(runtime)(url, request);
+    return send(`http://localhost${socket.target}`, {
+      ...request,
+      unix: socket.path,
+    } as RequestInit);
+  };
+}
+
+/** @param agent for `https:`; a request to a socket has a connection of its own */
+export function nodeSend(runtime: Runtime, agent: Agent | false = false): Send {
   return (url, { method = "GET", headers, body, signal }) =>
     new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       // `requestInit` makes the headers.
       const options = { method, headers: headers as Record<string, string>, agent };
-      const request = builtin("node:https").request(url, options);
+      const socket = socketOf(url);
+      const request =
+        socket === undefined
+          ? runtime.getBuiltinModule("node:https").request(url, options)
+          : runtime
+              .getBuiltinModule("node:http")
+              .request({ ...options, socketPath: socket.path, path: socket.target });
       const abort = (): void => {
         reject(signal!.reason);
         request.destroy();
@@ -41,7 +62,7 @@ export function nodeSend(builtin: Builtin, agent: Agent): Send {
         // A node may refuse an upload before its end. The rest is not sent.
         incoming.on("end", () => request.writableEnded || request.destroy());
         try {
-          resolve(responseOf(builtin, incoming, method));
+          resolve(responseOf(runtime, incoming, method));
         } catch (thrown) {
           request.destroy(thrown as Error); // `Response` throws errors only
         }
@@ -70,7 +91,7 @@ async function pump(body: ReadableStream<Uint8Array>, request: ClientRequest): P
   await Promise.all([send(), closed.then(() => (wake(), reader.cancel()))]);
 }
 
-function responseOf(builtin: Builtin, incoming: IncomingMessage, method: string): Response {
+export function responseOf(runtime: Runtime, incoming: Incoming, method: string): Response {
   const { statusCode: status = 0, rawHeaders } = incoming;
   const headers = new Headers();
   for (let index = 0; index < rawHeaders.length; index += 2)
@@ -80,9 +101,13 @@ function responseOf(builtin: Builtin, incoming: IncomingMessage, method: string)
     return new Response(null, { status, headers });
   }
   const name = DECODERS[formatOf(headers.get("Content-Encoding") ?? "") ?? ""] ?? "";
-  const decoder: Transform | undefined = Reflect.get(builtin("node:zlib"), name)?.();
+  const decoder: Transform | undefined = Reflect.get(
+    runtime.getBuiltinModule("node:zlib"),
+    name,
+  )?.();
   // The pipeline passes an error on to the decoder, where the reader gets it.
-  if (decoder !== undefined) builtin("node:stream").pipeline(incoming, decoder, () => undefined);
+  if (decoder !== undefined)
+    runtime.getBuiltinModule("node:stream").pipeline(incoming, decoder, () => undefined);
   return new Response(streamOf(decoder ?? incoming), { status, headers });
 }
 

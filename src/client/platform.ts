@@ -11,6 +11,19 @@ export type SendWhole = (
   onSent: (bytes: number) => void,
 ) => Promise<Response>;
 
+/**
+ * Returns `undefined` for a request that has to go through `send`.
+ *
+ * @param url the node's address
+ * @param onBegin receives a function that abandons the request
+ */
+export type SendSmall = (
+  url: string,
+  target: string,
+  request: RequestInit,
+  onBegin: (cancel: () => void) => void,
+) => Promise<Response> | undefined;
+
 export interface Platform {
   readonly send: Send;
   /**
@@ -20,6 +33,10 @@ export interface Platform {
    * applies
    */
   readonly sendWhole?: SendWhole | undefined;
+  /** A cheaper `send` for requests on one key, whose response is read whole. */
+  readonly sendSmall?: SendSmall | undefined;
+  /** Unix time, which goes on during sleep. Default: `Date.now`. */
+  readonly wallMs?: () => number;
   /** A monotonic clock. */
   readonly nowMs: () => number;
   /** Evenly in [0, 1). */

@@ -78,6 +78,7 @@ export class PrefixDeletion {
   async #ask(method: "GET" | "DELETE", options: CallOptions): Promise<DeletionStatus> {
     // Both requests may be repeated, and the node responds to both with the job.
     const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
+    if ((status as DeletionStatus).state !== "running") this.#calls.written();
     return status as DeletionStatus;
   }
 }
@@ -92,7 +93,7 @@ export async function deleteByPrefix(
   const all = options.all === true ? 1 : undefined;
   const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
   const request = { method: "POST", path: bucketPath("deletions", bucket), query } as const;
-  const answer = await calls.any(request, !isDryRun, options, readJson);
+  const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
   // The route responds with these two shapes.
   if (isDryRun) return answer as DeletionPreview;
   return new PrefixDeletion(calls, bucket, (answer as DeletionStatus).id);

@@ -56,6 +56,13 @@ export async function readRawEntry(response: Response): Promise<RawEntry> {
   return { kind: "absent", context: problem.context };
 }
 
+/** For a cached entry, so that callers never share an object. Headers are only read. */
+export function copyOf(raw: RawEntry): RawEntry {
+  if (raw.kind === "value")
+    return { kind: "value", bytes: raw.bytes.slice(), headers: raw.headers };
+  return raw.kind === "absent" ? raw : { ...raw, siblings: structuredClone(raw.siblings) };
+}
+
 export async function entryOf<Value, Input>(
   raw: RawEntry,
   key: string,

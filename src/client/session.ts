@@ -15,49 +15,35 @@
  * its floor.
  */
 
-import { unlessAborted } from "./platform.ts";
+import { CallQueue } from "./call-queue.ts";
 
 /** Power of two. 16 requests at a time find a lane taken once in 17 times. */
 export const SESSION_LANES = 256;
 const NEW_SESSION = "new";
 
+export interface SessionLane {
+  /** Only the request that has entered `queue` uses and replaces it. */
+  token: string;
+  readonly queue: CallQueue;
+}
+
 export class Session {
-  readonly #tokens: string[];
-  readonly #ends: (Promise<void> | undefined)[];
+  readonly #lanes: readonly SessionLane[];
 
   constructor(token: string, laneCount: number) {
-    this.#tokens = new Array<string>(laneCount).fill(token === "" ? NEW_SESSION : token);
-    this.#ends = new Array<undefined>(laneCount).fill(undefined);
+    this.#lanes = Array.from({ length: laneCount }, () => ({
+      token: token || NEW_SESSION,
+      queue: new CallQueue(),
+    }));
   }
 
   /** The token to hand on; "" where there are many. */
   get token(): string {
-    return this.#tokens.length === 1 ? this.#tokens[0]! : "";
+    return this.#lanes.length === 1 ? this.#lanes[0]!.token : "";
   }
 
-  /**
-   * Runs `call` when its lane is free.
-   *
-   * @param call gets the token, and passes the response's token to `keep`
-   */
-  run<Answer>(
-    place: string,
-    signal: AbortSignal | undefined,
-    call: (token: string, keep: (token: string) => void) => Promise<Answer>,
-  ): Promise<Answer> {
-    const lane = hashOf(place) & (this.#tokens.length - 1);
-    const before = this.#ends[lane];
-    const turn = async (): Promise<Answer> => {
-      if (before !== undefined) await unlessAborted(before, signal);
-      return call(this.#tokens[lane]!, (token) => void (this.#tokens[lane] = token));
-    };
-    const answer = turn();
-    // If a waiting call gives up, the later calls still wait for the earlier ones.
-    const end: Promise<void> = Promise.allSettled([before, answer]).then(() => {
-      if (this.#ends[lane] === end) this.#ends[lane] = undefined;
-    });
-    this.#ends[lane] = end;
-    return answer;
+  laneOf(place: string): SessionLane {
+    return this.#lanes[hashOf(place) & (this.#lanes.length - 1)]!;
   }
 }
 

@@ -15,17 +15,24 @@
  *   load.
  * - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that
  *   a node that hangs leaves time for another.
+ * - Each node has a queue for each kind of call (`call-queue.ts`). The default timeout of a waiting
+ *   call does not run while the node responds to the calls ahead of it.
+ * - `overloaded` had no effect, and is retried until the deadline. A call keeps its slot during the
+ *   pause, so the slots bound the load of these retries instead of the budget.
  * - If one attempt of a write has an unknown outcome, the error says so, regardless of later
  *   attempts.
  * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
  */
 
 import { HutchError, messageOf } from "../base/errors.ts";
+import { CallQueue, WAITING_CALLS_MAX } from "./call-queue.ts";
 import { certificateRemedy } from "./certificate-errors.ts";
 import { RequestError } from "./errors.ts";
 import type { NodePool, PoolNode } from "./node-pool.ts";
-import { type Platform, sleep, unlessAborted } from "./platform.ts";
+import { shownUrl } from "./node-url.ts";
+import { type Platform, sleep } from "./platform.ts";
 import { RetryBudget } from "./retry-budget.ts";
+import type { SessionLane } from "./session.ts";
 import {
   type HeaderFields,
   type OutgoingBody,
@@ -46,7 +53,24 @@ const NODE_TIMEOUT_MS_MAX = 60_000;
 /** The node times out this much earlier than the client, so that its response can give the reason. */
 const ANSWER_MS_MAX = 100;
 /** Errors of a connection that was never established, so nothing was sent. */
-const NEVER_SENT = new Set(["ECONNREFUSED", "ConnectionRefused", "ENOTFOUND", "EAI_AGAIN"]);
+const NEVER_SENT =
+  /^(?:E(?:CONNREFUSED|NOTFOUND|AI_AGAIN|NOENT|ACCES)|ConnectionRefused|FailedToOpenSocket)$/;
+/** The default limit on the reads, and on the writes, that are in flight to one node ... */
+export const CONCURRENCY_DEFAULT: number = 128;
+/** ... and to all nodes together, which bounds the connections to a large cluster. */
+const CONCURRENCY_TOTAL = 2048;
+/** The share of that limit for each kind of call. A node takes 16 uploads and 4 deletions by prefix at once. */
+const SHARES: Readonly<Record<CallKind, number>> = {
+  read: 1,
+  write: 1,
+  lease: 1,
+  upload: 1 / 8,
+  job: 1 / 32,
+};
+/** A call without a deadline retries `overloaded` this often, with pauses of about a second. */
+const OVERLOADS_MAX = 60;
+
+export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 
 export interface TransportOptions {
   readonly platform: Platform;
@@ -55,6 +79,10 @@ export interface TransportOptions {
   readonly retries: number;
   /** If false, only attempts without a response are retried, and without pauses. */
   readonly isRetryingProblems: boolean;
+  /** Whether attempts that get `overloaded` are retried beyond `retries`. */
+  readonly isPatient?: boolean;
+  /** The reads, and the writes, in flight to one node. */
+  readonly concurrency?: number | undefined;
   /** 0: none. */
   readonly timeoutMs: number;
   /**
@@ -71,7 +99,14 @@ export interface TransportCall {
   readonly owners?: readonly string[];
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Selects the node's queue. Default: by `isWrite` and the body. */
+  readonly kind?: CallKind | undefined;
+  readonly lane?: SessionLane | undefined;
+  /** The response is about one key, and is read whole. */
+  readonly isSmall?: boolean;
 }
+
+type Cancel = (reason: unknown) => void;
 
 interface Running {
   readonly request: WireRequest;
@@ -80,7 +115,12 @@ interface Running {
   readonly outgoing: OutgoingBody | undefined;
   /** For the whole call, or for each silence of an outgoing body; `Infinity` for none. */
   readonly timeoutMs: number;
-  readonly deadlineMs: number;
+  /** Whether the caller chose `timeoutMs`. */
+  readonly isChosen: boolean;
+  deadlineMs: number;
+  /** The failed attempts, and those of them that do not count as retries. */
+  failedCount: number;
+  overloadCount: number;
   readonly tried: PoolNode[];
   readonly failures: string[];
   /** An attempt of a write ended with an unknown outcome. */
@@ -92,6 +132,8 @@ interface Running {
 export class Transport {
   readonly options: TransportOptions;
   readonly #budget: RetryBudget;
+  /** The latest `movedMs` of all queues. The request that holds a session's lane may wait in any of them. */
+  #movedMs = -Infinity;
 
   constructor(options: TransportOptions) {
     this.options = options;
@@ -117,6 +159,9 @@ export class Transport {
       call,
       outgoing,
       timeoutMs,
+      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
+      failedCount: 0,
+      overloadCount: 0,
       deadlineMs: outgoing === undefined ? platform.nowMs() + timeoutMs : Infinity,
       tried: [],
       failures: [],
@@ -125,14 +170,106 @@ export class Transport {
     };
     call.signal?.throwIfAborted();
     this.#budget.pay();
-    for (let attempt = 0; ; attempt++) {
-      const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
-      try {
-        return await this.#attempt(running, node, attempt, read);
-      } catch (thrown) {
-        await this.#afterFailure(running, node, attempt, thrown);
+    const lane = call.lane?.queue;
+    if (lane?.enter(1) === false) await this.#wait(running, lane);
+    const kind = call.kind ?? (outgoing !== undefined ? "upload" : call.isWrite ? "write" : "read");
+    try {
+      for (;;) {
+        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
+        const queue = (node.queues[kind] ??= new CallQueue());
+        const isWaiting = !queue.enter(this.#runningMax(kind));
+        if (isWaiting) await this.#wait(running, queue, node);
+        try {
+          // The node may have failed during the wait.
+          const nowMs = isWaiting ? platform.nowMs() : Infinity;
+          if (node.badUntilMs > nowMs && pool.hasFresh(running.tried, nowMs)) continue;
+          const answer = await this.#attempt(running, node, read);
+          this.#moved(queue);
+          return answer;
+        } catch (thrown) {
+          await this.#afterFailure(running, node, queue, thrown);
+        } finally {
+          queue.leave();
+        }
       }
+    } finally {
+      lane?.leave();
     }
+  }
+
+  #runningMax(kind: CallKind): number {
+    const { pool, concurrency } = this.options;
+    return (
+      SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size))
+    );
+  }
+
+  #moved(queue: CallQueue): void {
+    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
+  }
+
+  /** Resolves when the call has a slot of the queue. If it throws, the call has none. */
+  async #wait(running: Running, queue: CallQueue, node?: PoolNode): Promise<void> {
+    const { platform } = this.options;
+    const { outgoing, isChosen, timeoutMs } = running;
+    const sinceMs = platform.nowMs();
+    const leftMs = Math.min(running.deadlineMs - sinceMs, timeoutMs);
+    const deadlineMs = (): number => {
+      // The uploads ahead may take any time, so an upload waits for as long as its node has not failed.
+      if (outgoing !== undefined && !node?.badMs) return Infinity;
+      const movedMs = node === undefined ? this.#movedMs : queue.movedMs;
+      return leftMs + (isChosen ? sinceMs : Math.max(sinceMs, movedMs));
+    };
+    const late = (): RequestError => finalError(running, notSentError(running, node));
+    if (queue.waitingCount >= WAITING_CALLS_MAX) throw late();
+    await this.#within<void>(running, leftMs, deadlineMs, late, (resolve) =>
+      queue.wait(resolve, running.failedCount > 0),
+    );
+    if (outgoing !== undefined) return;
+    running.deadlineMs = deadlineMs();
+    if (platform.nowMs() < running.deadlineMs) return;
+    queue.leave();
+    throw late();
+  }
+
+  /**
+   * Runs `work` until it settles, the call's signal aborts, or the deadline has passed.
+   *
+   * @param stepMs the longest time between two looks at the deadline, which may move
+   * @param work returns a function that cancels it
+   */
+  #within<Result>(
+    { call: { signal } }: Running,
+    stepMs: number,
+    deadlineMs: () => number,
+    late: () => RequestError,
+    work: (resolve: (result: Result) => void, reject: (reason: unknown) => void) => Cancel,
+  ): Promise<Result> {
+    const { platform } = this.options;
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      let stopAlarm: (() => void) | undefined;
+      const ending =
+        <Value>(settle: (value: Value) => void) =>
+        (value: Value): void => {
+          stopAlarm?.();
+          signal?.removeEventListener("abort", onAbort);
+          settle(value);
+        };
+      const giveUp = (reason: unknown): void => {
+        ending(reject)(reason);
+        cancel(reason);
+      };
+      const onAbort = (): void => giveUp(signal!.reason);
+      const look = (): void => {
+        const leftMs = deadlineMs() - platform.nowMs();
+        if (leftMs > 0) stopAlarm = platform.alarm(Math.min(leftMs, stepMs), look);
+        else giveUp(late());
+      };
+      const cancel = work(ending(resolve), ending(reject));
+      if (stepMs < Infinity) stopAlarm = platform.alarm(stepMs, look);
+      signal?.addEventListener("abort", onAbort);
+    });
   }
 
   /**
@@ -142,10 +279,10 @@ export class Transport {
   async #afterFailure(
     running: Running,
     node: PoolNode,
-    attempt: number,
+    queue: CallQueue,
     thrown: unknown,
   ): Promise<void> {
-    const { platform, pool, retries, isRetryingProblems } = this.options;
+    const { platform, pool, isRetryingProblems, isPatient } = this.options;
     const { call, tried, outgoing } = running;
     // The caller's own reason, as it is.
     if (call.signal?.aborted) throw thrown;
@@ -153,14 +290,25 @@ export class Transport {
     const nowMs = platform.nowMs();
     if (error.status === 0 || error.code === "shutting-down") pool.failed(node, nowMs);
     if (!tried.includes(node)) tried.push(node);
+    const isOverload = error.code === "overloaded" && error.retry === "safe";
+    // A proxy may respond for a node that is silent.
+    if (error.status > 0 && error.status < 500) this.#moved(queue);
+    const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
     const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
-    const isOver = attempt >= retries || outgoing?.isRepeatable === false;
+    const isOver = (!isFree && this.#isLast(running)) || outgoing?.isRepeatable === false;
     if (!isRetried || isOver) throw finalError(running, error);
-    const pauseMs = isRetryingProblems ? this.#pauseMs(running, attempt, error) : 0;
+    const pauseMs = isRetryingProblems ? this.#pauseMs(running, error) : 0;
     if (nowMs + pauseMs >= running.deadlineMs) throw finalError(running, error);
-    if (isRetryingProblems && !this.#isAffordable(running, error)) throw finalError(running, error);
+    if (isRetryingProblems && !isFree && !this.#isAffordable(running, error))
+      throw finalError(running, error);
+    running.failedCount++;
+    if (isFree) running.overloadCount++;
     if (error.retry === "safe-with-idempotency-key") running.isUncertain = call.isWrite;
     if (pauseMs > 0) await sleep(platform, pauseMs, call.signal);
+  }
+
+  #isLast({ failedCount, overloadCount }: Running): boolean {
+    return failedCount - overloadCount >= this.options.retries;
   }
 
   /**
@@ -173,67 +321,73 @@ export class Transport {
     return (error.status === 0 && pool.hasFresh(tried, nowMs)) || this.#budget.take(nowMs);
   }
 
-  #pauseMs({ tried }: Running, attempt: number, error: RequestError): number {
+  #pauseMs({ tried, failedCount }: Running, error: RequestError): number {
     const { platform, pool } = this.options;
     const isElsewhere = pool.hasFresh(tried, platform.nowMs());
     // There was no response and another node is available, so a pause would not help.
     if (isElsewhere && error.status === 0) return 0;
-    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN * 2 ** attempt, PAUSE_MS_MAX);
+    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN * 2 ** failedCount, PAUSE_MS_MAX);
     return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
   }
 
-  async #attempt<Answer>(
+  #attempt<Answer>(
     running: Running,
     node: PoolNode,
-    attempt: number,
     read: (response: Response) => Answer | Promise<Answer>,
   ): Promise<Answer> {
     const { platform, pool } = this.options;
     const { request, call, outgoing } = running;
-    const budgetMs = this.#budgetMs(running, attempt);
-    const exchange = async (signal: AbortSignal | undefined): Promise<Answer> => {
-      const init = requestInit(request, this.#headers(running, attempt, budgetMs), signal);
-      const sender = outgoing ?? platform;
-      const response = checkedAnswer(
-        await sender.send(addressOf(node.url, request), init),
-        node.url,
-      );
+    const budgetMs = this.#budgetMs(running);
+    let cancel: Cancel | undefined;
+    const send = (init: RequestInit): Promise<Response> => {
+      if (budgetMs !== Infinity || call.signal !== undefined) {
+        const controller = new AbortController();
+        cancel = (reason) => controller.abort(reason);
+        init.signal = controller.signal;
+      }
+      return (outgoing ?? platform).send(addressOf(node.url, request), init);
+    };
+    const exchange = async (): Promise<Answer> => {
+      const init = requestInit(request, this.#headers(running, budgetMs));
+      const small = call.isSmall
+        ? platform.sendSmall?.(node.url, request.path, init, (own) => (cancel = own))
+        : undefined;
+      const response = checkedAnswer(await (small ?? send(init)), node.url);
       pool.answered(node, response.headers.get("X-Node"));
+      if (call.lane) call.lane.token = response.headers.get("X-Session") ?? call.lane.token;
       return read(response);
     };
-    if (budgetMs === Infinity && call.signal === undefined) return exchange(undefined);
-    const controller = new AbortController();
-    const onAbort = (): void => controller.abort(call.signal!.reason);
-    const stopAlarm = alarmOf(platform, budgetMs, outgoing, () =>
-      controller.abort(timeoutError(running, budgetMs)),
-    );
-    call.signal?.addEventListener("abort", onAbort, { once: true });
-    try {
-      // Also ends where the platform does not listen to its signal.
-      return await unlessAborted(exchange(controller.signal), controller.signal);
-    } finally {
-      stopAlarm();
-      call.signal?.removeEventListener("abort", onAbort);
-    }
+    // Each piece of a streamed body restarts the timeout.
+    const deadlineMs = (): number => (outgoing?.movedMs ?? -Infinity) + budgetMs;
+    const late = (): RequestError => timeoutError(running, budgetMs);
+    return this.#within(running, budgetMs, deadlineMs, late, (resolve, reject) => {
+      exchange().then(resolve, reject);
+      return (reason) => cancel?.(reason);
+    });
   }
 
-  #budgetMs({ deadlineMs, timeoutMs, outgoing }: Running, attempt: number): number {
-    if (outgoing !== undefined) return timeoutMs;
-    const leftMs = deadlineMs - this.options.platform.nowMs();
-    if (deadlineMs === Infinity || attempt >= this.options.retries) return Math.max(leftMs, 1);
+  #budgetMs(running: Running): number {
+    if (running.outgoing !== undefined) return running.timeoutMs;
+    const leftMs = running.deadlineMs - this.options.platform.nowMs();
+    if (this.#isLast(running)) return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
 
-  #headers({ call, request }: Running, attempt: number, budgetMs: number): HeaderFields {
-    const { token, isTimeoutTold = false } = this.options;
-    const bearer = typeof token === "function" ? token() : token;
+  /** The token of the next attempt; "" for none. */
+  get token(): string {
+    const { token = "" } = this.options;
+    return (typeof token === "function" ? token() : token) ?? "";
+  }
+
+  #headers({ call, request, isChosen, failedCount }: Running, budgetMs: number): HeaderFields {
+    const { token } = this;
     // A read without options may be served from the node's response cache.
-    const isChosen = call.timeoutMs !== undefined || isTimeoutTold;
     const isTold = budgetMs < NODE_TIMEOUT_MS || (isChosen && budgetMs !== Infinity);
     return {
-      Authorization: bearer === undefined || bearer === "" ? undefined : `Bearer ${bearer}`,
+      Authorization: token && `Bearer ${token}`,
       "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
-      "X-Attempt": attempt === 0 && request.hasNewKey === true ? "first" : undefined,
+      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
+      "X-Session": call.lane?.token,
     };
   }
 }
@@ -243,24 +397,12 @@ function nodeTimeout(budgetMs: number): string {
   return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
 }
 
-/** Fires at the timeout, which each piece of a streamed body restarts. Returns a function that cancels it. */
-function alarmOf(
-  platform: Platform,
-  budgetMs: number,
-  outgoing: OutgoingBody | undefined,
-  ring: () => void,
-): () => void {
-  if (budgetMs === Infinity) return () => undefined;
-  let stop: () => void;
-  const wait = (ms: number): void => {
-    stop = platform.alarm(ms, () => {
-      const leftMs = outgoing === undefined ? 0 : outgoing.movedMs + budgetMs - platform.nowMs();
-      if (leftMs > 0) wait(Math.min(leftMs, budgetMs));
-      else ring();
-    });
-  };
-  wait(budgetMs);
-  return () => stop();
+function notSentError({ request }: Running, node: PoolNode | undefined): RequestError {
+  return new RequestError(
+    node?.badMs ? "node-unreachable" : "overloaded",
+    `Cannot ${request.method} ${request.path}: it was not sent, because the calls ahead of it did not end in time`,
+    { retry: "safe" },
+  );
 }
 
 function timeoutError({ request, call }: Running, budgetMs: number): RequestError {
@@ -278,7 +420,7 @@ function asRequestError(thrown: unknown, running: Running, url: string): Request
   if (thrown instanceof RequestError) return thrown;
   if (thrown instanceof HutchError)
     return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
-  const failure = `${url} (${reasonOf(thrown)})`;
+  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
   // A `fetch` that brings its own advice, as the command line's does, knows better.
   if (!("advice" in Object(thrown))) running.remedy ||= certificateRemedy(thrown);
   if (!running.failures.includes(failure)) running.failures.push(failure);
@@ -293,14 +435,14 @@ function asRequestError(thrown: unknown, running: Running, url: string): Request
 
 /** Node says "fetch failed" and keeps what happened in the cause. */
 function reasonOf(thrown: unknown): string {
-  const { cause } = thrown as { cause?: unknown };
-  return cause instanceof Error && cause.message !== "" ? cause.message : messageOf(thrown);
+  const { cause, code } = thrown as { cause?: unknown; code?: unknown };
+  return (cause instanceof Error && cause.message) || messageOf(thrown) || String(code);
 }
 
 function wasNeverSent(thrown: unknown): boolean {
   const { code, cause } = thrown as { code?: unknown; cause?: { code?: unknown } };
   if (certificateRemedy(thrown) !== "") return true;
-  return NEVER_SENT.has(String(code)) || NEVER_SENT.has(String(cause?.code));
+  return NEVER_SENT.test(String(code)) || NEVER_SENT.test(String(cause?.code));
 }
 
 function finalError({ isUncertain, request }: Running, error: RequestError): RequestError {

@@ -12,20 +12,12 @@ import { messageOf } from "../base/errors.ts";
 import { atHome } from "../base/home.ts";
 import { certificateRemedy, codeOf } from "./certificate-errors.ts";
 import { RequestError } from "./errors.ts";
-import { type Builtin, nodeSend } from "./node-send.ts";
+import { nodeSend } from "./node-send.ts";
+import { IDLE_MS, type Runtime, runtimeOf } from "./runtime.ts";
 import { webPlatform } from "./web-platform.ts";
 import type { Send } from "./wire.ts";
 
 const PEM = "-----BEGIN CERTIFICATE-----";
-/** Shorter than a node's idle timeout, so that no request meets a connection that is closing. */
-const IDLE_MS = 4000;
-
-/** The part of Node's and Bun's `process` that this file needs. */
-interface Runtime {
-  readonly env: Readonly<Record<string, string | undefined>>;
-  readonly versions: { readonly bun?: string };
-  readonly getBuiltinModule: Builtin;
-}
 
 interface Authorities {
   readonly pem: string;
@@ -59,16 +51,6 @@ export function trustingSend(ca: string | Uint8Array | undefined): Send | undefi
 
 export function badCa(reason: string): RequestError {
   return new RequestError("bad-config", `Cannot use the option ca: ${reason}`);
-}
-
-/** Deno and Workers imitate `process`, but have their own settings for authorities. */
-function runtimeOf(): Runtime | undefined {
-  const { process: runtime, navigator } = globalThis as {
-    readonly process?: Runtime;
-    readonly navigator?: { readonly userAgent?: string };
-  };
-  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
-  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
 }
 
 function readAuthorities(runtime: Runtime, path: string): Authorities {
@@ -138,9 +120,8 @@ function preferringFetch(trusting: Send): Send {
 function sendWith(runtime: Runtime, ca: string): Send {
   if (runtime.versions.bun !== undefined)
     return (url, request) => webPlatform.send(url, { ...request, tls: { ca } } as RequestInit);
-  const builtin: Builtin = (name: string) => runtime.getBuiltinModule(name) as never;
-  const secureContext = builtin("node:tls").createSecureContext({ ca });
-  const { Agent } = builtin("node:https");
-  const send = nodeSend(builtin, new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS }));
+  const secureContext = runtime.getBuiltinModule("node:tls").createSecureContext({ ca });
+  const { Agent } = runtime.getBuiltinModule("node:https");
+  const send = nodeSend(runtime, new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS }));
   return (url, request) => (url.startsWith("https:") ? send : webPlatform.send)(url, request);
 }

@@ -1,6 +1,6 @@
 /**
- * The platform APIs that browsers, Workers, Deno, Node and Bun share. Only `trust.ts` and
- * `node-send.ts` name others.
+ * The platform APIs that browsers, Workers, Deno, Node and Bun share. The client reaches others
+ * only through `runtime.ts`.
  */
 
 import { pastProxy } from "../base/this-machine.ts";
@@ -8,11 +8,12 @@ import type { Platform } from "./platform.ts";
 
 const KEY_BYTES = 16;
 
-export const webPlatform: Platform = {
+export const webPlatform: Platform & { readonly wallMs: () => number } = {
   // Called without a receiver: some runtimes refuse `fetch` as a method of another object.
   send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
   nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
   random: () => Math.random(),
   alarm: (ms, ring) => {
     const timer = setTimeout(ring, ms);

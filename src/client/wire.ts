@@ -9,6 +9,7 @@ import type { ErrorCode, Retry } from "../base/errors.ts";
 import { PROCESS_CODES, REST_CODES, attempt } from "../base/errors.ts";
 import { toBase64url } from "./base64.ts";
 import { RequestError, ValueError } from "./errors.ts";
+import { shownUrl } from "./node-url.ts";
 import type { WriteOptions } from "./types.ts";
 
 /** The shape of the global `fetch`. */
@@ -130,7 +131,6 @@ function escaped(value: string | number | Uint8Array): string {
 export function requestInit(
   { method, headers, body }: WireRequest,
   more: HeaderFields,
-  signal: AbortSignal | undefined,
 ): RequestInit {
   const given: Record<string, string> = {};
   addHeaders(given, headers);
@@ -139,7 +139,6 @@ export function requestInit(
   // A view of a plain buffer; TypeScript also thinks of shared memory here.
   if (body !== undefined && !isOutgoing(body))
     request.body = body as string | Uint8Array<ArrayBuffer>;
-  if (signal !== undefined) request.signal = signal;
   return request;
 }
 
@@ -163,7 +162,7 @@ export function checkedAnswer(response: Response, url: string): Response {
     return response;
   throw new RequestError(
     "node-unreachable",
-    `Cannot talk to ${url}: a server responds there (status ${response.status}), but it is not a hutch node`,
+    `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`,
     { status: response.status },
   );
 }

@@ -27,6 +27,7 @@ import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
 import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
+import { STALENESS } from "./staleness-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
@@ -52,6 +53,7 @@ export const OWN_RUN_NAMES = [
   "damaged index",
   "mirrors",
   "hot key",
+  "staleness",
   "wrong clocks",
   "clock scenarios",
   "merging",
@@ -742,6 +744,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SHARING,
   ...MERGING,
   ...CACHES,
+  ...STALENESS,
   ...STRONG,
   ...WENT_BACK,
   ...SUMMARIES,

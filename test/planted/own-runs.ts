@@ -43,6 +43,7 @@ import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
 import { runSpread } from "../support/scenarios/spread-run.ts";
+import { runStaleness } from "../support/scenarios/staleness-run.ts";
 import { runStrongRetries } from "../support/scenarios/strong-retries-run.ts";
 import {
   runStrong,
@@ -97,6 +98,7 @@ export const OWN_RUNS = {
   "damaged index": (seed) => runDamagedIndex(seed),
   mirrors: (seed) => new MirrorRun(seed).run(),
   "hot key": (seed) => runHotKey(seed),
+  staleness: (seed) => runStaleness(seed),
   "wrong clocks": (seed) => runWrongClocks(seed),
   "clock scenarios": (seed) => runClockScenario(seed),
   merging: (seed) => new MergingRun(seed).run(),

@@ -39,7 +39,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   client: {
     folders: ["base", "causality", "kernels/kernels-js.ts"],
     // Their types only: `test/client/build.test.ts` holds that the bundle imports nothing.
-    packages: ["node:http", "node:https", "node:stream"],
+    packages: ["node:http", "node:https", "node:net", "node:stream"],
   },
   // Of the client only what applications import of it: it stays a file of its own.
   adapters: { folders: ["base", "client/index.ts"] },
@@ -97,6 +97,8 @@ const REAL_WORLD = new Set(["bun", "cli", "load", "ui"]);
 const REAL_WORLD_FILES = new Set([
   "src/client/web-platform.ts",
   "src/client/trust.ts",
+  "src/client/runtime.ts",
+  "src/client/direct/connections.ts",
   "src/adapters/next/world.ts",
 ]);
 /** It writes and reads instants, and never asks what time it is. */

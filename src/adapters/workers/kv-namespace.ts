@@ -1,9 +1,10 @@
 /**
  * A bucket as the KV namespace of a Worker, for code that was written for one.
  *
- * Unlike in Workers KV, a read sees every write before it, nothing is cached (`cacheTtl` changes
- * nothing), and a key takes more than one write a second. Keys and values may be as large as in
- * Workers KV once nodes and bucket allow it; a refusal says how to raise the limit.
+ * Unlike in Workers KV, a read sees every write before it, nothing is cached unless the
+ * namespace has the option `cacheTtl`, and a key takes more than one write a second. Keys and
+ * values may be as large as in Workers KV once nodes and bucket allow it; a refusal says how to
+ * raise the limit.
  */
 
 import { type Bucket, type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
@@ -74,10 +75,17 @@ export type ListedKeys<Meta = unknown> =
   | { keys: ListedKey<Meta>[]; list_complete: true; cacheStatus: null }
   | { keys: ListedKey<Meta>[]; list_complete: false; cursor: string; cacheStatus: null };
 
+export interface KvNamespaceOptions {
+  /** Whether the `cacheTtl` of a read is its staleness bound, in seconds. By default every read is fresh. */
+  readonly cacheTtl?: boolean | undefined;
+}
+
 export class KvNamespace {
   readonly #bucket: Bucket<Uint8Array>;
+  readonly #usesCacheTtl: boolean;
 
-  constructor(client: HutchClient, bucket: string) {
+  constructor(client: HutchClient, bucket: string, options: KvNamespaceOptions = {}) {
+    this.#usesCacheTtl = options.cacheTtl === true;
     this.#bucket = plainBucket(client, bucket);
   }
 
@@ -189,19 +197,23 @@ export class KvNamespace {
     key: string | readonly string[],
     wanted: Wanted,
   ): Promise<ValueWithMetadata | Map<string, ValueWithMetadata>> {
-    const { type = "text" } = typeof wanted === "string" ? { type: wanted } : wanted;
+    const { type = "text", cacheTtl = 0 } = typeof wanted === "string" ? { type: wanted } : wanted;
+    const maxStalenessMs = this.#usesCacheTtl ? 1000 * cacheTtl : 0;
     if (!Object.hasOwn(READERS, type))
       throw new TypeError(`Cannot get a value as "${type}": want ${Object.keys(READERS).join()}`);
-    if (!isList(key)) return this.#readOne(key, type);
+    if (!isList(key)) return this.#readOne(key, type, maxStalenessMs);
     if (key.length > KEYS_MAX)
       throw new TypeError(`Cannot get ${key.length} keys at once: want at most ${KEYS_MAX}`);
-    const read = async (name: string) => [name, await this.#readOne(name, type)] as const;
+    const read = async (name: string) =>
+      [name, await this.#readOne(name, type, maxStalenessMs)] as const;
     return new Map(await Promise.all(key.map(read)));
   }
 
-  async #readOne(key: string, type: ValueType): Promise<ValueWithMetadata> {
+  async #readOne(key: string, type: ValueType, maxStalenessMs: number): Promise<ValueWithMetadata> {
     checkKey("GET", key);
-    const entry = await asKv("GET", () => this.#bucket.getEntry(key, KEEP_SIBLINGS));
+    const entry = await asKv("GET", () =>
+      this.#bucket.getEntry(key, { ...KEEP_SIBLINGS, maxStalenessMs }),
+    );
     if (entry.kind !== "value") return { value: null, metadata: null, cacheStatus: null };
     // A view of a plain buffer; TypeScript also thinks of shared memory here.
     const value = new Response(entry.value as Uint8Array<ArrayBuffer>);

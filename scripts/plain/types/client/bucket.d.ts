@@ -13,6 +13,8 @@ export interface BucketOptions<
 	/** For every read of this handle that finds siblings. */
 	readonly resolve?: Resolve<Value, Input> | undefined;
 	readonly consistency?: CallOptions["consistency"];
+	/** The staleness bound of `get` and `getEntry`. */
+	readonly maxStalenessMs?: number | undefined;
 }
 export declare class Bucket<
 	Value,

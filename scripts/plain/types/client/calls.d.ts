@@ -2,11 +2,13 @@
 * How a handle's requests reach the cluster: consistency level, replicas and session are added, the
 * transport does the rest.
 */
+import type { RecentReads } from "../base/recent-reads.js";
 import { type Incoming } from "./download.js";
-import type { Platform } from "./platform.js";
+import { type Platform } from "./platform.js";
+import { type RawEntry } from "./readings.js";
 import type { RingView } from "./ring-view.js";
 import type { Session } from "./session.js";
-import type { Transport } from "./transport.js";
+import type { CallKind, Transport } from "./transport.js";
 import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "./types.js";
 import { type WatchLine } from "./watching.js";
 import { type WireRequest } from "./wire.js";
@@ -16,6 +18,9 @@ export interface CallsOptions {
 	readonly ring?: RingView | undefined;
 	readonly session?: Session | undefined;
 	readonly consistency?: ConsistencyLevel | undefined;
+	/** The results of reads with a staleness bound. Without it, a bound has no effect. */
+	readonly recent?: RecentReads<RawEntry> | undefined;
+	readonly kind?: CallKind | undefined;
 }
 export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
 	readonly prefix?: string | Uint8Array | undefined;
@@ -38,6 +43,10 @@ export declare class Calls {
 	download(bucket: string, key: string | Uint8Array, options: DownloadOptions): Promise<Incoming | Response>;
 	/** The lines of a watch, from whatever node has them. */
 	watch(bucket: string, { prefix, since, withValues, signal }: WatchedLines): AsyncGenerator<WatchLine, void, undefined>;
+	/** Reads a key. The result may be shared with other reads, and must not be changed. */
+	read(bucket: string, key: string, options: CallOptions, maxStalenessMs: number | undefined): RawEntry | Promise<RawEntry>;
+	/** Drops the cached results of a key, or of all keys, after a write has ended. */
+	written(place?: string): void;
 	/** A request for one key. */
 	key<Answer>(bucket: string, key: string, request: WireRequest, options: CallOptions, read: Read<Answer>): Promise<Answer>;
 	/** A request that is not about one key. */

@@ -1,21 +1,10 @@
-/**
-* The client of applications.
-*
-*   const client = new HutchClient({ urls: ["http://127.0.0.1:7001", "http://127.0.0.1:7002"] });
-*   const carts = client.bucket<Cart>("cart");
-*   await carts.put("7", { items: ["apple"] });
-*
-* One client for a process: it holds the state of the nodes. Nothing of it has to be closed; it
-* keeps no process alive. It has no dependencies and, apart from `trust.ts`, uses only the APIs
-* that browsers, Workers, Deno, Node 20 and Bun have in common.
-*/
 import { Bucket, type BucketOptions } from "./bucket.js";
 import { Calls } from "./calls.js";
 import type { Platform } from "./platform.js";
 import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./types.js";
 import type { Send } from "./wire.js";
 export interface HutchClientOptions {
-	/** Base addresses such as `http://127.0.0.1:7001`, at least one: of nodes, or of a load balancer. */
+	/** Addresses such as `http://127.0.0.1:7001` or `unix:PATH`, at least one: of nodes, or of a load balancer. */
 	readonly urls: readonly string[];
 	/** The token for the `Authorization` header. A function is called for each attempt. */
 	readonly token?: string | (() => string) | undefined;
@@ -26,10 +15,15 @@ export interface HutchClientOptions {
 	readonly ca?: string | Uint8Array | undefined;
 	/** Default: the global one. A function given here has to trust the nodes' authority by itself. */
 	readonly fetch?: Send | undefined;
-	/** For a whole call with all its attempts; 0: no limit. Default: 10 s. */
+	/**
+	* For a whole call with all its attempts; 0: no limit. Default: 10 s, which do not run while the call waits behind
+	* others that get responses.
+	*/
 	readonly timeoutMs?: number | undefined;
-	/** Attempts after the first one. Default: 3; 0: every call is sent once. */
+	/** Attempts after the first one; 0: every call is sent once. Default: 3, besides those that get `overloaded`. */
 	readonly retries?: number | undefined;
+	/** The reads, and the writes, in flight to one node; more calls wait. Default: 128, and fewer above 16 nodes. */
+	readonly concurrency?: number | undefined;
 	/** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
 	readonly consistency?: ConsistencyLevel | undefined;
 	/**

@@ -1,3 +1,13 @@
+/**
+* The nodes that a client knows, which of them respond, and which one is tried next.
+*
+*   replicas of the key, as the ring has them -> other good nodes, in turn -> nodes that failed a moment ago
+*
+* A node that did not respond is "bad" for a short time that doubles with each failure; one
+* response makes it good again. Bad is a preference, never a ban: where all are bad, the one whose
+* backoff ends first is tried.
+*/
+import type { CallQueue } from "./call-queue.js";
 export interface PoolNode {
 	url: string;
 	/** Whether the caller gave this address. The cluster's reports do not change it. */
@@ -6,12 +16,15 @@ export interface PoolNode {
 	id: string;
 	badUntilMs: number;
 	badMs: number;
+	/** By the kind of call. */
+	readonly queues: Record<string, CallQueue>;
 }
 /** `sticky`: the one that responded last; `spread`: each one in turn. */
 export type PoolOrder = "sticky" | "spread";
 export declare class NodePool {
 	#private;
 	constructor(urls: readonly string[], order: PoolOrder, firstIndex?: number);
+	get size(): number;
 	/**
 	* The node for the next attempt.
 	*

@@ -24,6 +24,8 @@ export type RawEntry = {
 };
 /** Throws the error of a problem document, except for an absent key. A CRDT update may have left no value. */
 export declare function readRawEntry(response: Response): Promise<RawEntry>;
+/** For a cached entry, so that callers never share an object. Headers are only read. */
+export declare function copyOf(raw: RawEntry): RawEntry;
 export declare function entryOf<
 	Value,
 	Input

@@ -44,6 +44,11 @@ export interface ReadOptions<
 	Value,
 	Input = Value
 > extends CallOptions {
+	/**
+	* Allows the result of a read that began up to this long ago, which the client or a node then has in memory.
+	* Default: the handle's bound, else 0. `update` and the reads of a session ignore it.
+	*/
+	readonly maxStalenessMs?: number | undefined;
 	readonly resolve?: Resolve<Value, Input> | undefined;
 	/** Whether a resolved value is written, with the context of the siblings. Default: true. */
 	readonly writeBack?: boolean | undefined;

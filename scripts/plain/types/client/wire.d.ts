@@ -41,7 +41,7 @@ export declare function addressOf(url: string, { path, query }: WireRequest): st
 * `redirect` is "manual" because Workers have no "error"; a redirect response has no `X-Node` and
 * is refused.
 */
-export declare function requestInit({ method, headers, body }: WireRequest, more: HeaderFields, signal: AbortSignal | undefined): RequestInit;
+export declare function requestInit({ method, headers, body }: WireRequest, more: HeaderFields): RequestInit;
 export declare function isOutgoing(body: WireRequest["body"]): body is OutgoingBody;
 /** Every response of a node names the node. Any other comes from a foreign server. */
 export declare function checkedAnswer(response: Response, url: string): Response;

@@ -1,9 +1,10 @@
 /**
 * A bucket as the KV namespace of a Worker, for code that was written for one.
 *
-* Unlike in Workers KV, a read sees every write before it, nothing is cached (`cacheTtl` changes
-* nothing), and a key takes more than one write a second. Keys and values may be as large as in
-* Workers KV once nodes and bucket allow it; a refusal says how to raise the limit.
+* Unlike in Workers KV, a read sees every write before it, nothing is cached unless the
+* namespace has the option `cacheTtl`, and a key takes more than one write a second. Keys and
+* values may be as large as in Workers KV once nodes and bucket allow it; a refusal says how to
+* raise the limit.
 */
 import { type HutchClient } from "../../client/index.js";
 export declare const KEY_BYTES_MAX: number;
@@ -54,9 +55,13 @@ export type ListedKeys<Meta = unknown> = {
 	cursor: string;
 	cacheStatus: null;
 };
+export interface KvNamespaceOptions {
+	/** Whether the `cacheTtl` of a read is its staleness bound, in seconds. By default every read is fresh. */
+	readonly cacheTtl?: boolean | undefined;
+}
 export declare class KvNamespace {
 	#private;
-	constructor(client: HutchClient, bucket: string);
+	constructor(client: HutchClient, bucket: string, options?: KvNamespaceOptions);
 	/** Returns the value, or `null`. For a list of keys it returns a `Map` of these. */
 	get(key: string, wanted?: Wanted<"text">): Promise<string | null>;
 	get<Json = unknown>(key: string, wanted?: Wanted<"json">): Promise<Json | null>;

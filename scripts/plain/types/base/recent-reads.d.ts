@@ -1,0 +1,54 @@
+export declare const RECENT_ENTRIES_MAX: number;
+export declare const RECENT_BYTES_MAX: number;
+/** A larger result is shared with the reads that wait for it, and is not kept. */
+export declare const RECENT_RESULT_BYTES_MAX: number;
+/**
+* The share of its bound at which a result is refreshed. A client also asks a node for this share, so that a node
+* loads a key every 9/16 of the application's bound: less than twice in a period.
+*/
+export declare const REFRESH_SHARE: number;
+export interface AgeClock {
+	monoMs(): number;
+	wallMs(): number;
+}
+/** The time since an instant, by the clock that has advanced more: the monotonic one stops during sleep. */
+export declare class Age {
+	#private;
+	constructor(clock: AgeClock);
+	get ms(): number;
+	add(ms: number): void;
+}
+export interface Loaded<Result> {
+	readonly result: Result;
+	readonly bytes: number;
+	/** The age of the result in the cache from which it was loaded. */
+	readonly ageMs: number;
+	/** The result expires this long after its load began; 0 if it must not be reused. */
+	readonly lifeMs: number;
+}
+/** @param allowedMs the staleness that the source may add */
+export type Load<Result> = (allowedMs: number) => Promise<Loaded<Result>>;
+export interface Recent<Result> {
+	readonly result: Result;
+	readonly age: Age;
+	/** The age at which the result expires. */
+	readonly expiresAtAgeMs: number;
+	/** Each result is refreshed once. If that fails, the reads after its bound load it, and get the error. */
+	isRefreshed: boolean;
+}
+export declare class RecentReads<Result> {
+	#private;
+	/** @param sourceShare the share of a bound that is passed on to a source with a cache of its own */
+	constructor(clock: AgeClock, sourceShare?: number);
+	/** Whether a read has used the cache since it was last cleared. */
+	get isUsed(): boolean;
+	/**
+	* Returns no promise for a cached result.
+	*
+	* @param level names all that a result depends on besides the key
+	* @param timeoutMs that `load` obeys; only reads with the same timeout share a load
+	*/
+	read(key: string, level: string, boundMs: number, timeoutMs: number | undefined, load: Load<Result>): Recent<Result> | Promise<Recent<Result>>;
+	/** Call this when a write of the key has ended, whatever its outcome. Without a key, all keys are dropped. */
+	written(key?: string): void;
+}
