@@ -168,7 +168,7 @@ export interface WriteRequest extends ReadRequest {
   readonly isFirstAttempt?: boolean;
   /** The caller ignores `WriteResult.context`, which may then be "". It is not sent with a forwarded write. */
   readonly isContextUnused?: boolean;
-  /** The write completes or undoes a move between Redis keys, so the quota does not apply. */
+  /** The quota does not apply: the write cannot enlarge the bucket, or completes or undoes a move in Redis. */
   readonly isQuotaWaived?: boolean;
 }
 

@@ -10,9 +10,10 @@ import type { BucketProperties } from "./operation.ts";
 export const OVER_QUOTA_TYPE = "application/x.hutch-over-quota";
 
 export function quotaExceeded({ quotaBytes = 0 }: BucketProperties): HutchError {
+  const quota = formatSizeBytes(quotaBytes).replace(/\d$/, "$& bytes");
   return new HutchError(
     "quota-exceeded",
-    `Cannot write: the bucket holds more than its quota of ${formatSizeBytes(quotaBytes)}; ` +
+    `Cannot write: the bucket holds more than its quota of ${quota}; ` +
       'delete keys, or raise "quotaBytes"',
     { data: { quotaBytes } },
   );

@@ -30,6 +30,8 @@ const INDEX_SHARE = 256;
 const ENTRY_SHARE = 8;
 /** Each write removes up to this many expired entries from the head of the eviction order. */
 const EXPIRED_MAX = 2;
+/** One step of a sweep visits this many slots of the index, which is 1 MiB of a full cache. */
+const SWEEP_SLOTS = 4096;
 
 export class CacheMemory {
   /** The caller counts hits and misses. */
@@ -39,6 +41,7 @@ export class CacheMemory {
   private readonly index: Int32Array;
   private readonly order: EvictionOrder;
   private readonly cursor: BlockCursor;
+  private sweptSlots = 0;
   readonly bytesMax: number;
 
   constructor(bytesMax: number, policy: CachePolicy) {
@@ -112,6 +115,20 @@ export class CacheMemory {
   delete(key: Uint8Array, hash: number): void {
     const entry = this.find(key, hash);
     if (entry !== 0) this.remove(entry);
+  }
+
+  /** Frees the expired entries of the next slots of the index. Returns true at its end; the next step starts over. */
+  sweep(nowMs: number): boolean {
+    const nowSeconds = secondsOf(nowMs);
+    const end = Math.min(this.index.length, this.sweptSlots + SWEEP_SLOTS);
+    for (let slot = this.sweptSlots; slot < end; slot++)
+      for (let entry = this.index[slot]!; entry !== 0;) {
+        const next = this.wordOf(entry, CHAIN);
+        if (this.hasExpired(entry, nowSeconds)) this.remove(entry);
+        entry = next;
+      }
+    this.sweptSlots = end % this.index.length;
+    return this.sweptSlots === 0;
   }
 
   /** Frees expired entries at the head of the eviction order before their memory is needed. */

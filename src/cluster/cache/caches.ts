@@ -113,6 +113,11 @@ export class Caches {
     return cache;
   }
 
+  /** One step of a sweep for expired entries. Returns true if the sweep has reached the end of the cache. */
+  sweep(name: string): boolean {
+    return this.byBucket.get(name)?.memory.sweep(this.node.nowMs()) ?? true;
+  }
+
   /** Drops this node's share of the bucket. */
   flush(name: string): void {
     const cache = this.byBucket.get(name);

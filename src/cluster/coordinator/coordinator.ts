@@ -64,6 +64,7 @@ import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import { ReplicatedKeys } from "../replicated/replicated-keys.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import { RequestGate } from "../request/request-gate.ts";
+import { writeAboveQuota } from "../sizes/above-quota.ts";
 import { BucketSizes } from "../sizes/bucket-sizes.ts";
 import { Quota } from "../sizes/quota.ts";
 import { BoundedReads } from "./bounded-reads.ts";
@@ -227,6 +228,11 @@ export class Coordinator implements Mechanism {
         this.checkSession(request.session);
       }
       return await this.protocols[bucket.kind.name].write(write);
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError) || thrown.code !== "quota-exceeded") throw thrown;
+      const result = await writeAboveQuota(this, bucketName, key, request);
+      if (result === undefined) throw thrown;
+      return result;
     } finally {
       if (write !== undefined) this.bounded.written(write.place);
       this.gate.leave(epoch);

@@ -4,6 +4,7 @@
  * Invariant: only the node that takes a client's request checks the quota, and only for a request that stores a value.
  * Deletions, a PATCH that only removes, restores, replication, repair, hints and linked clusters are never refused.
  * A Redis command is judged by its effect, on the node that runs it (`replica/command-write.ts`).
+ * `above-quota.ts` has the refused writes that pass after all.
  */
 import { decodeChange, onlyTakesAway } from "../../causality/change.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";

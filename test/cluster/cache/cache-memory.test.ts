@@ -44,6 +44,21 @@ test.each(CACHE_POLICIES)("%s: a cache holds what its slow twin holds, step by s
   }
 });
 
+test.each(CACHE_POLICIES)("%s: a sweep frees exactly the expired entries, in steps", (policy) => {
+  const cache = new CacheMemory(4 * 1024 * 1024, policy);
+  const keys = Array.from({ length: 900 }, (_, at) => `key-${at}`);
+  const expiries = [0, START_MS + 1000, START_MS + 9000];
+  for (const [at, key] of keys.entries())
+    cache.write(utf8(key), crowdedHashOf(key), utf8(key), expiries[at % 3], START_MS);
+  const sweep = (nowMs) => [0, 1, 2, 3].map(() => cache.sweep(nowMs));
+  expect(sweep(START_MS + 5000)).toEqual([false, false, false, true]);
+  expect(keys.filter((key) => cache.read(utf8(key), crowdedHashOf(key)))).toEqual(
+    keys.filter((_, at) => at % 3 !== 1),
+  );
+  sweep(START_MS + 9000);
+  expect([cache.entryCount, cache.counters.evictions]).toEqual([300, 0]);
+});
+
 test.each(CACHE_POLICIES)(
   "%s: all memory of a cache is within its bytes, whatever it is given",
   (policy) => {
