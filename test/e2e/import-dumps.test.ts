@@ -69,6 +69,42 @@ test("the bucket of another database gets a warning without --database", async (
   expect(stderr).toContain("this imports database 0; --database 2 selects");
 });
 
+test("the bucket of a database that the dump has takes nothing without --database", async () => {
+  const run = await store.run("import", "shop.db1", file("dump.rdb", DUMP));
+  expectFailure(run, "add --database 1, or --database 0");
+  expect(await store.listed("shop.db1")).toEqual({});
+});
+
+test("an import that resumes still counts the keys that it left out before", async () => {
+  const keys = Array.from({ length: 1200 }, (_, at) => string(`key${at}`, "x")).flat();
+  const dump = file(
+    "long.rdb",
+    new Uint8Array([...DUMP.slice(0, -1), ...database(0), ...keys, 0xff]),
+  );
+  let posts = 0;
+  using proxy = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { pathname, search } = new URL(request.url);
+      if (request.method !== "POST") return fetch(store.url + pathname);
+      const problem = { code: "forbidden", status: 403, detail: "no more" };
+      if (++posts === 2)
+        return Response.json(problem, { status: 403, headers: { "X-Node": "n1" } });
+      const headers = { "Content-Type": request.headers.get("Content-Type")! };
+      const body = await request.bytes();
+      return fetch(store.url + pathname + search, { method: "POST", headers, body });
+    },
+  });
+  const run = () =>
+    site.storeAt(proxy.url.origin).run("import", "long-dump", dump, "--database", "0");
+  expect((await run()).exitCode).not.toBe(0);
+  const { stderr } = expectExit(await run(), 0);
+  expect(stderr).toContain("going on at line");
+  expect(stderr).toContain("left out 30 keys that had expired");
+  expect(stderr).toContain("left out 1 key of other databases");
+});
+
 test("a CSV export with a key that only Redis could write is imported", async () => {
   await store.redis("long", `SET ${LONG_KEY} value`);
   expectExit(await store.run("export", "long", site.path("long.csv")), 0);

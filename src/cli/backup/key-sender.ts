@@ -31,6 +31,8 @@ const FATAL: readonly string[] = [
 export interface Sent {
   readonly counts: RestoreCounts;
   readonly failures: readonly { readonly line: Uint8Array; readonly detail: string }[];
+  /** The error that ended the sending. The counts cover the keys that were done before it. */
+  readonly error?: unknown;
 }
 
 export class KeySender {
@@ -58,13 +60,16 @@ export class KeySender {
       const passing = errors.filter(({ code }) => isPassing(code));
       open = passing.map(({ line }) => sent[line - 1]!);
       for (const { line, code, detail } of errors)
-        if (!isPassing(code)) failures.push({ line: sent[line - 1]!, detail });
+        if (!isPassing(code) && !FATAL.includes(code))
+          failures.push({ line: sent[line - 1]!, detail });
       const first = errors.find(({ code }) => FATAL.includes(code)) ?? passing[0];
       // The code is one of the REST interface.
       if (first !== undefined) throw new HutchError(first.code as ErrorCode, first.detail);
     };
-    await withRetries(attempt, "trying again");
-    return { counts, failures };
+    return withRetries(attempt, "trying again").then(
+      () => ({ counts, failures }),
+      (error: unknown) => ({ counts, failures, error }),
+    );
   }
 
   /** A dry run comes first: it spares the upload of values that the cluster has or would not take. */

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { base64url, utf8Text } from "../../base/bytes.ts";
-import { attempt } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import { type RestoreCounts, noCounts } from "../../quorum/restore.ts";
 import { Progress } from "../console/progress.ts";
 import { countText } from "../console/table.ts";
@@ -24,11 +24,26 @@ const FAILURES_SHOWN_MAX = 20;
 /** An older bookmark is ignored: the cluster may have lost the keys again. */
 const BOOKMARK_MS_MAX = 24 * 3_600_000;
 
+/** Such an error in one bucket does not stop the restore of the others. */
+const REFUSALS: readonly string[] = [
+  "bucket-not-empty",
+  "bad-property",
+  "too-many-buckets",
+  "read-only",
+  "quota-exceeded",
+];
+
+export function isRefusal(error: unknown): error is HutchError {
+  return error instanceof HutchError && REFUSALS.includes(error.code);
+}
+
 export interface BucketResult {
   readonly counts: RestoreCounts;
   readonly failed: number;
   /** The saved keys with siblings, of which an `lww` bucket keeps only the newest value. */
   readonly withSiblings?: number;
+  /** The reason why the bucket took no more keys. The counts cover the keys before that. */
+  readonly refusal?: string;
 }
 
 interface Position {
@@ -67,6 +82,11 @@ export class BucketRestore {
     try {
       await this.#sendAll(selection, this.#resume());
       while (this.#sending.length > 0) await this.#finishOldest();
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      for (const outcome of await Promise.allSettled(this.#sending.map(({ sent }) => sent)))
+        if (outcome.status === "fulfilled") this.#count(outcome.value);
+      return { counts: this.#counts, failed: this.#failed, refusal: error.message };
     } finally {
       await Promise.allSettled(this.#sending.map(({ sent }) => sent));
       this.#progress.stop();
@@ -114,15 +134,20 @@ export class BucketRestore {
 
   async #finishOldest(): Promise<void> {
     const { sent, done } = this.#sending.shift()!; // the callers have looked
-    const { counts, failures } = await sent;
-    addCounts(this.#counts, counts);
-    for (const { line, detail } of failures)
-      if (++this.#failed <= FAILURES_SHOWN_MAX) note(`key ${keyText(line)}: ${visible(detail)}`);
+    const result = await sent;
+    this.#count(result);
+    if (result.error !== undefined) throw result.error;
     // The bookmark never passes a key that failed, and a bucket of one request needs none.
     if (this.#failed === 0 && this.#sending.length > 0)
       this.#bookmark?.save({ done, counts: this.#counts, savedMs: Date.now() } satisfies Position);
     const { keys = NaN, tombstones = 0 } = this.#keys.contents ?? {};
     this.#progress.counted(done / (keys + tombstones), done, "keys");
+  }
+
+  #count({ counts, failures }: Sent): void {
+    addCounts(this.#counts, counts);
+    for (const { line, detail } of failures)
+      if (++this.#failed <= FAILURES_SHOWN_MAX) note(`key ${keyText(line)}: ${visible(detail)}`);
   }
 }
 

@@ -21,7 +21,7 @@ import { KeySender, addCounts } from "./key-sender.ts";
 import { type Backup, type Manifest, spanOf } from "./manifest.ts";
 import { openPlace } from "./open-place.ts";
 import { NODE_SNAPSHOTS, type Place } from "./place.ts";
-import { BucketRestore, type BucketResult } from "./restore-bucket.ts";
+import { BucketRestore, type BucketResult, isRefusal } from "./restore-bucket.ts";
 import { expectSameKind, restoreProperties } from "./restore-properties.ts";
 import { adviceOn, countsText, writtenCount } from "./restore-report.ts";
 import { Selection } from "./restore-selection.ts";
@@ -54,15 +54,21 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   if (backup === undefined) throw await nothingToRestore(place);
   const restore = new Restore(backup, mode, selection, options);
   // A backup that was named by its own folder needs no listing.
-  const search = backup.place === place ? undefined : await searchAdvice(place, selection);
+  let search = backup.place === place ? undefined : await searchAdvice(place, selection);
   const isDryRun = options["dryRun"] === true;
-  const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets });
+  const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets }, selection);
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await restore.verify();
   if (mode !== "merge" && !isDryRun) {
     const planned = await restore.run(true);
     expectMatch(planned, selection, backup, search);
-    const keys = counted(writtenCount(planned.counts), "key");
+    const written = writtenCount(planned.counts);
+    // A user who is offered no key declines, and would miss the advice at the end.
+    if (written === 0 && search !== undefined) {
+      note(search);
+      search = undefined;
+    }
+    const keys = counted(written, "key");
     if (!(await confirm(`Write ${keys} as of ${backup.manifest.at}?`, options))) return;
   }
   const result = await restore.run(isDryRun);
@@ -108,8 +114,10 @@ function expectMatch(
   throw new HutchError("key-not-found", search === undefined ? message : `${message}; ${search}`);
 }
 
-export function restoreQuestion({ buckets, at, cluster }: Manifest): string {
-  return `Restore ${counted(buckets.length, "bucket")} of ${visible(cluster)} as of ${visible(at)}?`;
+export function restoreQuestion({ buckets, at, cluster }: Manifest, selection?: Selection): string {
+  const what =
+    selection?.address === undefined ? counted(buckets.length, "bucket") : selection.text;
+  return `Restore ${what} of ${visible(cluster)} as of ${visible(at)}?`;
 }
 
 function modeOf(options: Options): RestoreMode {
@@ -161,8 +169,9 @@ class Restore {
         const restored = await this.#restoreKeys(bucket.name, run, subject);
         result.buckets.push({ name: target, ...restored });
         addCounts(result.counts, restored.counts);
+        if (restored.refusal !== undefined) result.refused.push(bucket.name);
       } catch (error) {
-        if (!(error instanceof HutchError) || !REFUSALS.includes(error.code)) throw error;
+        if (!isRefusal(error)) throw error;
         note(visible(error.message));
         result.refused.push(bucket.name);
       }
@@ -189,8 +198,13 @@ class Restore {
         ? { ...subject, bucket, target, prefix, ...(address && { address }) }
         : subject;
     const result = await new BucketRestore(sender, keys, own).run(selection);
+    const summary = `bucket ${target}: ${countsText(result.counts, isDryRun)}`;
+    if (result.refusal !== undefined) {
+      note(`${summary}, and was then refused: ${visible(result.refusal)}`);
+      return result;
+    }
     if (!isDryRun && selection.hasAllKeys && result.failed === 0) await sender.complete();
-    note(`bucket ${target}: ${countsText(result.counts, isDryRun)}`);
+    note(summary);
     const withSiblings = dropsSiblings ? await countWithSiblings(keys, selection) : 0;
     if (withSiblings === 0) return result;
     note(
@@ -209,15 +223,6 @@ async function countWithSiblings(keys: SavedKeys, selection: Selection): Promise
   }
   return count;
 }
-
-/** Such an error in one bucket does not stop the restore of the others. */
-const REFUSALS: readonly string[] = [
-  "bucket-not-empty",
-  "bad-property",
-  "too-many-buckets",
-  "read-only",
-  "quota-exceeded",
-];
 
 function selected({ place, manifest }: Backup, names: readonly string[]): readonly NamedBucket[] {
   const all = manifest.buckets.map(({ name }) => name);

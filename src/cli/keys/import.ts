@@ -11,7 +11,7 @@
 import { type Stats, readFileSync, readdirSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
 import { utf8Text } from "../../base/bytes.ts";
-import { attempt } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client, ImportAnswer } from "../../client/client.ts";
 import { LeftOut } from "../../records/left-out.ts";
 import { onOneLine } from "../../records/members.ts";
@@ -58,6 +58,8 @@ interface Place {
   readonly line: number;
   /** Records before it that were refused. */
   readonly failed?: number;
+  /** Keys of a dump before it that were left out. */
+  readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
 }
 
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
@@ -65,14 +67,13 @@ export async function importFile(bucket: string, file: string, options: Options)
   const client = connect(options);
   const source = new ImportSource(file);
   const reading = rowOptionsOf(file, options);
-  const [, named] = /\.db([1-9]\d*)$/.exec(bucket) ?? [];
-  if (named !== undefined && reading.database === undefined && DUMP_NAME.test(file))
-    note(`hutch: warning: this imports database 0; --database ${named} selects the other one`);
+  await checkDatabase(bucket, source, reading);
   if (source.stats !== undefined) await checkText(source.chunks(), reading.encoding);
   const bookmark = await bookmarkOf(client, bucket, source, options);
   const place = placeOf(bookmark, options);
   if (place.line > 1) note(`going on at line ${place.line}`);
   const report = new Report(source);
+  Object.assign(report.leftOut, place.leftOut);
   const failedBefore = place.failed ?? 0;
   if (failedBefore > 0) note(`before the interruption: failed ${failedBefore}`);
   const size = source.stats?.size ?? NaN;
@@ -84,11 +85,13 @@ export async function importFile(bucket: string, file: string, options: Options)
     for await (const chunk of chunksOf(source.rows(reading), place)) {
       const { line } = chunk.rows[0]!;
       const failed = failedBefore + report.failed;
+      const { leftOut } = report;
       if (!isFirst)
         bookmark.save({
           record: chunk.record,
           line,
           ...(failed > 0 && { failed }),
+          ...(leftOut.expired + leftOut.otherDatabases > 0 && { leftOut }),
         } satisfies Place);
       isFirst = false;
       const sent = chunk.rows.filter(({ refusal }) => refusal === undefined);
@@ -112,6 +115,38 @@ export async function importFile(bucket: string, file: string, options: Options)
       `too many keys to remember: the last ${uncheckedCount} rows may have overwritten each other`,
     );
   if (failedBefore + report.failed > 0) process.exitCode = EXIT.refused;
+}
+
+/**
+ * Without `--database`, an import takes database 0. That is a mistake if the bucket is named after another database
+ * of which the dump has keys, so nothing is written then. Otherwise the user may be moving database 0 on purpose.
+ */
+async function checkDatabase(
+  bucket: string,
+  source: ImportSource,
+  reading: RowOptions,
+): Promise<void> {
+  const [, named] = /\.db([1-9]\d*)$/.exec(bucket) ?? [];
+  if (named === undefined || reading.database !== undefined || !DUMP_NAME.test(source.path)) return;
+  if (await hasKeysOf(source, { ...reading, database: Number(named) }))
+    throw new HutchError(
+      "usage",
+      `Cannot tell which database to import into ${bucket}: the dump has keys of database ${named}; ` +
+        `add --database ${named}, or --database 0`,
+    );
+  note(`hutch: warning: this imports database 0; --database ${named} selects the other one`);
+}
+
+async function hasKeysOf(source: ImportSource, reading: RowOptions): Promise<boolean> {
+  if (source.stats === undefined) return false;
+  try {
+    for await (const rows of source.rows(reading))
+      if (rows.some(({ dumped }) => dumped?.isUnselected !== true)) return true;
+  } catch (error) {
+    // The import itself reports a damaged file, after the records that it could read.
+    if (!(error instanceof HutchError)) throw error;
+  }
+  return false;
 }
 
 function modeOf({ mode }: Options): "merge" | "write" | undefined {
