@@ -13,3 +13,10 @@ export function fewNames(names: readonly string[]): string {
   const rest = names.length - NAMES_SHOWN;
   return names.slice(0, NAMES_SHOWN).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }
+
+/** An estimate of 0 that lacks some nodes may rest on no count at all. */
+export function isKnownSize<Size extends { keys: number; uncounted?: readonly string[] }>(
+  size: Size | undefined,
+): size is Size {
+  return size !== undefined && (size.keys > 0 || size.uncounted === undefined);
+}

@@ -44,6 +44,10 @@ test("the commands' own output leads to a key that was deleted three backups ago
   for (let night = 0; night < 3; night++) await user.save(place, "--keep", "4");
 
   const guess = await user.run("undelete");
+  const unconfirmed = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/);
+  expect(unconfirmed.stderr).toMatch(/older backups may have.*Write 0 keys/s);
+  const merging = await follow(guess.stderr, /hutch (snapshot restore .*) --undelete/);
+  expect(merging.stderr).toContain('Restore key "users/bob" of');
   const newest = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/, "--yes");
   expect(newest.stdout).toStartWith("restored 0 keys");
   const found = expectExit(await follow(newest.stderr, /`hutch (snapshot ls .*)`/), 0);
@@ -105,11 +109,13 @@ test("a bucket above its quota is restored whole, and an lww bucket reports the 
   expect(stderr).toContain("keeps only the newest value of 1 key with siblings");
   expect(await target.bodies("carts")).toEqual({ ann: "milk", bob: "rice" });
   expect((await target.run("doctor")).stdout).toContain("bucket-full");
+  expect((await target.run("status")).stdout).toContain("above the quota in bucket attachments");
 });
 
-test("a bucket that a node refuses does not stop the restore of the others", async () => {
+test("a bucket that a node refuses midway keeps its counts, and does not stop the restore of the others", async () => {
   const place = site.path("refused");
   for (const bucket of ["first", "second"]) await store.put(`${bucket}/key`, bucket);
+  await store.fill("first", 1500, { bytes: 1 });
   await store.save(place);
   const target = await site.node();
   // A node of the third release applies the quota to a restore.
@@ -123,16 +129,28 @@ test("a bucket that a node refuses does not stop the restore of the others", asy
       if (method !== "POST" || pathname !== "/v1/restore/first")
         return fetch(target.url + pathname + search, { method, body, headers: typeOf(headers) });
       const errors = [{ line: 1, code: "quota-exceeded", detail: "Cannot write above the quota" }];
-      return Response.json({ counts: counts({}), errors }, { headers: { "X-Node": "n1" } });
+      return Response.json(
+        { counts: counts({ restored: 7 }), errors },
+        { headers: { "X-Node": "n1" } },
+      );
     },
   });
-  const { stderr } = await site
+  const { stderr, buckets } = await site
     .storeAt(older.url.origin)
     .restore(place, ["--bucket", "first,second"], 78);
   expect(stderr).toContain("Cannot restore first");
+  expect(stderr).toContain("bucket first: restored 14 keys, and was then refused: Cannot write");
+  expect(buckets).toMatchObject([{ counts: { restored: 14 } }, { counts: { restored: 1 } }]);
   expect(await target.bodies("second")).toEqual({ key: "second" });
 });
 
 test("`hutch restore` leads to `snapshot restore`", async () => {
   expectFailure(await store.run("restore"), "hutch snapshot restore PLACE");
+});
+
+test("`buckets delete` leads to the command that empties the bucket", async () => {
+  await store.put("doomed/key", "1");
+  const { stderr } = await store.run("buckets", "delete", "doomed", "--yes");
+  expectExit(await store.run(.../`hutch (.*)`/.exec(stderr)![1]!.split(" "), "--yes"), 0);
+  expectExit(await store.run("buckets", "delete", "doomed", "--yes"), 0);
 });

@@ -150,7 +150,8 @@ export const KEY_COMMANDS: Commands = {
     addSet(buckets);
     clientCommand(buckets, "delete <BUCKET>", "delete an empty bucket, or a cache")
       .description(
-        "Deletes the properties of an empty bucket, or deletes a cache with all its keys.",
+        "Deletes the properties of an empty bucket, or deletes a cache with all its keys. " +
+          "`hutch delete BUCKET --all` empties a bucket.",
       )
       .option(...YES)
       .examples("hutch buckets delete demo --yes")
@@ -213,7 +214,7 @@ function addSet(buckets: HutchCommand): void {
     .option("--read-only <true|false>", "only linked clusters write to it")
     .option("--siblings-max <NUMBER>", "most siblings of a key, 1 to 1000")
     .option("--value-bytes-max <SIZE>", "the largest value: 64KiB, 1MiB")
-    .option("--quota-bytes <SIZE>", "refuse writes above this size; 0 for none")
+    .option("--quota-bytes <SIZE>", "refuse writes above this size: 10GiB, or none")
     .addOption(jsonOption())
     .examples(
       "hutch buckets set carts --conflicts siblings",

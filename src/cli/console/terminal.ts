@@ -136,7 +136,8 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   "too-many-siblings": "`hutch get` the key, and put one value with the context of that read",
   "too-old": "`hutch watch --since 0` begins with all that is there",
   "wrong-type": "`hutch get` shows what it holds; after `hutch delete` it begins anew",
-  "bucket-not-empty": "`hutch list BUCKET` shows its keys; `hutch buckets delete` empties a cache",
+  "bucket-not-empty":
+    "`hutch list BUCKET` shows its keys; `hutch buckets delete` empties only a cache",
   "disk-full": "free disk space on the node; reads and deletes still work",
   "cache-full": "`hutch buckets` shows how full it is; delete keys, or set a larger --cache",
   "quota-exceeded": "`hutch buckets` shows its size; delete keys, or set a larger --quota-bytes",

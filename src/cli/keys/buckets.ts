@@ -1,6 +1,7 @@
 /** `hutch buckets`: which there are, and their properties. */
 
 import { HutchError } from "../../base/errors.ts";
+import { isKnownSize } from "../../base/uncounted.ts";
 import type { CacheReport, CacheSummary } from "../../quorum/administration.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import {
@@ -32,7 +33,7 @@ export async function listBuckets(options: Options): Promise<void> {
 /** A cache has one replica, so it has no conflicts. */
 const COLUMNS: readonly Column<ListedBucket>[] = [
   { title: "bucket", widthMin: 12, cell: ({ name }) => name },
-  { title: "keys", align: "right", cell: ({ size }) => size?.keys ?? "-" },
+  { title: "keys", align: "right", cell: ({ size }) => (isKnownSize(size) ? size.keys : "-") },
   { title: "size", align: "right", cell: usageText },
   { title: "copies", align: "right", cell: ({ n }) => String(n) },
   { title: "conflicts", cell: ({ cache, conflicts }) => (cache ? "-" : conflicts) },
@@ -62,7 +63,7 @@ export function bucketsLines(
 }
 
 function usageText({ size, quotaBytes }: ListedBucket): string {
-  const used = size === undefined ? "-" : sizeText(size.bytes);
+  const used = isKnownSize(size) ? sizeText(size.bytes) : "-";
   return quotaBytes ? `${used} of ${sizeText(quotaBytes)}` : used;
 }
 
@@ -131,7 +132,13 @@ export async function setBucket(bucket: string, options: Options): Promise<void>
 
 export async function deleteBucket(bucket: string, options: Options): Promise<void> {
   if (!(await confirm(`Delete the properties of bucket ${bucket}?`, options))) return;
-  await connect(options, ANSWER_TIMEOUT_MS).ask("DELETE", pathOf(bucket));
+  await connect(options, ANSWER_TIMEOUT_MS)
+    .ask("DELETE", pathOf(bucket))
+    .catch((thrown: unknown) => {
+      if (!(thrown instanceof HutchError) || thrown.code !== "bucket-not-empty") throw thrown;
+      const message = `${thrown.message} with \`hutch delete ${bucket} --all\``;
+      throw new HutchError(thrown.code, message, { cause: thrown });
+    });
   note(`bucket ${bucket} has the usual properties again`);
 }
 
@@ -196,9 +203,20 @@ export function changeFrom(options: Options): Record<string, unknown> {
       change[name] = optionValue(options, name, parseSwitch, "true or false");
   if (options["ttl"] !== undefined)
     change["ttl"] = optionValue(options, "ttl", secondsOf, "a time such as 7d, or 0 for none");
-  for (const name of ["valueBytesMax", "quotaBytes"])
-    if (options[name] !== undefined)
-      change[name] = optionValue(options, name, parseSizeBytes, "a size such as 64KiB");
+  if (options["valueBytesMax"] !== undefined)
+    change["valueBytesMax"] = optionValue(
+      options,
+      "valueBytesMax",
+      parseSizeBytes,
+      "a size such as 64KiB",
+    );
+  if (options["quotaBytes"] !== undefined)
+    change["quotaBytes"] = optionValue(
+      options,
+      "quotaBytes",
+      quotaOf,
+      "a size such as 10GiB, or none",
+    );
   const cache = cacheFrom(options);
   if (cache !== undefined) change["cache"] = cache;
   return change;
@@ -213,6 +231,10 @@ function cacheFrom(options: Options): object | null | undefined {
       ? undefined
       : optionValue(options, "cache", parseSizeBytes, "a size such as 64MiB, or none");
   return { bytesMax, policy };
+}
+
+function quotaOf(text: string): number | undefined {
+  return text === "none" ? 0 : parseSizeBytes(text);
 }
 
 function secondsOf(text: string): number | undefined {

@@ -6,6 +6,7 @@ import {
   changeFrom,
   propertyLines,
 } from "../../../src/cli/keys/buckets.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 
 describe("hutch buckets", () => {
   test("a change names only what was given, in the units of the interface", () => {
@@ -67,6 +68,19 @@ describe("hutch buckets", () => {
     const problem = "Cannot serve bucket b";
     const refused = { name: "b", problem };
     expect(bucketsLines({ buckets: [refused, bucket] }, 80)).toEqual([...lines, problem]);
+  });
+
+  test("a size of 0 that lacks a node is shown as unknown", () => {
+    const rowOf = (size: object) =>
+      bucketsLines({ buckets: [{ ...DEFAULT_BUCKET_PROPERTIES, name: "b", size }] }, 120)[1];
+    expect(rowOf({ keys: 0, bytes: 0, uncounted: ["n1"] })).toMatch(/^b +- +- /);
+    expect(rowOf({ keys: 0, bytes: 0 })).toMatch(/^b +0 +0 B /);
+    expect(rowOf({ keys: 2, bytes: 9, uncounted: ["n1"] })).toMatch(/^b +2 +9 B /);
+  });
+
+  test("--quota-bytes takes a size, 0 or none", () => {
+    const quotas = ["1KiB", "0", "none"].map((quotaBytes) => changeFrom({ quotaBytes }));
+    expect(quotas).toEqual([1024, 0, 0].map((quotaBytes) => ({ quotaBytes })));
   });
 
   test("a property that an earlier version does not know is as usual there", () => {
