@@ -2,9 +2,11 @@
 import type { Config } from "./config.ts";
 import type { HttpServices } from "./http/exchange/services.ts";
 import { CommandGate } from "./http/gate/command-gate.ts";
+import type { Logger } from "./ports/logger.ts";
 import { DEFAULT_DATABASES } from "./redis/connection/databases.ts";
 import type { CommandWorld } from "./redis/bucket-commands.ts";
 import type { RespNode } from "./redis/connection/resp-connection.ts";
+import { Keyspace } from "./redis/connection/keyspace.ts";
 import { OpenRuns } from "./redis/connection/open-runs.ts";
 import { TurnWork } from "./redis/limits/turn-work.ts";
 import { TurnEnd } from "./redis/connection/turn-end.ts";
@@ -19,8 +21,8 @@ const WORDS_BYTES_MAX = 1024 * 1024;
 type Shared = Pick<CommandWorld, "cursors" | "scripts" | "channels">;
 
 /** The single-node versions of the state that the nodes of a cluster share. */
-export function sharedAlone(): Shared {
-  return { cursors: new NumberedCursors(), scripts: new Scripts(), channels: new Channels() };
+export function sharedAlone(logger: Logger): Shared {
+  return { cursors: new NumberedCursors(), scripts: new Scripts(), channels: new Channels(logger) };
 }
 
 export function respNodeOf(config: Config, services: HttpServices, cursors: ScanCursors): RespNode {
@@ -29,11 +31,14 @@ export function respNodeOf(config: Config, services: HttpServices, cursors: Scan
   const turnWork = TurnWork.of(clock);
   turnWork.memory = services.memory;
   turnWork.workMax = config.redisWorkMax;
+  const world = { store, clock, random, cursors, scripts, channels, timeoutMs, keyBytesMax, guard };
+  const buckets = config.redisBuckets === "" ? DEFAULT_DATABASES : config.redisBuckets.split(",");
   return {
-    world: { store, clock, random, cursors, scripts, channels, timeoutMs, keyBytesMax, guard },
+    world,
     openRuns: new OpenRuns(),
     turnEnd: new TurnEnd(clock),
-    buckets: config.redisBuckets === "" ? DEFAULT_DATABASES : config.redisBuckets.split(","),
+    buckets,
+    keyspace: new Keyspace(world, buckets),
     commandBytesMax: wholeBytesMax({ valueBytesMax }) + WORDS_BYTES_MAX,
     wantsToken: access !== undefined,
     gateOf: (clientAddress) => new CommandGate(services, clientAddress),

@@ -221,7 +221,7 @@ async function assemble(
   local.events.gone.on(ending.resolve);
   retention.nowMs = () => local.nowMs();
   if (cluster !== undefined) retention.mayScrub = () => local.pace.share >= SCRUB_SHARE_MIN;
-  const { cursors, scripts, channels } = cluster ?? sharedAlone();
+  const { cursors, scripts, channels } = cluster ?? sharedAlone(parts.ports.logger);
   channels.defineMetrics(metrics);
   const others = cluster?.others;
   const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];

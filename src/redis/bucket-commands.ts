@@ -44,6 +44,7 @@ import { kindOf as valueKindOf } from "./values/typed-value.ts";
 import { type Words, lengthOf } from "./words.ts";
 import { decodedOnDemand, isLight, runForClient } from "./limits/work.ts";
 import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
+import type { BucketSize } from "../quorum/administration.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./pubsub/channel-commands.ts";
 import type { Channels } from "./pubsub/channels.ts";
@@ -62,6 +63,8 @@ export interface CommandStore {
   read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
   write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
   list(bucket: string, request: ListRequest): Promise<ListPage>;
+  /** The estimated sizes of buckets in the whole cluster, in the order of their names. */
+  bucketSizes?(buckets: readonly string[]): Promise<readonly (BucketSize | undefined)[]>;
   /** Drops all keys of a cache, on every node. */
   flushCache(bucket: string): Promise<void>;
 }

@@ -66,6 +66,52 @@ test("PUBLISH waits for the earlier writes of its connection, also in a transact
   }
 });
 
+const MIB = ["PUBLISH", "big", "x".repeat(1024 * 1024 - 256)];
+
+test("a subscriber may be 8 MiB behind for a minute, which begins anew when it has caught up", () => {
+  const { world, client } = three("busy");
+  const [busy, publisher] = [client(0, "SUBSCRIBE big"), client(0)];
+  for (const [mebibytes, waitMs, heard] of [
+    [24, 59_000, 1],
+    [9, 59_000, 1],
+    [9, 61_000, 0],
+  ] as const) {
+    busy.outlet.isFull = true;
+    for (const _ of numbers(mebibytes)) expect(publisher.ask(MIB)).toEqual([1]);
+    world.run(waitMs);
+    expect(publisher.ask("PUBLISH big last")).toEqual([heard]);
+    busy.outlet.isFull = false;
+    if (heard === 0) break;
+    busy.connection.drained();
+    expect(busy.messages.splice(0)).toHaveLength(mebibytes + 1);
+  }
+  expect(busy.isCutOff).toBe(true);
+});
+
+test("subscribers that do not read share the limit of their node", () => {
+  const { cluster, client } = three("many stuck");
+  const stuck = numbers(8).map(() => client(0, "SUBSCRIBE big"));
+  for (const { outlet } of stuck) outlet.isFull = true;
+  const publisher = client(0);
+  for (const _ of numbers(12)) {
+    publisher.ask(MIB);
+    expect(cluster.node(0).redis.world.channels.pendingBytes).toBeLessThan(66 * 1024 * 1024);
+  }
+  expect(stuck.filter(({ isCutOff }) => isCutOff)).toHaveLength(3);
+});
+
+test("a subscription to keyspace notifications is confirmed, and logs one warning", () => {
+  const { world, client } = three("notifications");
+  const warnings = () => JSON.stringify(world.log).match(/keyspace_notifications_unsupported/g);
+  client(0, "SUBSCRIBE news");
+  expect(warnings()).toBeNull();
+  const expired = "__keyevent@0__:expired";
+  expect(client(0).ask(`SUBSCRIBE ${expired}`)).toEqual([["subscribe", expired, 1]]);
+  client(0, `SUBSCRIBE ${expired}`);
+  client(1, "PSUBSCRIBE __key*__:*");
+  expect(warnings()).toHaveLength(2);
+});
+
 test("a subscriber that does not read is cut off, and the others miss nothing", () => {
   const { cluster, world, client } = three("stuck");
   const [stuck, reading, publisher] = [
@@ -74,9 +120,7 @@ test("a subscriber that does not read is cut off, and the others miss nothing", 
     client(0),
   ];
   stuck.outlet.isFull = true;
-  const counts = numbers(40).flatMap(() =>
-    publisher.ask(["PUBLISH", "big", "x".repeat(256 * 1024)]),
-  );
+  const counts = numbers(40).flatMap(() => publisher.ask(MIB));
   world.run(10);
   expect([counts[0], counts.at(-1), stuck.isCutOff, reading.messages.length]).toEqual([
     2,

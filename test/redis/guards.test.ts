@@ -71,6 +71,42 @@ function site(flags: SimClusterOptions["flags"] = {}, nodes = 1) {
   return { cluster, audited, logged, memory, clientOf, http, metric, revokeAll };
 }
 
+test("INFO has the keys of the databases that the token may read, and CONFIG GET their number", () => {
+  const { cluster, clientOf } = site({ redisBuckets: "app,empty,other" }, 3);
+  const admin = clientOf("admin");
+  admin.ask("MSET a 1 b 2", "SELECT 2", "SET c 3");
+  cluster.world.run(100);
+  const [app, other] = ["db0:keys=2", "db2:keys=1"].map(
+    (text) => `${text},expires=0,avg_ttl=0\r\n`,
+  );
+  const all = `# Keyspace\r\n${app}${other}`;
+  expect(admin.ask("INFO")[0]).toEndWith(`role:master\r\n${all}`);
+  expect(admin.ask("INFO keyspace", "INFO Persistence")).toEqual([
+    all,
+    "# Persistence\r\nloading:0\r\n",
+  ]);
+  expect(admin.ask("MULTI", "INFO keyspace", "EXEC").at(-1)).toEqual([all]);
+  expect(clientOf("app").ask("INFO keyspace")).toEqual([`# Keyspace\r\n${app}`]);
+  expect(admin.ask("CONFIG GET databases", "CONFIG GET * save")).toEqual([
+    ["databases", "3"],
+    ["databases", "3", "save", ""],
+  ]);
+
+  cluster.world.run(5000);
+  cluster.world.network.partition([cluster.names[0]!], [cluster.names[2]!]);
+  const startMs = cluster.nowMs;
+  expect(admin.ask("INFO")[0]).toEndWith(all);
+  expect(cluster.nowMs - startMs).toBeLessThan(60);
+});
+
+test("the expiry of hash fields is refused with the alternative, and changes nothing", () => {
+  const admin = site().clientOf("admin");
+  admin.ask("HSET cart tea 1");
+  for (const command of ["HEXPIRE cart 9", "HPEXPIRE cart 9", "HTTL cart", "HGETEX cart EX 9"])
+    expect(String(admin.ask(`${command} FIELDS 1 tea`)[0])).toContain("use EXPIRE, or a key");
+  expect(admin.ask("HGET cart tea", "TTL cart")).toEqual(["1", -1]);
+});
+
 describe("rights", () => {
   test("scripts need read in the bucket, and SCRIPT FLUSH needs write, at both doors", () => {
     const { clientOf, http } = site();

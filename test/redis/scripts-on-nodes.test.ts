@@ -63,6 +63,7 @@ describe("a script", () => {
     ["redis.call('DBSIZE')", "Cannot run DBSIZE inside a script"],
     ["redis.call('PUBLISH', 'c', 'm')", "Cannot run PUBLISH inside a script"],
     ["redis.call('XADD', KEYS[1], '*', 'a', 1)", "there are no streams"],
+    ["redis.call('HEXPIRE', KEYS[1], 9, 'FIELDS', 1, 'a')", "no expiry of their own"],
     ["redis.call('HSET', 'job:1', 'a', cmsgpack.pack(1))", "has to be given the names of its keys"],
     ["loadstring('return 1')", "'loadstring' in a script: it is not built"],
   ])("that ends at %s says why, and stores nothing", (call, reason) => {

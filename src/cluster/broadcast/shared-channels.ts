@@ -91,7 +91,7 @@ export class SharedChannels extends Channels {
   readonly #sequences = new Map<NodeId, number>();
 
   constructor(node: LocalNode) {
-    super();
+    super(node.logger);
     this.#node = node;
   }
 

@@ -22,6 +22,10 @@ const REASONS: readonly (readonly [names: string, reason: string])[] = [
     "XADD XREAD XREADGROUP XRANGE XREVRANGE XLEN XDEL XTRIM XGROUP XACK XCLAIM XAUTOCLAIM XPENDING XINFO",
     "there are no streams",
   ],
+  [
+    "HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT HEXPIRETIME HPEXPIRETIME HTTL HPTTL HPERSIST HGETEX HSETEX",
+    "the fields of a hash have no expiry of their own; use EXPIRE, or a key for each field",
+  ],
   ["LMPOP ZMPOP", `${ONE_KEY}; pop from each key separately`],
   ["MOVE SWAPDB", "a bucket is the database here: its name is in the address"],
   ["FUNCTION FCALL FCALL_RO", "functions are not kept; use EVAL"],

@@ -4,6 +4,7 @@ import { BucketCommands, type CommandCaller, type CommandWorld } from "../bucket
 import type { ChannelScope } from "../pubsub/channel-commands.ts";
 import type { ClientGate } from "./client-gate.ts";
 import { CommandQueue } from "./command-queue.ts";
+import type { Keyspace } from "./keyspace.ts";
 import type { OpenRuns } from "./open-runs.ts";
 import { CommandError } from "../reply.ts";
 import type { Words } from "../words.ts";
@@ -21,6 +22,7 @@ export interface DatabaseNode {
   readonly openRuns: OpenRuns;
   /** Databases 0, 1, 2 and so on. */
   readonly buckets: readonly string[];
+  readonly keyspace: Keyspace;
 }
 
 /** Some clients ignore a refused `SELECT`, and would go on to write and flush in the database that they had before. */
@@ -61,7 +63,7 @@ export class Databases {
   allToFlush(): readonly CommandQueue[] {
     if (this.#isRefused) refuseWithoutDatabase();
     const all = [...new Set(this.#node.buckets)];
-    const selectable = all.filter((bucket) => this.#canSelect(bucket));
+    const selectable = all.filter((bucket) => isAllowed(() => this.#gate.requireBucket(bucket)));
     return (selectable.length > 0 ? selectable : all).map((bucket) => {
       explained(
         `flush all databases: the token may not empty bucket ${bucket}; use FLUSHDB`,
@@ -74,14 +76,15 @@ export class Databases {
     });
   }
 
-  #canSelect(bucket: string): boolean {
-    try {
-      this.#gate.requireBucket(bucket);
-      return true;
-    } catch (thrown) {
-      if (isForbidden(thrown)) return false;
-      throw thrown;
-    }
+  get count(): number {
+    return this.#node.buckets.length;
+  }
+
+  /** For `INFO`: a line for each database that has keys, if the client may read all of them. */
+  keyspaceLines(): readonly string[] {
+    return this.#node.keyspace.lines((bucket) =>
+      isAllowed(() => this.#gate.callerOf(bucket).requirePrefix(new Uint8Array(0), false)),
+    );
   }
 
   /** @throws CommandError, HutchError; no database is selected then */
@@ -128,6 +131,16 @@ function explained(refusal: string, check: () => void): void {
   } catch (cause) {
     if (!isForbidden(cause)) throw cause;
     throw new CommandError(`NOPERM Cannot ${refusal}`, { cause });
+  }
+}
+
+function isAllowed(check: () => void): boolean {
+  try {
+    check();
+    return true;
+  } catch (thrown) {
+    if (isForbidden(thrown)) return false;
+    throw thrown;
   }
 }
 

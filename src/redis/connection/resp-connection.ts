@@ -25,7 +25,7 @@ import type { TurnEnd } from "./turn-end.ts";
 import { SYNTAX_ERROR, Words, lengthOf } from "../words.ts";
 import { OpenTransaction, flushAll, isFlushAll } from "./open-transaction.ts";
 import { Pushes, type RespReply, shaped } from "./resp-shapes.ts";
-import { REDIS_VERSION, SERVER_COMMANDS } from "./server-commands.ts";
+import { REDIS_VERSION, SERVER_COMMANDS, hasSection } from "./server-commands.ts";
 import { subscriberReply } from "../pubsub/subscribe-commands.ts";
 import { Subscriber } from "../pubsub/subscriber.ts";
 
@@ -364,6 +364,8 @@ export class RespConnection implements SocketClient {
     if (control !== undefined) return control;
     if (this.#transaction.isOpen && name !== "QUIT" && name !== "RESET")
       return this.#transaction.add(words, this.#isOwn(name) ? undefined : mistakeIn([words]));
+    if (name === "INFO" && hasSection(words.slice(1), "Keyspace"))
+      return this.#node.keyspace.renew(words.length === 1).then(() => this.#runOwn(name, words)!);
     const own = this.#runOwn(name, words);
     if (own !== undefined) return own;
     if (name === "FLUSHALL" && isFlushAll(words))
@@ -413,7 +415,7 @@ export class RespConnection implements SocketClient {
     if (!this.#isOwn(name)) return undefined;
     const words = new Words(given.slice(1));
     const own = RespConnection.#ownCommands[name];
-    return own === undefined ? SERVER_COMMANDS[name]!(words) : own(this, words);
+    return own === undefined ? SERVER_COMMANDS[name]!(words, this.#databases) : own(this, words);
   }
 
   #failureOf(thrown: unknown, observed: ObservedCommand): Failure {

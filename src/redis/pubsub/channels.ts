@@ -5,6 +5,7 @@
  */
 import { defineCounters } from "../../base/counters.ts";
 import type { Metrics } from "../../base/metrics.ts";
+import type { Logger } from "../../ports/logger.ts";
 import { fixedPrefixOf, matcherOf } from "../glob.ts";
 import { CommandError } from "../reply.ts";
 
@@ -17,6 +18,9 @@ export const SUBSCRIPTIONS_MAX = 100_000;
 export const WILDCARD_BYTES_MAX = 8192;
 /** In the reply to `PUBSUB CHANNELS`; more are refused. */
 export const NAMES_MAX = 10_000;
+
+/** The channels and patterns of the keyspace notifications of Redis. */
+const NOTIFICATIONS = /^__key(?:space|event|\*)/;
 
 export type SubscriptionKind = "channel" | "pattern";
 
@@ -52,6 +56,12 @@ export class Channels {
     pattern: new Map(),
   };
   #wildcardBytes = 0;
+  readonly #logger: Logger | undefined;
+  #hasWarned = false;
+
+  constructor(logger?: Logger) {
+    this.#logger = logger;
+  }
 
   defineMetrics(metrics: Metrics): void {
     defineCounters(metrics, "channels", "Pub/sub", () => this.counters);
@@ -87,6 +97,17 @@ export class Channels {
     }
     audience.listeners.add(listener);
     this.#subscriptionCount++;
+    if (NOTIFICATIONS.test(name)) this.#warnOfNotifications(bucket);
+  }
+
+  /** Redis confirms such a subscription even when notifications are off, so clients expect no error. */
+  #warnOfNotifications(bucket: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#logger?.warn("keyspace_notifications_unsupported", {
+      bucket,
+      advice: "a client has subscribed to keyspace notifications, which never arrive; use a watch",
+    });
   }
 
   remove(kind: SubscriptionKind, bucket: string, name: string, listener: Listener): void {

@@ -7,14 +7,12 @@ import { type ChannelScope, expectChannel } from "./channel-commands.ts";
 import type { Listener, Publication, SubscriptionKind } from "./channels.ts";
 import { fixedPrefixOf } from "../glob.ts";
 
-/**
- * The limits on messages that wait for one client whose connection is full, and for all clients of
- * a node.
- */
-export const PENDING_BYTES_MAX = 8 * 1024 * 1024;
+/** The limits on the messages that wait for one client are those of Redis: a hard one, and a soft one for a time. */
+export const PENDING_BYTES_MAX = 32 * 1024 * 1024;
+export const SOFT_PENDING_BYTES_MAX = 8 * 1024 * 1024;
+export const SOFT_PENDING_MS_MAX = 60_000;
+/** Above this sum for all clients of a node, those whose connections are full are disconnected. */
 export const NODE_PENDING_BYTES_MAX = 64 * 1024 * 1024;
-/** The limit on messages that wait for another reason, such as a slow reply before them. */
-const HELD_BYTES_MAX = 32 * 1024 * 1024;
 /** The overhead of a message, in addition to its text. */
 const MESSAGE_BYTES = 128;
 /** A token that is revoked or has expired receives nothing after this time. */
@@ -40,6 +38,8 @@ export class Subscriber implements Listener {
     pattern: new Set(),
   };
   #pendingBytes = 0;
+  /** When the waiting messages last rose above the soft limit. */
+  #aboveSoftMonoMs = 0;
   #checkedMonoMs = 0;
   #isGone = false;
 
@@ -80,14 +80,17 @@ export class Subscriber implements Listener {
   }
 
   hear({ channel, text }: Publication, pattern: string | undefined): boolean {
-    const { channels } = this.#scope.world;
+    const { channels, clock } = this.#scope.world;
     if (this.#isBehind() || !this.#mayStillHear(channel)) {
       channels.counters.cutOff++;
       this.cutOff();
       return false;
     }
     const bytes = MESSAGE_BYTES + channel.length + text.length;
+    const wasBelowSoft = this.#pendingBytes <= SOFT_PENDING_BYTES_MAX;
     this.#pendingBytes += bytes;
+    if (wasBelowSoft && this.#pendingBytes > SOFT_PENDING_BYTES_MAX)
+      this.#aboveSoftMonoMs = clock.monoMs();
     channels.pendingBytes += bytes;
     this.#sink.push(
       pattern === undefined ? ["message", channel, text] : ["pmessage", pattern, channel, text],
@@ -97,10 +100,12 @@ export class Subscriber implements Listener {
   }
 
   #isBehind(): boolean {
-    if (!this.#sink.isFull) return this.#pendingBytes > HELD_BYTES_MAX;
+    const { channels, clock } = this.#scope.world;
+    if (this.#sink.isFull && channels.pendingBytes > NODE_PENDING_BYTES_MAX) return true;
+    if (this.#pendingBytes <= SOFT_PENDING_BYTES_MAX) return false;
     return (
       this.#pendingBytes > PENDING_BYTES_MAX ||
-      this.#scope.world.channels.pendingBytes > NODE_PENDING_BYTES_MAX
+      clock.monoMs() - this.#aboveSoftMonoMs > SOFT_PENDING_MS_MAX
     );
   }
 
