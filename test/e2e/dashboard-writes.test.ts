@@ -181,6 +181,36 @@ describeUnless(noBrowser)("what the dashboard writes", () => {
     expect(await panel().getByRole("button", { name: "Edit", exact: true }).count()).toBe(0);
   });
 
+  test("New key asks for a name, and opens the editor of that key", async () => {
+    await page.goto(`${node.url}/ui#/keys/notes`);
+    await page.getByRole("button", { name: "New key" }).click();
+    const dialog = page.getByRole("dialog", { name: "New key" });
+    expect(await dialog.getByRole("button", { name: "Continue" }).isDisabled()).toBe(true);
+    await page.keyboard.type("fresh/one");
+    await page.keyboard.press("Enter");
+    await editor().fill("tea");
+    await click("Save");
+    await panel().getByText("Saved: ").waitFor();
+    expect((await read("fresh/one")).value).toBe("tea");
+  });
+
+  test("the overview shows the estimate of the keys during its scan, and names a full bucket", async () => {
+    await fetch(node.key("full", "key"), { method: "PUT", body: "value" });
+    const headers = { "Content-Type": "application/json" };
+    await fetch(`${node.url}/v1/buckets/full`, {
+      method: "PUT",
+      headers,
+      body: '{"quotaBytes":1}',
+    });
+    const own = await watchedPage(browser, [node.url]);
+    await own.page.route(/\/v1\/kv\//, () => {});
+    await own.page.goto(`${node.url}/ui`);
+    await own.page.locator(".fact", { hasText: "Keys" }).getByText(/[1-9]/).waitFor();
+    await own.page.locator(".fact", { hasText: "Conflicts" }).getByText("scanning").waitFor();
+    await own.page.getByRole("region", { name: "Findings" }).getByText("in bucket full").waitFor();
+    await own.close();
+  });
+
   test("every write had an idempotency key of its own, for a browser may repeat it", () => {
     expect(idempotencyKeys.length).toBeGreaterThan(5);
     expect(idempotencyKeys).not.toContain(undefined);

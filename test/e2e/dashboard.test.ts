@@ -590,6 +590,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     await cluster.kill(2, "SIGKILL");
     await outlined.waitFor();
     await page.getByText("down", { exact: true }).first().waitFor();
+    await page.locator(".pulse:has(.dot.is-down)").getByText("1 node down").waitFor();
 
     await page.evaluate("location.hash = '#/'");
     await page.getByRole("heading", { name: "n3 is down" }).waitFor();

@@ -1,5 +1,6 @@
 /** All buckets with kind, size and properties, one page at a time. Each name links to the bucket's keys. */
 import { useState } from "preact/hooks";
+import { isKnownSize } from "../../base/uncounted.ts";
 import { bucketsThere } from "../keys/key-client.ts";
 import { hashOf } from "../keys/keys-place.ts";
 import { Choice } from "../parts/choice.tsx";
@@ -32,8 +33,8 @@ const COLUMNS: readonly Column<BucketFacts>[] = [
     </a>
   )),
   column("Kind", kindOf),
-  numbers("Keys", ({ size }) => (size ? formatCount(size.keys) : "–")),
-  numbers("Size", ({ size }) => (size ? formatBytes(size.bytes) : "–")),
+  numbers("Keys", ({ size }) => (isKnownSize(size) ? formatCount(size.keys) : "–")),
+  numbers("Size", ({ size }) => (isKnownSize(size) ? formatBytes(size.bytes) : "–")),
   column("Properties", (bucket) => (
     <span class="tags">
       {propertiesOf(bucket).map((property) => (

@@ -34,6 +34,8 @@ export interface KeyContentProps {
   readonly stored: KeyOfBucket;
   readonly reading: KeyReading;
   readonly writeLevel: Level;
+  /** An absent key starts in the editor. */
+  readonly isNew: boolean;
   readonly work: Work;
   readonly onReload: () => void;
 }
@@ -50,9 +52,14 @@ interface Editing {
 const MERGE_HINT =
   "This value combines all siblings. If they differ in a field, the newest sibling wins.";
 
+function firstEditing({ isNew, reading: { kind, context } }: KeyContentProps): Editing | undefined {
+  if (!isNew || kind !== "absent") return undefined;
+  return { title: "Write a value", hint: "", initial: NEW_DRAFT, context };
+}
+
 export function KeyContent(props: KeyContentProps): preact.JSX.Element {
   const { stored, reading, writeLevel, work, onReload } = props;
-  const [open, setOpen] = useState<Editing | "change" | "delete">();
+  const [open, setOpen] = useState<Editing | "change" | "delete" | undefined>(firstEditing(props));
   const isEditing = open !== undefined && open !== "delete";
   const siblings = reading.kind === "found" ? reading.siblings : [];
   const context = reading.context;

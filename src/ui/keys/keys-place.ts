@@ -15,6 +15,8 @@ export interface KeysPlace {
   readonly delimiter: string;
   /** The key that is open. */
   readonly key: StoredKey | undefined;
+  /** The open key starts in the editor if it does not exist. */
+  readonly isNew: boolean;
 }
 
 export const DELIMITERS = ["/", ":", "-", "."] as const;
@@ -26,6 +28,7 @@ export function keysPlaceOf({ rest, query }: Place): KeysPlace {
     prefix: namedIn(query, "prefix") ?? keyOfText(""),
     delimiter: query.get("by") ?? "/",
     key: namedIn(query, "key"),
+    isNew: query.has("new"),
   };
 }
 
@@ -34,7 +37,7 @@ export const keysPlaceHere = (): KeysPlace => keysPlaceOf(placeOf(window.locatio
 
 /** Changes a part of the address; the rest stays. */
 export function move(part: Partial<KeysPlace>, step?: "no step back"): void {
-  goTo(hashOf({ ...keysPlaceHere(), ...part }), step);
+  goTo(hashOf({ ...keysPlaceHere(), isNew: false, ...part }), step);
 }
 
 function namedIn(query: URLSearchParams, name: string): StoredKey | undefined {
@@ -50,6 +53,7 @@ export function hashOf(place: Pick<KeysPlace, "bucket"> & Partial<KeysPlace>): s
   setNamed(query, "prefix", prefix);
   if (delimiter !== "/") query.set("by", delimiter);
   setNamed(query, "key", key);
+  if (place.isNew === true) query.set("new", "1");
   const text = query.toString();
   return `#/keys/${encodeURIComponent(bucket)}${text === "" ? "" : `?${text}`}`;
 }

@@ -17,6 +17,7 @@ import { Failure } from "../parts/work.tsx";
 import { KeyList } from "./key-list.tsx";
 import { KeyPanel } from "./key-panel.tsx";
 import { KeySearch } from "./key-search.tsx";
+import { NewKey } from "./new-key.tsx";
 import { type KeysPlace, hashOf, keysPlaceHere, keysPlaceOf, move } from "./keys-place.ts";
 import { type Loaded, useLoaded } from "../parts/loaded.ts";
 import { type StoredKey, identityOf, keyOfText, labelOf } from "./stored-key.ts";
@@ -42,8 +43,9 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
   useFirstBucket(at, buckets.value);
   return (
     <div class="keys">
-      <div class="page-head">
+      <div class="keys-head">
         <h1>Keys</h1>
+        <NewKey at={at} />
       </div>
       <KeySearch
         {...{ at, readLevel, writeLevel }}
@@ -58,6 +60,7 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
             key={`${at.bucket}/${openId}`}
             stored={new KeyOfBucket(at.bucket, at.key)}
             {...{ readLevel, writeLevel }}
+            isNew={at.isNew}
             onClose={close}
             onChanged={pages.again}
           />

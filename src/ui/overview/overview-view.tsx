@@ -2,6 +2,7 @@
  * The cluster at a glance: its health, its nodes, and the current activity of the node that serves
  * the page.
  */
+import { uncountedIn } from "../../base/uncounted.ts";
 import type { LiveRates, LiveSample } from "../../http/api/live-api.ts";
 import { type LiveState, latencyIn, useLive } from "../live/live.ts";
 import { type Looked, look } from "../conflicts/look.ts";
@@ -30,12 +31,11 @@ export function OverviewView() {
         <p>{detail}</p>
       </div>
       <Facts sample={sample} />
-
+      <Findings loaded={findings} />
       <Charts state={state} />
       <Card title="Nodes" beside={<a href="#/ring">Replica placement</a>}>
         <NodeTable sample={sample} />
       </Card>
-      <Findings loaded={findings} />
       <Caches />
       <Links links={links} />
     </>
@@ -60,7 +60,9 @@ function Facts({ sample }: { readonly sample: LiveSample }) {
   const { cluster, nodes, disk, hints, repair } = sample;
   const present = nodes.filter(({ state }) => state !== "left");
   const copies = Math.min(cluster.n, present.length);
-  const keys = present.reduce((sum, node) => sum + node.keys, 0) / Math.max(1, copies);
+  // A node that did not respond reports no keys, so the others stand in for it.
+  const countedShare = 1 - uncountedIn(present).length / Math.max(1, present.length);
+  const keys = present.reduce((sum, node) => sum + node.keys, 0) / (copies * countedShare || 1);
   const bytes = present.reduce((sum, node) => sum + node.bytes, 0);
   const held = hints.reduce((sum, { count }) => sum + count, 0);
   return (
@@ -85,7 +87,7 @@ const LOOK_EVERY_MS = 30_000;
 /**
  * How many keys there are, and how many of them have siblings.
  *
- * @param estimate of the number of keys, for when they are too many to look at
+ * @param estimate of the number of keys, shown until the scan has ended, and if they are too many to scan
  */
 function KeyFacts({ estimate }: { readonly estimate: number }) {
   const find = (signal: AbortSignal): Promise<Looked> => look(undefined, signal);
@@ -93,8 +95,13 @@ function KeyFacts({ estimate }: { readonly estimate: number }) {
   if (value === undefined)
     return (
       <>
-        <Fact name="Keys" value={error === "" ? "–" : about(estimate)} />
-        <Fact name="Conflicts" value="–" unit={error && "not known"} href="#/conflicts" />
+        <Fact name="Keys" value={about(estimate)} />
+        <Fact
+          name="Conflicts"
+          value="–"
+          unit={error === "" ? "scanning" : "not known"}
+          href="#/conflicts"
+        />
       </>
     );
   const { keyCount, conflicts, next, unread } = value;

@@ -6,7 +6,7 @@ export function Uncounted({ nodes }: { readonly nodes: readonly NodeSummary[] })
   const names = uncountedIn(nodes);
   if (names.length === 0) return null;
   return (
-    <p class="empty">
+    <p class="soft">
       The figures are incomplete, because {fewNames(names)} did not respond. The hints held there
       are not counted.
     </p>

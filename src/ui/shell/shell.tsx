@@ -6,6 +6,7 @@ import { VIEWS, type View } from "../views.ts";
 import { type Place, usePlace } from "./place.ts";
 import { useTheme } from "./theme.ts";
 import { TokenDialog } from "./token-dialog.tsx";
+import { counted } from "../parts/format.ts";
 import { Button } from "../parts/button.tsx";
 
 export function Shell() {
@@ -95,10 +96,22 @@ function Header({ current }: { readonly current: string }) {
 function Pulse() {
   const { status, sample } = useLive();
   const words = { connecting: "Connecting", live: "Live", gone: "Not connected" }[status];
+  const nodes = status === "live" ? (sample?.nodes ?? []) : [];
+  const downCount = nodes.filter(({ state }) => state === "down").length;
+  const name = <span class="pulse-node">{sample?.node}</span>;
+  // A red dot before the name would suggest that this node is the one that is down.
+  if (downCount > 0)
+    return (
+      <span class="pulse" role="status">
+        {name}
+        <i class="dot is-down" aria-hidden="true" />
+        <a href="#/">{counted(downCount, "node")} down</a>
+      </span>
+    );
   return (
     <span class={`pulse is-${status}`} role="status">
       <i class="dot" aria-hidden="true" />
-      <span class="pulse-node">{sample?.node}</span>
+      {name}
       {words}
     </span>
   );
