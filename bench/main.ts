@@ -11,6 +11,7 @@ const FILES = {
   scale: "scale",
   depth: "depth",
   cluster: "cluster",
+  reference: "reference",
   overload: "overload",
   "catch-up": "catch-up",
   "slow-node": "slow-node",

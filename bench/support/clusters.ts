@@ -61,7 +61,7 @@ export async function freePorts(nodeCount: number): Promise<Ports[]> {
 }
 
 /** The processes of one cluster, by the commands that start them. */
-class Processes {
+export class Processes {
   readonly directory: string;
   readonly #commands: readonly (readonly string[])[];
   readonly #children: Bun.Subprocess[];

@@ -1,0 +1,197 @@
+/**
+ * Three nodes beside etcd over gRPC and NATS KV: bun bench/reference.ts [--only start,warm,reference] [--rounds 5 --seconds 5 --hold 30]
+ *
+ *   start       PUTs in the first ten seconds of a new cluster, and 1,000 simultaneous PUTs to a new cluster of hutch
+ *   warm        PUTs and GETs of 100 bytes in a closed loop, with the servers' CPU time
+ *   reference   keys of 64 bytes, values of 1 KB and five reads for each write: the highest open-loop rate at which
+ *               the p99 of the reads and of the writes stays below 10 ms for `--hold` seconds
+ */
+import { parseArgs } from "node:util";
+import { Prng } from "../src/base/prng.ts";
+import { uniform } from "../src/load/key-choice.ts";
+import { Load } from "../src/load/load-generator.ts";
+import type { Tally } from "../src/load/tally.ts";
+import { KeySpace, eachKeyOnce, mixed } from "../src/load/workload.ts";
+import { type LoadShape, SYSTEMS, type System } from "./reference/systems.ts";
+import { startHutchCluster } from "./support/clusters.ts";
+import { asRatio, inMs, median, perSecond, printTable, rangeText } from "./support/figures.ts";
+import { only } from "./support/run-load.ts";
+import { ROUND_OPTIONS, orderIn } from "./support/timed-rounds.ts";
+
+const { values: options } = parseArgs({
+  options: {
+    ...ROUND_OPTIONS,
+    only: { type: "string", default: "start,warm,reference" },
+    hold: { type: "string", default: "30" },
+  },
+});
+const ROUNDS = Number(options.rounds);
+const SECONDS = Number(options.seconds);
+const KEYS = 20_000;
+const SMALL = { keyBytes: 12, valueBytes: 100, inFlight: 63 } as const;
+const REFERENCE = { keyBytes: 64, valueBytes: 1000, inFlight: 255 } as const;
+const START_SECONDS = 10;
+const WARMUP_SECONDS = 10;
+const BURST = 1000;
+const P99_MS_MAX = 10;
+/** Each attempt at the reference workload has this share of the rate of the one before. */
+const RATE_STEP = 0.85;
+const RATE_MIN = 100;
+const NAMES = Object.keys(SYSTEMS);
+const prng = new Prng("bench/reference");
+
+interface Figure {
+  readonly rate: number;
+  readonly cpuUs: number;
+}
+
+async function measured(
+  system: System,
+  shape: LoadShape,
+): Promise<Figure & { readonly tally: Tally }> {
+  const before = system.cpuSeconds();
+  const tally = await system.run(shape);
+  if (tally.failed > 0) console.log(`PROBLEMS${tally.problemText()}`);
+  return {
+    tally,
+    rate: tally.rate,
+    cpuUs: (1e6 * (system.cpuSeconds() - before)) / tally.succeeded,
+  };
+}
+
+/** Measures each system in each round, and returns one row for each system. */
+async function rowsOf(
+  what: string,
+  goal: number,
+  measure: (name: string) => Promise<Figure>,
+): Promise<object[]> {
+  const figures = new Map(NAMES.map((name) => [name, [] as Figure[]]));
+  for (let round = 0; round < ROUNDS; round++)
+    for (const name of orderIn(round, NAMES)) figures.get(name)!.push(await measure(name));
+  return [...figures].map(([system, rounds]) => {
+    const ratios = rounds.map(({ rate }, round) => figures.get("hutch")![round]!.rate / rate);
+    return {
+      ...{ what, system },
+      "a second": rangeText(
+        rounds.map(({ rate }) => rate),
+        perSecond,
+      ),
+      "servers' CPU, µs": rangeText(
+        rounds.map(({ cpuUs }) => cpuUs),
+        (us) => us.toFixed(0),
+      ),
+      "hutch against it": system === "hutch" ? "" : rangeText(ratios, asRatio),
+      goal: system === "etcd" ? `${goal}x${median(ratios) >= goal ? "" : " MISSED"}` : "",
+    };
+  });
+}
+
+async function start(): Promise<void> {
+  const rows = await rowsOf(`PUT, first ${START_SECONDS} s`, 1.1, async (name) => {
+    const system = await SYSTEMS[name]!();
+    const workload = only("write", uniform(prng, KEYS));
+    return measured(system, { ...SMALL, workload, seconds: START_SECONDS }).finally(() =>
+      system.stop(),
+    );
+  });
+  printTable("a new cluster", rows);
+  const refused: number[] = [];
+  for (let round = 0; round < ROUNDS; round++) refused.push(await refusedOfBurst());
+  console.log(
+    `refused of ${BURST} simultaneous PUTs to a new cluster: ${rangeText(refused, String)}, goal 0`,
+  );
+}
+
+async function refusedOfBurst(): Promise<number> {
+  const cluster = await startHutchCluster(3);
+  const { targets } = cluster;
+  const protocol = cluster.protocol(SMALL.valueBytes);
+  const load = new Load({
+    targets,
+    protocol,
+    workload: eachKeyOnce("write", BURST),
+    connections: BURST,
+  });
+  await load.start();
+  await load.finished();
+  await load.stop();
+  await cluster.stop();
+  return load.tally.failed;
+}
+
+/** Starts all systems with their keys. One is under load at a time. */
+async function withSystems(
+  sizes: Omit<LoadShape, "workload">,
+  work: (systems: ReadonlyMap<string, System>) => Promise<void>,
+): Promise<void> {
+  const systems = new Map<string, System>();
+  for (const name of NAMES) {
+    const system = await SYSTEMS[name]!();
+    systems.set(name, system);
+    await system.run({ ...sizes, inFlight: SMALL.inFlight, workload: eachKeyOnce("write", KEYS) });
+  }
+  await work(systems);
+  for (const system of systems.values()) await system.stop();
+}
+
+function warm(): Promise<void> {
+  return withSystems(SMALL, async (systems) => {
+    const rows: object[] = [];
+    for (const [what, kind, goal] of [
+      ["PUT", "write", 1.4],
+      ["GET", "read", 3.2],
+    ] as const) {
+      const run = (name: string, seconds: number): Promise<Figure> =>
+        measured(systems.get(name)!, {
+          ...SMALL,
+          workload: only(kind, uniform(prng, KEYS)),
+          seconds,
+        });
+      for (const name of NAMES) await run(name, WARMUP_SECONDS);
+      rows.push(...(await rowsOf(what, goal, (name) => run(name, SECONDS))));
+    }
+    printTable(`warm, ${SMALL.inFlight} requests in flight`, rows);
+  });
+}
+
+function reference(): Promise<void> {
+  return withSystems(REFERENCE, async (systems) => {
+    const rows = await rowsOf("reference", 2, (name) => highestRate(name, systems.get(name)!));
+    printTable(`the highest rate with a p99 below ${P99_MS_MAX} ms for ${options.hold} s`, rows);
+  });
+}
+
+/** Steps down from the closed loop's rate. A short attempt rules most rates out before the long one. */
+async function highestRate(name: string, system: System): Promise<Figure> {
+  const workload = mixed(
+    prng,
+    { read: 5 / 6, write: 1 / 6 },
+    uniform(prng, KEYS),
+    new KeySpace(KEYS),
+  );
+  const shape = { ...REFERENCE, workload };
+  const attempt = async (ratePerSecond: number, seconds: number): Promise<Figure | undefined> => {
+    const { tally, ...figure } = await measured(system, { ...shape, ratePerSecond, seconds });
+    const p99Ms = Math.max(
+      tally.latencies.read.quantileMs(0.99),
+      tally.latencies.write.quantileMs(0.99),
+    );
+    console.log(`${name} at ${perSecond(ratePerSecond)}/s for ${seconds} s: p99 ${inMs(p99Ms)} ms`);
+    return p99Ms < P99_MS_MAX && tally.failed === 0 ? figure : undefined;
+  };
+  const { rate: closedRate } = await system.run({
+    ...shape,
+    inFlight: SMALL.inFlight,
+    seconds: SECONDS,
+  });
+  for (let rate = closedRate * RATE_STEP; rate >= RATE_MIN; rate *= RATE_STEP) {
+    const held = (await attempt(rate, 2)) && (await attempt(rate, Number(options.hold)));
+    if (held !== undefined) return held;
+  }
+  return { rate: 0, cpuUs: 0 };
+}
+
+console.log(`systems: ${NAMES.join(", ")} (Debian has etcd-server and nats-server)`);
+for (const [name, measure] of Object.entries({ start, warm, reference }))
+  if (options.only.split(",").includes(name)) await measure();
+process.exit(0);
