@@ -5,6 +5,7 @@ import { avatar } from "./avatar.ts";
 import { buckets } from "./buckets.ts";
 import { cart } from "./cart.ts";
 import { email } from "./email.ts";
+import { openingHours } from "./flags.ts";
 import { limit } from "./limit.ts";
 import { live } from "./live.ts";
 import { name } from "./name.ts";
@@ -17,7 +18,7 @@ await hutch.ensure(buckets);
 
 const page = await Bun.file(new URL("index.html", import.meta.url)).text();
 const app = new Hono()
-  .use(limit(hutch, 300), session(hutch))
+  .use(openingHours(hutch), limit(hutch, 300), session(hutch))
   .get("/", (c) => c.html(page))
   .route("/cart", cart(hutch))
   .route("/name", name(hutch))

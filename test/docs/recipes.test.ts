@@ -73,6 +73,19 @@ test("the shop starts its own node, and refuses request 301 of a minute", async 
   expect(statuses).toEqual([...Array(299).fill(200), 429]);
 });
 
+test("a feature flag closes the shop within its bound, and its deletion opens it", async () => {
+  await using shop = await startShop({ HUTCH_URL: node.url });
+  const flags = client.bucket("flags");
+  const statusAfter = async (change: Promise<unknown>) => {
+    await change;
+    await Bun.sleep(1010);
+    return (await fetch(shop.url)).status;
+  };
+  expect((await fetch(shop.url)).status).toBe(200);
+  expect(await statusAfter(flags.put("closed", true))).toBe(503);
+  expect(await statusAfter(flags.delete("closed"))).toBe(200);
+});
+
 describe("the four mistakes happen, and their remedies work", () => {
   beforeAll(() => client.ensure(buckets));
 
