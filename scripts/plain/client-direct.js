@@ -231,11 +231,14 @@ function notHttp() {
 var BODY_LENGTH_MAX = 64 * 1024;
 var HEADER_LINE = /^[\w-]+: [ -~]*$/;
 var OWN_FETCH = /^function fetch\(.*(?:native code|undici)/s;
+var ORIGINS_MAX = 4096;
 var DISPATCHER = Symbol.for("undici.globalDispatcher.1");
+var origins = new Map;
 function smallSend(runtime) {
-  const origins = new Map;
-  const ownFetch = OWN_FETCH.test(String(fetch)) ? fetch : undefined;
+  const ownFetch = OWN_FETCH.test(String(fetch)) && !("mock" in fetch) ? fetch : undefined;
   return (url, target, { method = "GET", headers, body }, onBegin) => {
+    if (origins.size > ORIGINS_MAX)
+      origins.clear();
     if (!origins.has(url))
       origins.set(url, originOf(runtime, url));
     const origin = origins.get(url);
@@ -294,7 +297,18 @@ function exchange(runtime, origin, url, method, pieces, onBegin) {
       return void socket.destroy();
     socket.unref();
     origin.idle.push(connection);
+    if (!origin.isSwept)
+      sweep(origin);
   });
+}
+function sweep(origin) {
+  const { idle } = origin;
+  const oldestMs = performance.now() - IDLE_MS;
+  while (idle.length > 0 && idle[0].idleSinceMs <= oldestMs)
+    idle.shift().socket.destroy();
+  origin.isSwept = idle.length > 0;
+  if (origin.isSwept)
+    setTimeout(() => sweep(origin), IDLE_MS).unref?.();
 }
 function take(runtime, { address, idle }) {
   for (let reused;reused = idle.pop(); reused.socket.destroy())

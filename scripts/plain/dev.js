@@ -503,8 +503,8 @@ function escaped(value) {
 }
 function requestInit({ method, headers, body }, more) {
   const given = {};
-  addHeaders(given, headers);
   addHeaders(given, more);
+  addHeaders(given, headers);
   const request = { method, headers: given, redirect: "manual" };
   if (body !== undefined && !isOutgoing(body))
     request.body = body;
@@ -1949,6 +1949,69 @@ function lineOf(text) {
   }
 }
 
+// src/base/this-machine.ts
+function isLoopback(host) {
+  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
+}
+function isEverywhere(host) {
+  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
+}
+function pastProxy(url) {
+  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
+  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
+}
+var HERE = { proxy: false };
+var ELSEWHERE = {};
+
+// src/client/web-platform.ts
+var KEY_BYTES = 16;
+var IS_WORKERD = "WebSocketPair" in globalThis;
+var webPlatform = {
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  random: () => Math.random(),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey
+};
+function isBrowser() {
+  const { navigator, XMLHttpRequest } = globalThis;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
+  const request = new globalThis.XMLHttpRequest;
+  onSent(0);
+  const answered = new Promise((resolve, reject) => {
+    request.open(method, url);
+    for (const [name, value] of Object.entries(headers))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+function answerOf(request) {
+  const { status, response } = request;
+  const headers = new Headers;
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name, value);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+function newIdempotencyKey() {
+  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
 // src/client/calls.ts
 class Calls {
   #options;
@@ -1991,14 +2054,18 @@ class Calls {
       return this.key(bucket, key, { method: "GET", path: keyPath(bucket, key) }, options, readRawEntry);
     const { consistency = this.#options.consistency, timeoutMs, signal } = options;
     signal?.throwIfAborted();
+    const { token } = transport;
     const load = (allowedMs) => {
-      const headers = { "X-Max-Staleness": `${allowedMs}ms` };
+      const headers = {
+        Authorization: token && `Bearer ${token}`,
+        "X-Max-Staleness": `${allowedMs}ms`
+      };
       const request = { method: "GET", path: keyPath(bucket, key), headers };
       return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
     };
-    const level = `${transport.token}
+    const level = `${token}
 ${consistency}`;
-    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, timeoutMs, load);
+    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, IS_WORKERD ? NaN : timeoutMs, load);
     if (!("then" in found))
       return found.result;
     return unlessAborted(found, signal).then(({ result }) => result);
@@ -2797,9 +2864,12 @@ class Transport {
     if (!tried.includes(node))
       tried.push(node);
     const isOverload = error.code === "overloaded" && error.retry === "safe";
-    if (error.status > 0 && error.status < 500)
-      this.#moved(queue);
     const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
+    const isBehindJobs = isFree && call.kind === "job" && !running.isChosen;
+    if (isBehindJobs)
+      running.deadlineMs = nowMs + running.timeoutMs;
+    if (isBehindJobs || error.status > 0 && error.status < 500)
+      this.#moved(queue);
     const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
     const isOver = !isFree && this.#isLast(running) || outgoing?.isRepeatable === false;
     if (!isRetried || isOver)
@@ -2933,68 +3003,6 @@ function finalError({ isUncertain, request }, error) {
 // src/base/home.ts
 function atHome(path, home) {
   return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
-}
-
-// src/base/this-machine.ts
-function isLoopback(host) {
-  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
-}
-function isEverywhere(host) {
-  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
-}
-function pastProxy(url) {
-  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
-  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
-}
-var HERE = { proxy: false };
-var ELSEWHERE = {};
-
-// src/client/web-platform.ts
-var KEY_BYTES = 16;
-var webPlatform = {
-  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
-  sendWhole: isBrowser() ? sendAndTell : undefined,
-  nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  random: () => Math.random(),
-  alarm: (ms, ring) => {
-    const timer = setTimeout(ring, ms);
-    return () => clearTimeout(timer);
-  },
-  newIdempotencyKey
-};
-function isBrowser() {
-  const { navigator, XMLHttpRequest } = globalThis;
-  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
-}
-function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
-  const request = new globalThis.XMLHttpRequest;
-  onSent(0);
-  const answered = new Promise((resolve, reject) => {
-    request.open(method, url);
-    for (const [name, value] of Object.entries(headers))
-      request.setRequestHeader(name, value);
-    request.upload.onprogress = ({ loaded }) => onSent(loaded);
-    request.onload = resolve;
-    request.onerror = () => reject(new TypeError("the connection failed"));
-    signal?.addEventListener("abort", () => {
-      request.abort();
-      reject(signal.reason);
-    });
-    request.send(body);
-  });
-  return answered.then(() => answerOf(request));
-}
-function answerOf(request) {
-  const { status, response } = request;
-  const headers = new Headers;
-  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
-    headers.append(name, value);
-  return new Response(status === 204 ? null : response, { status, headers });
-}
-function newIdempotencyKey() {
-  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 // src/client/trust.ts
@@ -3134,7 +3142,7 @@ function callsOf(options) {
     retries,
     isRetryingProblems: true,
     isPatient: options.retries === undefined,
-    concurrency,
+    concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
     isTimeoutTold: options.timeoutMs !== undefined,
     token
@@ -3158,16 +3166,13 @@ function sendingOf(options, urls) {
     return sendingBy(options.fetch);
   }
   const has = (protocol) => urls.some((url) => url.startsWith(protocol));
-  const send = (has("https:") ? trustingSend(ca) : undefined) ?? webPlatform.send;
+  const send = has("https:") ? trustingSend(ca) : undefined;
+  if (!has("unix:"))
+    return send === undefined ? {} : { send, sendWhole: undefined };
   const runtime = runtimeOf();
-  if (options.platform?.send !== undefined)
-    return {};
-  if (runtime === undefined) {
-    if (has("unix:"))
-      throw badUrls(urls, "a socket needs Bun, or Node 20.16 or later");
-    return {};
-  }
-  return { send: withSockets(runtime, send), sendWhole: undefined };
+  if (runtime === undefined)
+    throw badUrls(urls, "a socket needs Bun, or Node 20.16 or later");
+  return { send: withSockets(runtime, send ?? webPlatform.send), sendWhole: undefined };
 }
 function sendingBy(send) {
   return { send, sendWhole: webPlatform.sendWhole === undefined ? undefined : send };

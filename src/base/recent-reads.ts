@@ -113,7 +113,7 @@ export class RecentReads<Result> {
    * Returns no promise for a cached result.
    *
    * @param level names all that a result depends on besides the key
-   * @param timeoutMs that `load` obeys; only reads with the same timeout share a load
+   * @param timeoutMs that `load` obeys; only reads with an equal timeout share a load, and so none with NaN
    */
   read(
     key: string,

@@ -12,6 +12,7 @@ import type { Session } from "./session.ts";
 import type { CallKind, Transport, TransportCall } from "./transport.ts";
 import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "./types.ts";
 import { type WatchLine, watchLines } from "./watching.ts";
+import { IS_WORKERD } from "./web-platform.ts";
 import { type HeaderFields, type WireRequest, bucketPath, isOutgoing, keyPath } from "./wire.ts";
 
 export interface CallsOptions {
@@ -110,14 +111,25 @@ export class Calls {
       );
     const { consistency = this.#options.consistency, timeoutMs, signal } = options;
     signal?.throwIfAborted();
+    // The result is cached under this token, so all attempts use it.
+    const { token } = transport;
     // Other calls may wait for the same request, so the signal ends only this call's wait.
     const load = (allowedMs: number): Promise<Loaded<RawEntry>> => {
-      const headers = { "X-Max-Staleness": `${allowedMs}ms` };
+      const headers = {
+        Authorization: token && `Bearer ${token}`,
+        "X-Max-Staleness": `${allowedMs}ms`,
+      };
       const request = { method: "GET", path: keyPath(bucket, key), headers } as const;
       return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
     };
-    const level = `${transport.token}\n${consistency}`;
-    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, timeoutMs, load);
+    const level = `${token}\n${consistency}`;
+    const found = recent.read(
+      `${bucket}/${key}`,
+      level,
+      maxStalenessMs,
+      IS_WORKERD ? NaN : timeoutMs,
+      load,
+    );
     if (!("then" in found)) return found.result;
     return unlessAborted(found, signal).then(({ result }: Recent<RawEntry>) => result);
   }

@@ -27,7 +27,7 @@ import { SESSION_LANES, Session } from "./session.ts";
 import { Transport } from "./transport.ts";
 import { badCa, trustingSend } from "./trust.ts";
 import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./types.ts";
-import { webPlatform } from "./web-platform.ts";
+import { IS_WORKERD, webPlatform } from "./web-platform.ts";
 import type { Send } from "./wire.ts";
 
 const TIMEOUT_MS_DEFAULT = 10_000;
@@ -52,7 +52,7 @@ export interface HutchClientOptions {
   readonly timeoutMs?: number | undefined;
   /** Attempts after the first one; 0: every call is sent once. Default: 3, besides those that get `overloaded`. */
   readonly retries?: number | undefined;
-  /** The reads, and the writes, in flight to one node; more calls wait. Default: 128, and fewer above 16 nodes. */
+  /** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
   readonly concurrency?: number | undefined;
   /** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
   readonly consistency?: ConsistencyLevel | undefined;
@@ -147,7 +147,7 @@ function callsOf(options: HutchClientOptions): Calls {
     retries,
     isRetryingProblems: true,
     isPatient: options.retries === undefined,
-    concurrency,
+    concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
     isTimeoutTold: options.timeoutMs !== undefined,
     token,
@@ -176,14 +176,11 @@ function sendingOf(options: HutchClientOptions, urls: readonly string[]): Partia
     return sendingBy(options.fetch);
   }
   const has = (protocol: string): boolean => urls.some((url) => url.startsWith(protocol));
-  const send = (has("https:") ? trustingSend(ca) : undefined) ?? webPlatform.send;
+  const send = has("https:") ? trustingSend(ca) : undefined;
+  if (!has("unix:")) return send === undefined ? {} : { send, sendWhole: undefined };
   const runtime = runtimeOf();
-  if (options.platform?.send !== undefined) return {};
-  if (runtime === undefined) {
-    if (has("unix:")) throw badUrls(urls, "a socket needs Bun, or Node 20.16 or later");
-    return {};
-  }
-  return { send: withSockets(runtime, send), sendWhole: undefined };
+  if (runtime === undefined) throw badUrls(urls, "a socket needs Bun, or Node 20.16 or later");
+  return { send: withSockets(runtime, send ?? webPlatform.send), sendWhole: undefined };
 }
 
 /** A platform that cannot send streams cannot do so through this function either. */

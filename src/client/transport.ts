@@ -291,9 +291,12 @@ export class Transport {
     if (error.status === 0 || error.code === "shutting-down") pool.failed(node, nowMs);
     if (!tried.includes(node)) tried.push(node);
     const isOverload = error.code === "overloaded" && error.retry === "safe";
-    // A proxy may respond for a node that is silent.
-    if (error.status > 0 && error.status < 500) this.#moved(queue);
     const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
+    // A node refuses a job for as long as the jobs ahead run, which is no failure.
+    const isBehindJobs = isFree && call.kind === "job" && !running.isChosen;
+    if (isBehindJobs) running.deadlineMs = nowMs + running.timeoutMs;
+    // A proxy may respond with 5xx for a node that is silent.
+    if (isBehindJobs || (error.status > 0 && error.status < 500)) this.#moved(queue);
     const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
     const isOver = (!isFree && this.#isLast(running)) || outgoing?.isRepeatable === false;
     if (!isRetried || isOver) throw finalError(running, error);

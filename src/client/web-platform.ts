@@ -8,6 +8,12 @@ import type { Platform } from "./platform.ts";
 
 const KEY_BYTES = 16;
 
+/**
+ * Workers drop the fetches and timers of a request that has ended. Another request must therefore not wait for such a
+ * call, neither for its result nor for its slot in a queue.
+ */
+export const IS_WORKERD: boolean = "WebSocketPair" in globalThis;
+
 export const webPlatform: Platform & { readonly wallMs: () => number } = {
   // Called without a receiver: some runtimes refuse `fetch` as a method of another object.
   send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),

@@ -133,8 +133,8 @@ export function requestInit(
   more: HeaderFields,
 ): RequestInit {
   const given: Record<string, string> = {};
-  addHeaders(given, headers);
   addHeaders(given, more);
+  addHeaders(given, headers);
   const request: RequestInit = { method, headers: given, redirect: "manual" };
   // A view of a plain buffer; TypeScript also thinks of shared memory here.
   if (body !== undefined && !isOutgoing(body))

@@ -130,6 +130,15 @@ test("overloaded is retried until the deadline, unless the caller has set the re
   expect(once.world.sent).toHaveLength(5);
 });
 
+test("deletions by prefix wait for jobs that take longer than the timeout", async () => {
+  const endsMs: number[] = [];
+  const { world, bucket } = clientOf(1, ({ atMs }) => {
+    if (endsMs.filter((endMs) => endMs > atMs).length >= 4) return overloaded();
+    return reply(202, `{"id":"${endsMs.push(atMs + 25_000)}"}`);
+  });
+  expect(await outcomes(world, 12, (key) => bucket.deletePrefix(key))).toEqual({ ok: 12 });
+});
+
 test("a call without a deadline does not retry for ever", async () => {
   const { world, bucket } = clientOf(1, overloaded, { timeoutMs: 0 });
   expect(await outcomes(world, 1, (key) => bucket.put(key, "v"))).toEqual({ overloaded: 1 });

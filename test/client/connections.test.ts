@@ -1,5 +1,5 @@
 /** The client's own HTTP/1.1 connections, against `fetch` on the same bytes. */
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, type Socket, createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -84,6 +84,22 @@ test("a replaced global fetch gets the requests", async () => {
     [],
   ]);
 });
+
+test("a spy on the global fetch gets the requests", async () => {
+  const { seen, bucketOf } = await serving(HELLO);
+  const spy = spyOn(globalThis, "fetch").mockResolvedValue(
+    new Response("spy", { headers: { "X-Node": "n1" } }),
+  );
+  stops.push(() => spy.mockRestore());
+  expect([await bucketOf().get("k"), seen.requests]).toEqual(["spy", []]);
+});
+
+test("clients share their idle connections, which are then closed", async () => {
+  const { seen, bucketOf } = await serving(HELLO);
+  for (let i = 0; i < 5; i++) await bucketOf().get("k");
+  expect(seen.sockets).toHaveLength(1);
+  while (!seen.sockets[0]!.readableEnded) await Bun.sleep(50);
+}, 30_000);
 
 test("a connection whose request was abandoned is closed, so that its response reaches no other call", async () => {
   const { seen, bucketOf } = await serving(HELLO.slice(0, -1));

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KvNamespace } from "../../src/adapters/workers.ts";
 import { RECENT_ENTRIES_MAX, RECENT_RESULT_BYTES_MAX } from "../../src/base/recent-reads.ts";
 import { HutchClient, type HutchClientOptions, bytes } from "../../src/client/index.ts";
-import { type Answer, FakeWorld, never, problem, reply } from "./fake-world.ts";
+import { type Answer, FakeWorld, cut, never, problem, reply } from "./fake-world.ts";
 import { type LocalNode, NODE_URL, makeSiblingBucket, startLocalNode } from "./local-node.ts";
 
 const FRESH = { "X-Age": "0ms" };
@@ -52,6 +52,20 @@ test("another token, another level and a session do not get a cached result", as
   expect(await flags.get("k")).toBe(3);
   const session = client.withSession().bucket("flags", { maxStalenessMs: 1000 });
   expect([await session.get("k"), await session.get("k")]).toEqual([4, 5]);
+});
+
+test("a retry uses the token under which its result is cached", async () => {
+  let token = "a";
+  const answer: Answer = (sent, count) => (
+    (token = "b"),
+    count === 1 ? cut() : counting(sent, count)
+  );
+  const { world, flags } = flagsOf(answer, { token: () => token });
+  await world.run(flags.get("k"));
+  expect(world.sent.map(({ headers }) => headers.get("Authorization"))).toEqual([
+    "Bearer a",
+    "Bearer a",
+  ]);
 });
 
 test("the result of a node that reports no age is not reused", async () => {

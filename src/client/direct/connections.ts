@@ -4,7 +4,7 @@
  *
  * A request is left to `fetch` if it needs TLS, has a large body or an unusual header, or if the program may have
  * given `fetch` a proxy or a mock. A connection carries one request at a time, so the call queues bound their number.
- * An idle one does not keep the process alive, and the node closes it.
+ * All clients of a process share the idle ones, which do not keep it alive and are closed after `IDLE_MS`.
  */
 
 import type { Socket } from "node:net";
@@ -20,6 +20,8 @@ const BODY_LENGTH_MAX = 64 * 1024;
 const HEADER_LINE = /^[\w-]+: [ -~]*$/;
 /** The source text of the runtime's own `fetch`. */
 const OWN_FETCH = /^function fetch\(.*(?:native code|undici)/s;
+/** One more address clears the table of addresses. Its idle connections are still closed in time. */
+const ORIGINS_MAX = 4096;
 const DISPATCHER = Symbol.for("undici.globalDispatcher.1");
 
 interface Connection {
@@ -36,12 +38,15 @@ interface Origin {
   readonly prefix: string;
   /** The last one was used most recently. */
   readonly idle: Connection[];
+  isSwept?: boolean;
 }
 
+const origins = new Map<string, Origin | undefined>();
+
 export function smallSend(runtime: Runtime): SendSmall {
-  const origins = new Map<string, Origin | undefined>();
-  const ownFetch = OWN_FETCH.test(String(fetch)) ? fetch : undefined;
+  const ownFetch = OWN_FETCH.test(String(fetch)) && !("mock" in fetch) ? fetch : undefined;
   return (url, target, { method = "GET", headers, body }, onBegin) => {
+    if (origins.size > ORIGINS_MAX) origins.clear();
     if (!origins.has(url)) origins.set(url, originOf(runtime, url));
     const origin = origins.get(url);
     const dispatcher: object | undefined = Reflect.get(globalThis, DISPATCHER);
@@ -98,7 +103,18 @@ function exchange(
     if (!isReusable) return void socket.destroy();
     socket.unref();
     origin.idle.push(connection);
+    if (!origin.isSwept) sweep(origin);
   });
+}
+
+/** Closes the connections that have been idle for too long, and returns for as long as others are idle. */
+function sweep(origin: Origin): void {
+  const { idle } = origin;
+  const oldestMs = performance.now() - IDLE_MS;
+  while (idle.length > 0 && idle[0]!.idleSinceMs <= oldestMs) idle.shift()!.socket.destroy();
+  origin.isSwept = idle.length > 0;
+  // The timers of jsdom are numbers.
+  if (origin.isSwept) setTimeout(() => sweep(origin), IDLE_MS).unref?.();
 }
 
 function take(runtime: Runtime, { address, idle }: Origin): Connection {

@@ -46,7 +46,7 @@ export declare class RecentReads<Result> {
 	* Returns no promise for a cached result.
 	*
 	* @param level names all that a result depends on besides the key
-	* @param timeoutMs that `load` obeys; only reads with the same timeout share a load
+	* @param timeoutMs that `load` obeys; only reads with an equal timeout share a load, and so none with NaN
 	*/
 	read(key: string, level: string, boundMs: number, timeoutMs: number | undefined, load: Load<Result>): Recent<Result> | Promise<Recent<Result>>;
 	/** Call this when a write of the key has ended, whatever its outcome. Without a key, all keys are dropped. */

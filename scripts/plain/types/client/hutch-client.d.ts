@@ -22,7 +22,7 @@ export interface HutchClientOptions {
 	readonly timeoutMs?: number | undefined;
 	/** Attempts after the first one; 0: every call is sent once. Default: 3, besides those that get `overloaded`. */
 	readonly retries?: number | undefined;
-	/** The reads, and the writes, in flight to one node; more calls wait. Default: 128, and fewer above 16 nodes. */
+	/** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
 	readonly concurrency?: number | undefined;
 	/** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
 	readonly consistency?: ConsistencyLevel | undefined;
