@@ -33,6 +33,7 @@ const FILES = {
   values: "values",
   cache: "cache",
   backup: "backup",
+  import: "import",
   "prefix-delete": "prefix-delete",
 } as const;
 

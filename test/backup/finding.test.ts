@@ -112,6 +112,29 @@ test("a bucket above its quota is restored whole, and an lww bucket reports the 
   expect((await target.run("status")).stdout).toContain("above the quota in bucket attachments");
 });
 
+test("a strong bucket drops no siblings, because it refuses the backup of an ordinary one", async () => {
+  const place = site.path("siblings");
+  await store.setBucket("names", { blindPut: "sibling" });
+  for (const value of ["older", "newer"]) await store.put("names/ann", value);
+  await store.save(place);
+
+  const target = await site.node();
+  await target.setBucket("names", { strong: true });
+  const { exitCode, stderr } = await target.run(
+    "snapshot",
+    "restore",
+    place,
+    "--bucket",
+    "names",
+    "--yes",
+  );
+  expect([exitCode, stderr]).toEqual([
+    78,
+    expect.stringContaining("it is strong here and an ordinary bucket"),
+  ]);
+  expect(await target.bodies("names")).toEqual({});
+});
+
 test("a bucket that a node refuses midway keeps its counts, and does not stop the restore of the others", async () => {
   const place = site.path("refused");
   for (const bucket of ["first", "second"]) await store.put(`${bucket}/key`, bucket);
