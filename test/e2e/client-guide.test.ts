@@ -10,18 +10,24 @@ setDefaultTimeout(120_000);
 
 const root = join(import.meta.dir, "..", "..");
 const page = readFileSync(join(root, "docs", "client.md"), "utf8");
+/** An example that makes no client uses that of the first one. */
+const withClient = (code: string): string =>
+  code.includes("new HutchClient")
+    ? code
+    : `${/^import \{ HutchClient[\s\S]*?^const client.*$/m.exec(page)![0]}\n${code}`;
 /** By their heading; where one has several, the second is `heading 2`. */
 const examples = page.split(/^## /m).flatMap((section, index) => {
   const title = index === 0 ? "first" : section.split("\n")[0]!;
   return [...section.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code], at) => ({
     heading: at === 0 ? title : `${title} ${at + 1}`,
-    code: code!,
+    code: withClient(code!),
   }));
 });
 
 /** What each prints, where the page says so or a reader would expect it. */
 const PRINTED: Readonly<Record<string, string>> = {
   first: "world\nundefined\n",
+  "Hot keys": "true\n",
   "Batches and listings": '[ "written", "written", "absent" ]\nu/1\nu/2\nu/1 Ada\nu/2 Grace\n',
   "Files as streams": "23 of 23 bytes\nvideo/webm 23 true\nfilm\n",
   "Watch what changes": "2026/17 42\n",
@@ -65,6 +71,7 @@ describe("docs/client.md", () => {
       "first",
       "Declare buckets",
       "Values",
+      "Hot keys",
       "Batches and listings",
       "Files as streams",
       "Watch what changes",

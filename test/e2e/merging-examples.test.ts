@@ -33,11 +33,12 @@ function blocksIn(page: string, language: string): string[] {
 
 /** The first block of the page makes the client of all others. */
 const [client, ...merging] = blocksIn("docs/merging.md", "ts");
-const examples = merging.map((code) => `${client}\n${code}`);
+const withClient = (code: string): string => `${client}\n${code}`;
+const examples = merging.map(withClient);
 
 /** The example that has `words`, up to where it begins to do something at once. */
 function exampleWith(words: string): string {
-  const found = [...examples, ...blocksIn("docs/client.md", "ts")].filter((code) =>
+  const found = [...examples, ...blocksIn("docs/client.md", "ts").map(withClient)].filter((code) =>
     code.includes(words),
   );
   expect(found).toHaveLength(1);
