@@ -52,6 +52,7 @@ describe("every invariant holds:", () => {
   test.each([
     ["a removed table is lost only when its node stops using the map", 370796397],
     ["only a read shows the second dot of a write that two nodes have coordinated", 370796468],
+    ["a node that leaves restarts behind a network partition", 904045356],
   ])("%s", (_, seed) => void held(seed), 120_000);
 
   test("seven nodes in three racks", () => {

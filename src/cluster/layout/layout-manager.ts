@@ -325,6 +325,8 @@ export class LayoutManager {
     const { current } = this;
     if (current.removed.has(self)) return this.gone();
     const retired = current.retired();
+    // A node whose disk says that it was removed never starts again, so another node needs its last report first.
+    if (retired.removed.has(self) && !(await this.isStateKnown())) return false;
     if (retired.hash !== current.hash) return this.reach(retired);
     if (current.layouts.length === 1) await this.dropForeign();
     if (!current.trackers.nodes.has(self)) return false;
@@ -420,14 +422,16 @@ export class LayoutManager {
     return this.reach(this.current.report(self, { sync: version }));
   }
 
+  /** Sends the state of a node that leaves. The others may already ignore it, and it then considers them down. */
+  private async isStateKnown(): Promise<boolean> {
+    return this.isKnownGone || (await this.spreading.tell()) || this.spreading.askOneDown();
+  }
+
   /** Another node must have this node's state before it shuts down for good. */
   private async gone(): Promise<boolean> {
     if (this.isGone) return false;
     await this.save();
-    // The other nodes may already ignore this one, which then considers them down.
-    const isKnown =
-      this.isKnownGone || (await this.spreading.tell()) || (await this.spreading.askOneDown());
-    if (!isKnown) return false;
+    if (!(await this.isStateKnown())) return false;
     this.isGone = true;
     this.node.logger.warn("gone_from_the_cluster", { version: this.current.newest.version });
     this.node.events.gone.tell();
