@@ -32,6 +32,8 @@ describe.skipIf(noNpm !== "")(`npm install git+file:...${noNpm}`, () => {
       "CHANGELOG.md",
       "LICENSE",
       "README.md",
+      "docs",
+      "examples",
       "hutch",
       "package.json",
       "scripts",

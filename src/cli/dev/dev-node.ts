@@ -5,7 +5,7 @@
 
 import { resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
-import { HutchClient } from "../../client/hutch-client.ts";
+import { HutchClient } from "../../client/index.ts";
 import type { BucketDeclarations } from "../../client/types.ts";
 
 export interface DevOptions {
