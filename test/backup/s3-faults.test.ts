@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { S3Place } from "../../src/cli/backup/s3-place.ts";
 import { s3SettingsIn } from "../../src/cli/backup/s3-settings.ts";
 import { sliced } from "../support/long-run.ts";
+import { pageText } from "../support/pages.ts";
 import { type Fault, S3Proxy, refusal } from "../support/s3-proxy.ts";
 import { S3Server, WHY_NO_S3 } from "../support/s3-server.ts";
 import { WHY_NO_SEAWEED, startSeaweed } from "../support/seaweed-server.ts";
@@ -171,6 +172,22 @@ describeUnless(WHY_NO_S3)("faults of the service", () => {
     const reading = S3Place.open("s3://backups/refused", proxy.environment).read("f");
     await expect(reading).rejects.toMatchObject({ code, message: expect.stringContaining(advice) });
     expect(proxy.seen).toHaveLength(1);
+  });
+
+  test("a denied request names its permission, and the manual lists it", async () => {
+    await using proxy = new S3Proxy(server.environment);
+    proxy.fault = () => refusal(403, "AccessDenied");
+    const place = S3Place.open("s3://backups/denied", proxy.environment);
+    const requests = {
+      "s3:GetObject": () => place.read("f"),
+      "s3:PutObject": () => place.write("f", BYTES),
+      "s3:ListBucket": () => Array.fromAsync(place.list()),
+      "s3:DeleteObject": () => place.remove("f"),
+    };
+    for (const [permission, request] of Object.entries(requests)) {
+      await expect(request()).rejects.toThrow(permission);
+      expect(pageText("docs/backup.md")).toContain(permission);
+    }
   });
 
   test("a private authority is refused at once, and trusted through AWS_CA_BUNDLE", async () => {

@@ -19,10 +19,12 @@ export class S3Server {
   /** The variables that lead a command to this server. */
   readonly environment: Readonly<Record<string, string>>;
   readonly #root: string;
+  readonly #isVirtual: boolean;
   readonly #port = freePort();
   #child: Bun.Subprocess | undefined;
 
-  private constructor(root: string) {
+  private constructor(root: string, isVirtual: boolean) {
+    this.#isVirtual = isVirtual;
     this.#root = root;
     this.objects = join(root, "backups");
     mkdirSync(this.objects);
@@ -36,9 +38,12 @@ export class S3Server {
     };
   }
 
-  /** @param parent of its directory */
-  static async start(parent = tmpdir()): Promise<S3Server> {
-    const server = new S3Server(mkdtempSync(join(parent, "hutch-s3-")));
+  /**
+   * @param parent of its directory
+   * @param isVirtual takes the bucket from the host name instead of the path
+   */
+  static async start(parent = tmpdir(), { isVirtual = false } = {}): Promise<S3Server> {
+    const server = new S3Server(mkdtempSync(join(parent, "hutch-s3-")), isVirtual);
     await server.resume();
     return server;
   }
@@ -49,6 +54,7 @@ export class S3Server {
    */
   async resume(): Promise<void> {
     const options = ["--auth-key", "test-access,test-secret", "--dir-cache-time", "50ms"];
+    if (this.#isVirtual) options.push("--force-path-style=false");
     const address = ["--addr", `127.0.0.1:${this.#port}`, "--config", ""];
     this.#child = Bun.spawn([RCLONE!, "serve", "s3", this.#root, ...address, ...options], {
       stdio: ["ignore", "ignore", "ignore"],
