@@ -11,7 +11,9 @@ import {
   MANIFEST,
   Site,
   type Store,
+  until,
 } from "./fixture.ts";
+import { midway } from "./gate.ts";
 
 setDefaultTimeout(120_000);
 
@@ -45,7 +47,10 @@ test("the commands' own output leads to a key that was deleted three backups ago
 
   const guess = await user.run("undelete");
   const unconfirmed = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/);
-  expect(unconfirmed.stderr).toMatch(/older backups may have.*Write 0 keys/s);
+  expect(expectExit(unconfirmed, 0).stdout).toStartWith("restored 0 keys");
+  expect(unconfirmed.stderr).toContain("older backups may have");
+  const whole = await user.run("snapshot", "restore", place, "--undelete");
+  expect(whole.stderr).toMatch(/older backups may have.*Write 0 keys/s);
   const merging = await follow(guess.stderr, /hutch (snapshot restore .*) --undelete/);
   expect(merging.stderr).toContain('Restore key "users/bob" of');
   const newest = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/, "--yes");
@@ -54,6 +59,7 @@ test("the commands' own output leads to a key that was deleted three backups ago
   expect(found.stdout.match(/ (deleted|value) {2}/g)?.map((state) => state.trim())).toEqual([
     ...["deleted", "deleted", "deleted", "value"],
   ]);
+  expectFailure(await follow(found.stdout, /hutch (snapshot restore .*)/), "Write 1 key");
   expectExit(await follow(found.stdout, /hutch (snapshot restore .*)/, "--yes"), 0);
   expect(await user.bodies("users")).toEqual({ bob: "Bob" });
 });
@@ -110,6 +116,50 @@ test("a bucket above its quota is restored whole, and an lww bucket reports the 
   expect(await target.bodies("carts")).toEqual({ ann: "milk", bob: "rice" });
   expect((await target.run("doctor")).stdout).toContain("bucket-full");
   expect((await target.run("status")).stdout).toContain("above the quota in bucket attachments");
+});
+
+test("a restore over a slow line goes on after the node has noticed that the bucket is above its quota", async () => {
+  const quotaBytes = 2 * 1024 * 1024;
+  const place = site.path("slow-line");
+  const [source, target] = await Promise.all([site.node(), site.node()]);
+  await source.fill("attachments", 120, { bytes: 100_000 });
+  await source.setBucket("attachments", { quotaBytes });
+  await source.fill("users", 20);
+  await source.save(place);
+
+  // The line takes twice the quota, and holds all later requests.
+  const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let passedBytes = 0;
+  using line = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    idleTimeout: 0,
+    async fetch(request) {
+      const { pathname, search } = new URL(request.url);
+      const { method, headers } = request;
+      const body = method === "GET" ? null : await request.bytes();
+      if (passedBytes > 2 * quotaBytes && pathname === "/v1/restore/attachments" && body?.length) {
+        held.resolve();
+        await released.promise;
+      }
+      passedBytes += body?.length ?? 0;
+      return fetch(target.url + pathname + search, { method, body, headers: typeOf(headers) });
+    },
+  });
+  const restoring = site.storeAt(line.url.origin).restore(place);
+  try {
+    await midway(held.promise, restoring);
+    const put = () => fetch(`${target.url}/v1/kv/attachments/probe`, { method: "PUT", body: "x" });
+    await until("a PUT is refused", async () => (await put()).status === 507);
+    await target.delete("attachments/probe");
+    expect(Object.keys(await target.listed("attachments")).length).toBeLessThan(120);
+    expect(await target.listed("users")).toEqual({});
+  } finally {
+    released.resolve();
+  }
+  expect((await restoring).counts).toEqual(counts({ restored: 140 }));
+  for (const bucket of ["attachments", "users"])
+    expect(await target.bodies(bucket)).toEqual(await source.bodies(bucket));
 });
 
 test("a strong bucket drops no siblings, because it refuses the backup of an ordinary one", async () => {

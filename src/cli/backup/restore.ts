@@ -59,8 +59,11 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets }, selection);
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await restore.verify();
-  if (mode !== "merge" && !isDryRun) {
-    const planned = await restore.run(true);
+  const planned = mode !== "merge" && !isDryRun ? await restore.run(true) : undefined;
+  // A single key that would not be written leaves nothing to confirm, and nothing to do.
+  const isDone =
+    planned !== undefined && selection.address !== undefined && writtenCount(planned.counts) === 0;
+  if (planned !== undefined && !isDone) {
     expectMatch(planned, selection, backup, search);
     const written = writtenCount(planned.counts);
     // A user who is offered no key declines, and would miss the advice at the end.
@@ -71,7 +74,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
     const keys = counted(written, "key");
     if (!(await confirm(`Write ${keys} as of ${backup.manifest.at}?`, options))) return;
   }
-  const result = await restore.run(isDryRun);
+  const result = isDone ? planned : await restore.run(isDryRun);
   if (options["json"] === true) print(JSON.stringify(result, null, 2));
   else print(countsText(result.counts, isDryRun));
   expectMatch(result, selection, backup, search);
