@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { nightlySteps, verdictOf } from "../scripts/nightly.ts";
 import { resultsIn } from "../scripts/test-run/batch-run.ts";
-import { batchesOf } from "../scripts/test-run/batches.ts";
+import { batchesOf, RUN_ALONE } from "../scripts/test-run/batches.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
 import { isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
 import { pageText, ROOT } from "./support/pages.ts";
@@ -38,6 +38,14 @@ test("batches hold each file once, keep waiting files apart, and begin with the 
     { files: ["a", "c"], seconds: 35, isWaiting: false },
     { files: ["b"], seconds: 20, isWaiting: true },
     { files: ["e", "new", "z"], seconds: 4, isWaiting: false },
+  ]);
+});
+
+test("a file that runs alone exists, and has the last batch for itself", () => {
+  expect(files).toEqual(expect.arrayContaining([...RUN_ALONE]));
+  expect(batchesOf(["a", RUN_ALONE[0]!, "z"], new Map())).toMatchObject([
+    { files: ["a", "z"] },
+    { files: [RUN_ALONE[0]], isAlone: true },
   ]);
 });
 

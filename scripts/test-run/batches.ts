@@ -12,23 +12,36 @@ const BATCH_SECONDS_MAX = 40;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
+/** These files keep cores busy on purpose, which must not slow down other tests. */
+export const RUN_ALONE: readonly string[] = ["test/e2e/import-busy.test.ts"];
 
 export interface Batch {
   readonly files: readonly string[];
   readonly seconds: number;
   /** Its files mostly wait, so it can run in addition to those that keep the cores busy. */
   readonly isWaiting: boolean;
+  /** It has one file, which runs when everything else has ended. */
+  readonly isAlone?: true;
 }
 
-/** Returns the batches, the longest first. */
+/** Returns the batches, the longest first, and then those that run alone. */
 export function batchesOf(files: readonly string[], timings: Timings): Batch[] {
   const singles = files.toSorted().map((file): Batch => {
     const { seconds, cpuSeconds } = timings.get(file) ?? UNMEASURED;
     const isWaiting = seconds >= WAITING_SECONDS_MIN && cpuSeconds <= seconds * WAITING_SHARE_MAX;
-    return { files: [file], seconds, isWaiting };
+    return {
+      files: [file],
+      seconds,
+      isWaiting,
+      ...(RUN_ALONE.includes(file) && { isAlone: true }),
+    };
   });
-  const groups = Map.groupBy(singles, ({ isWaiting }) => isWaiting);
-  return [...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds);
+  const shared = singles.filter(({ isAlone }) => !isAlone);
+  const groups = Map.groupBy(shared, ({ isWaiting }) => isWaiting);
+  return [
+    ...[...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds),
+    ...singles.filter(({ isAlone }) => isAlone),
+  ];
 }
 
 /** Merges neighbours, which mostly test the same code. */

@@ -3,8 +3,9 @@
  * was skipped, what failed, and the line `N passed, N failed`.
  *
  * A lane runs one process after the other, with ports of its own (`test/e2e/node-process.ts`). Most lanes
- * take the batches that compute, the longest first. One more lane takes those that mostly wait. Every step
- * runs even if another has failed, so that one run shows all errors.
+ * take the batches that compute, the longest first. One more lane takes those that mostly wait. A batch
+ * that runs alone follows the lanes and the checks. Every step runs even if another has failed, so that one
+ * run shows all errors.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -45,7 +46,8 @@ export async function runTests(run: TestRun): Promise<Outcome> {
   const folder = mkdtempSync(join(tmpdir(), "hutch-tested-"));
   const progress = new Progress(run.batches);
   try {
-    await Promise.all([runChecks(run, progress), runBatches(run, folder, progress)]);
+    const checks = runChecks(run, progress);
+    await Promise.all([checks, runBatches(run, folder, progress, checks)]);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -65,7 +67,12 @@ async function runChecks({ directory, hasChecks }: TestRun, progress: Progress):
   }
 }
 
-async function runBatches(run: TestRun, folder: string, progress: Progress): Promise<void> {
+async function runBatches(
+  run: TestRun,
+  folder: string,
+  progress: Progress,
+  checks: Promise<void>,
+): Promise<void> {
   const { directory, batches, isMeasured } = run;
   const fail = (failure: string, output = ""): void =>
     progress.add("tests", { ...NOTHING, failed: [failure], output });
@@ -76,12 +83,10 @@ async function runBatches(run: TestRun, folder: string, progress: Progress): Pro
   } catch (thrown) {
     return fail("the build of the program that the tests start", Bun.inspect(thrown));
   }
-  const waiting = batches.filter(({ isWaiting }) => isWaiting);
-  const computing = batches.filter(({ isWaiting }) => !isWaiting);
+  const waiting = batches.filter(({ isWaiting, isAlone }) => isWaiting && !isAlone);
+  const computing = batches.filter(({ isWaiting, isAlone }) => !isWaiting && !isAlone);
   const lanes = laneCount(availableParallelism()) + 1;
-  const runLane = async (lane: number): Promise<void> => {
-    const next = (): Batch | undefined =>
-      (lane === 0 ? undefined : computing.shift()) ?? waiting.shift();
+  const runLane = async (lane: number, next: () => Batch | undefined): Promise<void> => {
     const environment = { ...shared, TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
     for (let batch = next(); batch !== undefined; batch = next()) {
       const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
@@ -89,7 +94,12 @@ async function runBatches(run: TestRun, folder: string, progress: Progress): Pro
       progress.add(nameOf(batch), results, batch.seconds);
     }
   };
-  await Promise.all(Array.from({ length: lanes }, (_, lane) => runLane(lane)));
+  const sideBySide = Array.from({ length: lanes }, (_, lane) =>
+    runLane(lane, () => (lane === 0 ? undefined : computing.shift()) ?? waiting.shift()),
+  );
+  await Promise.all([checks, ...sideBySide]);
+  const alone = batches.filter(({ isAlone }) => isAlone);
+  await runLane(0, () => alone.shift());
 }
 
 function nameOf({ files }: Batch): string {

@@ -14,7 +14,8 @@ test.skipIf(true)("is <skipped>", () => {});
 `;
 
 /**
- * Runs a project with `files`, each test file as a batch. A file with "waits" in its name is a waiting one.
+ * Runs a project with `files`, each test file as a batch. A file with "waits" in its name is a waiting one,
+ * and one with "alone" runs alone.
  * Returns the lines after the progress, and the exit code.
  */
 async function endOfRun(files: Files, options = "{}"): Promise<(string | number)[]> {
@@ -37,7 +38,12 @@ async function endOfRun(files: Files, options = "{}"): Promise<(string | number)
     symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
     const batches = Object.keys(all)
       .filter((path) => path.endsWith(".test.ts"))
-      .map((path) => ({ files: [path], seconds: 1, isWaiting: path.includes("waits") }));
+      .map((path) => ({
+        files: [path],
+        seconds: 1,
+        isWaiting: path.includes("waits"),
+        isAlone: path.includes("alone"),
+      }));
     const program = `import { runTests } from ${JSON.stringify(join(ROOT, "scripts/test-run/test-run.ts"))};
       const run = { directory: ".", batches: ${JSON.stringify(batches)}, ...${options} };
       process.exitCode = (await runTests(run)).exitCode;`;
@@ -122,5 +128,14 @@ test("meets the other files", async () => {
     const names = ["one", "two", "waits"];
     const files = Object.fromEntries(names.map((name) => [`test/${name}.test.ts`, meeting]));
     expect(await endOfRun(files)).toEqual(["0 skipped", "3 passed, 0 failed", 0]);
+  });
+
+  test("starts a batch that runs alone after all others have ended", async () => {
+    // The pause leaves time for a start that is too early.
+    const files = {
+      "test/alone.test.ts": `test("follows", async () => expect(await Bun.file("ended").exists()).toBe(true));`,
+      "test/one.test.ts": `test("ends", () => Bun.sleep(1000).then(() => Bun.write("ended", "yes")));`,
+    };
+    expect(await endOfRun(files)).toEqual(["0 skipped", "2 passed, 0 failed", 0]);
   });
 });

@@ -324,6 +324,21 @@ describe("batch", () => {
     expect(f.kv.writeCount).toBe(0);
   });
 
+  test("an import starts a further write only when the replicas have taken an earlier one", async () => {
+    const f = fixture({ limits: { concurrentWritesMax: 4 } });
+    const write = f.kv.write.bind(f.kv);
+    let [inFlight, inFlightMax] = [0, 0];
+    f.kv.write = async (...args) => {
+      inFlightMax = Math.max(inFlightMax, ++inFlight);
+      await new Promise(setImmediate);
+      inFlight--;
+      return write(...args);
+    };
+    const lines = Array.from({ length: 100 }, (_, at) => `{"key":"k${at}","value":"x"}`);
+    const report = await jsonOf(await f.send("POST /v1/import/demo", lines.join("\n")));
+    expect([report.imported, inFlightMax]).toEqual([100, 4]);
+  });
+
   test("an import waits ten seconds for a write, and retries it unless it is a patch", async () => {
     const f = fixture();
     const write = f.kv.write.bind(f.kv);

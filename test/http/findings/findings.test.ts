@@ -199,6 +199,21 @@ describe("in a cluster", () => {
     expect([status(), isFound()]).toEqual([204, false]);
   });
 
+  test("a node reports that its disk is full for as long as it refuses writes", () => {
+    const cluster = new SimCluster("findings of a full disk", { nodes: 1 }).form();
+    const found = () => brief(cluster.json<FindingsReport>(0, "/v1/cluster/findings"));
+    const status = () => cluster.request(0, "/v1/kv/b/k", { method: "PUT", body: "x" }).status;
+    const { faults } = cluster.machines[0]!.disk;
+    const roomy = faults.quotaBytes;
+    faults.quotaBytes = 1;
+    expect(status()).toBe(507);
+    expect(found()).toContain("writes-refused n1");
+    faults.quotaBytes = roomy;
+    cluster.world.run(5000);
+    expect(status()).toBe(204);
+    expect(found()).not.toContain("writes-refused n1");
+  });
+
   test("a node that missed a revocation is named, and so is one that is silent or down", () => {
     const { cluster, accesses, send } = site("findings", 3);
     const found = () => brief(JSON.parse(send("admin", "GET /v1/cluster/findings").text));
