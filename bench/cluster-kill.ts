@@ -1,5 +1,5 @@
 /**
- * What one killed node of three costs, second by second: bun bench/cluster-kill.ts [--quick] [--rounds 5 --seconds 10 --rate N --system etcd --svg FILE]
+ * What one killed node of three costs, second by second: bun bench/cluster-kill.ts [--quick] [--rounds 5 --seconds 10 --rate N --svg FILE]
  *
  *   1. the highest rate of half QUORUM reads, half durable QUORUM writes, in a closed loop over all nodes
  *   2. half of it as an open loop; latency counts from the moment an operation was due
@@ -8,13 +8,12 @@
  *
  * A round is one cycle on the same cluster: all up, one down and ready again last `--seconds` each, and the restart takes as long as it takes. The summary has the
  * median of the cycles. The cycle with the median p99 after the restart is printed second by second, and a run of full length draws it as docs/killed-node.svg.
- * `--system etcd` does the same to etcd (a follower) and draws nothing.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
-import { startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
+import { startHutchCluster } from "./support/clusters.ts";
 import {
   inMs,
   latencyCells,
@@ -39,7 +38,6 @@ const { values: options } = parseArgs({
     rate: { type: "string" },
     connections: { type: "string", default: "64" },
     keys: { type: "string", default: "10000" },
-    system: { type: "string", default: "hutch" },
     svg: { type: "string" },
   },
 });
@@ -52,7 +50,6 @@ const RESTART_AT = 2 * SECONDS;
 const RESTART_SECONDS_MAX = 60;
 const KEYS = Number(options.keys);
 const NODES = 3;
-/** The last one: of etcd a follower. */
 const VICTIM = NODES - 1;
 const VALUE_BYTES = 100;
 const P99_GOAL_MS = 10;
@@ -62,8 +59,7 @@ const READY_POLL_MS = 100;
 /** Siblings are an answer, not an error, while replicas disagree about which of them assigns versions. */
 const SIBLINGS = "300";
 
-const isHutch = options.system === "hutch";
-const cluster = await (isHutch ? startHutchCluster(NODES) : startEtcdCluster(NODES));
+const cluster = await startHutchCluster(NODES);
 const prng = new Prng("bench/kill");
 const base: LoadOptions = {
   targets: cluster.targets,
@@ -260,7 +256,7 @@ report(typical, rate);
 summarize(cycles);
 const file =
   options.svg ??
-  (isHutch && IS_FULL_LENGTH ? join(import.meta.dir, "..", "docs", "killed-node.svg") : undefined);
+  (IS_FULL_LENGTH ? join(import.meta.dir, "..", "docs", "killed-node.svg") : undefined);
 if (file !== undefined) draw(typical, rate, file);
 await cluster.stop();
 process.exit();

@@ -15,8 +15,8 @@ import { uniform } from "../src/load/key-choice.ts";
 import { Load } from "../src/load/load-generator.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
 import { Tally } from "../src/load/tally.ts";
-import type { Cluster } from "./support/clusters.ts";
-import { only, runLoad } from "./support/run-load.ts";
+import type { StoreCluster } from "./support/clusters.ts";
+import { only, runLoad, throughputOf } from "./support/run-load.ts";
 import { type Row, discard, printRounds, storesOf } from "./support/stores.ts";
 
 const { values } = parseArgs({
@@ -41,6 +41,7 @@ const AFTERWARDS_MS = 4000;
 
 interface Round {
   readonly capacity: number;
+  readonly cpuUs: number;
   /** The next four in per cent. */
   readonly offered: number;
   readonly goodput: number;
@@ -54,6 +55,7 @@ interface Round {
 
 const ROWS: readonly Row<keyof Round>[] = [
   ["capacity", "capacity, PUTs a second"],
+  ["cpuUs", "the servers' CPU time for each, µs"],
   ["offered", "sent, % of the capacity"],
   ["goodput", "succeeded, % of the capacity", "80 or more"],
   ["inDoubt", "in doubt, % of those sent", "below 1"],
@@ -69,16 +71,16 @@ function pin(pid: number, core: number): void {
   if (exitCode !== 0) throw new Error(`Cannot give process ${pid} a core: ${stderr.toString()}`);
 }
 
-/** Writes whose outcome the client does not know. A 503 or 429 says that nothing was done. */
+/** Writes whose outcome the client does not know. A 503, a 429 or gRPC's RESOURCE_EXHAUSTED says that nothing was done. */
 function inDoubtOf({ problems }: Tally): number {
   const doubts = [...problems].filter(
-    ([name]) => !/^(503 (overloaded|unavailable)|429|not sent)/.test(name),
+    ([name]) => !/^(503 (overloaded|unavailable)|429|gRPC status 8|not sent)/.test(name),
   );
   return doubts.reduce((sum, [, count]) => sum + count, 0);
 }
 
 /** Asks each node once a second; the result has those that have said that they are not ready, or nothing. */
-function watchReadiness(cluster: Cluster): () => number {
+function watchReadiness(cluster: StoreCluster): () => number {
   const left = new Set<number>();
   const look = (): void => {
     for (const index of cluster.targets.keys())
@@ -91,17 +93,22 @@ function watchReadiness(cluster: Cluster): () => number {
   };
 }
 
-async function flood(cluster: Cluster, warmupSeconds: number): Promise<Round> {
+async function flood(cluster: StoreCluster, warmupSeconds: number): Promise<Round> {
   const { targets } = cluster;
   const workload = only("write", uniform(new Prng("overload"), KEYS));
-  const common = { targets, protocol: cluster.protocol(VALUE_BYTES), workload };
+  const common = { targets, valueBytes: VALUE_BYTES, workload };
   const closed = { ...common, connections: CAPACITY_CONNECTIONS };
-  const capacity = (await runLoad(closed, { warmupSeconds, seconds: CAPACITY_SECONDS })).rate;
+  await runLoad(cluster.load(closed), { warmupSeconds: 0, seconds: warmupSeconds });
+  const { tally, cpuUs } = await throughputOf(cluster, cluster.load(closed), CAPACITY_SECONDS);
+  const capacity = tally.rate;
   const open = { ...common, patienceMs: PATIENCE_MS };
-  const loud = new Load({ ...open, connections: FLOOD_CONNECTIONS, ratePerSecond: 1 });
+  const loud = cluster.load({ ...open, connections: FLOOD_CONNECTIONS, ratePerSecond: 1 });
+  const few = { ...open, connections: 200, ratePerSecond: QUIET_PER_SECOND };
   // etcd has no buckets.
-  const protocol = cluster.name === "hutch" ? hutchProtocol("quiet", VALUE_BYTES) : common.protocol;
-  const quiet = new Load({ ...open, protocol, connections: 200, ratePerSecond: QUIET_PER_SECOND });
+  const quiet =
+    cluster.name === "hutch"
+      ? new Load({ ...few, protocol: hutchProtocol("quiet", VALUE_BYTES) })
+      : cluster.load(few);
   await loud.start();
   await quiet.start();
   const leftService = watchReadiness(cluster);
@@ -121,6 +128,7 @@ async function flood(cluster: Cluster, warmupSeconds: number): Promise<Round> {
   );
   return {
     capacity,
+    cpuUs,
     offered: (100 * during.requests) / Number(values.seconds) / capacity,
     goodput: (100 * during.rate) / capacity,
     inDoubt: (100 * inDoubtOf(during)) / during.requests,
@@ -138,7 +146,7 @@ if (Bun.which("taskset") === null || availableParallelism() < 2) {
 }
 const stores = storesOf(values);
 pin(process.pid, 1);
-const clusters: Cluster[] = [];
+const clusters: StoreCluster[] = [];
 for (const store of stores) clusters.push(await store.start());
 for (const cluster of clusters)
   for (const index of cluster.targets.keys()) pin(cluster.pid(index), 0);

@@ -15,11 +15,12 @@ import { Load } from "../src/load/load-generator.ts";
 import { KEY_TEXT, type Protocol, hutchProtocol, patchKey } from "../src/load/protocol.ts";
 import { Tally } from "../src/load/tally.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
-import type { Cluster } from "./support/clusters.ts";
+import type { StoreCluster } from "./support/clusters.ts";
+import type { StoreLoad } from "./support/call-load.ts";
 import { idempotentProtocol } from "./support/idempotent-protocol.ts";
 import { countProtocol } from "./support/count-protocol.ts";
 import { inMs, rangeText } from "./support/figures.ts";
-import { only, runThrough } from "./support/run-load.ts";
+import { type RunningLoad, only, runThrough } from "./support/run-load.ts";
 import { discard, storesOf } from "./support/stores.ts";
 
 const { values } = parseArgs({
@@ -44,7 +45,7 @@ const PERIOD_MS = 1000;
 /** Of etcd the leader. */
 const SLOW = 0;
 
-type Protocols = Readonly<Record<string, Protocol>>;
+type LoadMaker = (options: StoreLoad) => RunningLoad;
 type Tallies = ReadonlyMap<string, Tally>;
 interface Round {
   readonly calm: Tallies;
@@ -64,19 +65,24 @@ function incrProtocol(bucket: string): Protocol {
   return { ...hutchProtocol(bucket, VALUE_BYTES), write };
 }
 
-async function protocolsOf(cluster: Cluster): Promise<Protocols> {
-  const plain = { GET: cluster.protocol(VALUE_BYTES), PUT: cluster.protocol(VALUE_BYTES) };
+async function kindsOf(cluster: StoreCluster): Promise<Record<string, LoadMaker>> {
+  const usual: LoadMaker = (options) => cluster.load(options);
+  const plain = { GET: usual, PUT: usual };
   if (cluster.name === "etcd") return plain;
   const { hostname, port } = cluster.targets[SLOW]!;
   const init = { method: "PUT", body: `{"strong":true}` };
   const made = await fetch(`http://${hostname}:${port}/v1/buckets/strong`, init);
   if (!made.ok) throw new Error(`Cannot make the strong bucket: ${await made.text()}`);
+  const by =
+    (protocol: Protocol): LoadMaker =>
+    (options) =>
+      new Load({ ...options, protocol });
   return {
     ...plain,
-    "PUT with Idempotency-Key": idempotentProtocol("idempotent", VALUE_BYTES),
-    PATCH: countProtocol("counts"),
-    INCR: incrProtocol("commands"),
-    "strong PUT": hutchProtocol("strong", VALUE_BYTES),
+    "PUT with Idempotency-Key": by(idempotentProtocol("idempotent", VALUE_BYTES)),
+    PATCH: by(countProtocol("counts")),
+    INCR: by(incrProtocol("commands")),
+    "strong PUT": by(hutchProtocol("strong", VALUE_BYTES)),
   };
 }
 
@@ -97,7 +103,7 @@ function stutter(pid: number): () => Promise<void> {
   };
 }
 
-async function talliesAfter(ms: number, loads: ReadonlyMap<string, Load>): Promise<Tallies> {
+async function talliesAfter(ms: number, loads: ReadonlyMap<string, RunningLoad>): Promise<Tallies> {
   await Bun.sleep(ms);
   const tallies = new Map([...loads].map(([kind, load]) => [kind, (load.tally = new Tally())]));
   await Bun.sleep(Number(values.seconds) * 1000);
@@ -105,16 +111,20 @@ async function talliesAfter(ms: number, loads: ReadonlyMap<string, Load>): Promi
   return tallies;
 }
 
-async function measure(cluster: Cluster, roundCount: number): Promise<Round[]> {
-  const common = { targets: cluster.targets.toSpliced(SLOW, 1), connections: CONNECTIONS };
-  const protocols = Object.entries(await protocolsOf(cluster));
-  for (const [kind, protocol] of protocols)
+async function measure(cluster: StoreCluster, roundCount: number): Promise<Round[]> {
+  const common = {
+    targets: cluster.targets.toSpliced(SLOW, 1),
+    connections: CONNECTIONS,
+    valueBytes: VALUE_BYTES,
+  };
+  const kinds = Object.entries(await kindsOf(cluster));
+  for (const [kind, loadOf] of kinds)
     if (kind !== "GET")
-      await runThrough({ ...common, protocol, workload: eachKeyOnce("write", KEYS) });
-  const loads = new Map<string, Load>();
-  for (const [kind, protocol] of protocols) {
+      await runThrough(loadOf({ ...common, workload: eachKeyOnce("write", KEYS) }));
+  const loads = new Map<string, RunningLoad>();
+  for (const [kind, loadOf] of kinds) {
     const workload = only(kind === "GET" ? "read" : "write", uniform(new Prng(kind), KEYS));
-    const load = new Load({ ...common, protocol, workload, ratePerSecond: Number(values.rate) });
+    const load = loadOf({ ...common, workload, ratePerSecond: Number(values.rate) });
     loads.set(kind, load);
     await load.start();
   }

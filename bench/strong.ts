@@ -1,5 +1,5 @@
 /**
- * A strong bucket on three nodes beside three nodes of etcd: bun bench/strong.ts [--rounds 5] [--seconds 5] [--only PUT,GET]
+ * A strong bucket on three nodes beside three nodes of etcd over gRPC: bun bench/strong.ts [--rounds 5] [--seconds 5] [--only PUT,GET]
  *
  * Both give each key one order. Writes, reads, names that are new, and 16 clients that swap the value of one key; then how long it takes until the keys of a killed
  * leader are written again. The same load goes to one and then to the other, each first in every other round. Strong keys are also set beside QUORUM of the same nodes.
@@ -8,13 +8,21 @@ import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import { uniform } from "../src/load/key-choice.ts";
 import type { Target } from "../src/load/lane.ts";
-import { type Protocol, hutchProtocol } from "../src/load/protocol.ts";
-import { eachKeyOnce } from "../src/load/workload.ts";
-import { type Cluster, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
-import { etcdCreation } from "./support/etcd-protocol.ts";
+import { Load } from "../src/load/load-generator.ts";
+import { hutchProtocol } from "../src/load/protocol.ts";
+import { type Workload, eachKeyOnce } from "../src/load/workload.ts";
+import {
+  type StoreCluster,
+  etcdLeaderOf,
+  startEtcdCluster,
+  startHutchCluster,
+} from "./support/clusters.ts";
+import { CallLoad, type StoreLoad } from "./support/call-load.ts";
+import { etcdClient, etcdCreator } from "./support/etcd-client.ts";
 import { inMs, printTable, rangeText } from "./support/figures.ts";
-import { type RatePair, medianRow, printRatios } from "./support/ratios.ts";
-import { only, runLoad, runThrough } from "./support/run-load.ts";
+import { medianRow, ratioCells } from "./support/ratios.ts";
+import { type RunningLoad, only, runThrough, throughputOf } from "./support/run-load.ts";
+import { discard } from "./support/stores.ts";
 import { ROUND_OPTIONS, orderIn } from "./support/timed-rounds.ts";
 
 const { values } = parseArgs({
@@ -34,8 +42,12 @@ const NODES = 3;
 const KEYS = 10_000;
 const VALUE_BYTES = 100;
 const CONNECTIONS = 64;
+/** Few enough for a new cluster on a busy machine to refuse none of the writes. */
+const FILLING_CONNECTIONS = 16;
 const SWAPPERS = 16;
 const WRITTEN_AGAIN_MS_MAX = 10_000;
+/** The deadline of one write after a kill. */
+const ATTEMPT_MS = 1000;
 
 const prng = new Prng("bench/strong");
 const hutch = await startHutchCluster(NODES);
@@ -47,7 +59,19 @@ const made = await fetch(`${urlOf(hutch.targets[0]!)}/v1/buckets/strong`, {
 });
 if (!made.ok) throw new Error(`the bucket was not made: ${await made.text()}`);
 
-type Measurement = () => Promise<number>;
+interface Figure {
+  readonly rate: number;
+  /** Of the three servers for one successful operation. */
+  readonly cpuUs: number;
+}
+
+type Measurement = () => Promise<Figure>;
+
+/** A cluster, and one way to send it reads and writes. */
+interface Side {
+  readonly cluster: StoreCluster;
+  readonly load: (options: StoreLoad) => RunningLoad;
+}
 
 /** Rates of one kind of work, the goal being a share of the peer's. */
 interface Comparison {
@@ -58,52 +82,63 @@ interface Comparison {
   readonly theirs: Measurement;
 }
 
-async function rateOf(
-  cluster: Cluster,
-  protocol: Protocol,
-  kind: "read" | "write",
-  choose = uniform(prng, KEYS),
-): Promise<number> {
-  const { targets } = cluster;
-  const options = { targets, protocol, workload: only(kind, choose), connections: CONNECTIONS };
-  const tally = await runLoad(options, { seconds, warmupSeconds: 0.1 });
-  if (tally.failed > 0) throw new Error(`${cluster.name}: ${tally.problemText()}`);
-  return tally.rate;
+function loadOf(
+  { cluster, load }: Side,
+  workload: Workload,
+  connections = CONNECTIONS,
+): RunningLoad {
+  return load({
+    targets: cluster.targets,
+    workload,
+    valueBytes: VALUE_BYTES,
+    connections,
+  });
 }
 
-const strong = hutchProtocol("strong", VALUE_BYTES);
-const quorum = hutchProtocol("quorum", VALUE_BYTES);
-const plainEtcd = etcd.protocol(VALUE_BYTES);
-for (const [cluster, protocol] of [
-  [hutch, strong],
-  [hutch, quorum],
-  [etcd, plainEtcd],
-] as const)
-  await runThrough({
-    targets: cluster.targets,
-    protocol,
-    workload: eachKeyOnce("write", KEYS),
-    connections: CONNECTIONS,
-  });
+async function rateOf(
+  side: Side,
+  kind: "read" | "write",
+  choose = uniform(prng, KEYS),
+): Promise<Figure> {
+  const { cluster } = side;
+  const { tally, cpuUs } = await throughputOf(cluster, loadOf(side, only(kind, choose)), seconds);
+  if (tally.failed > 0) throw new Error(`${cluster.name}: ${tally.problemText()}`);
+  return { rate: tally.rate, cpuUs };
+}
+
+function bucketSide(bucket: string, ...headers: string[]): Side {
+  const protocol = hutchProtocol(bucket, VALUE_BYTES, headers);
+  return { cluster: hutch, load: (options) => new Load({ ...options, protocol }) };
+}
+
+const strong = bucketSide("strong");
+const quorum = bucketSide("quorum");
+const plainEtcd: Side = { cluster: etcd, load: (options) => etcd.load(options) };
+const creatingEtcd: Side = { cluster: etcd, load: (options) => new CallLoad(etcdCreator, options) };
+for (const side of [strong, quorum, plainEtcd])
+  await runThrough(loadOf(side, eachKeyOnce("write", KEYS), FILLING_CONNECTIONS));
 
 /** Each name once, whoever asks for it. */
 let lastName = KEYS;
 const nextName = (): number => lastName++;
 
 /** Swaps that succeed in a second, on one key. A client that is refused learns what is there by the refusal. */
-async function swapRate(swap: (url: string, known: string) => Promise<Swapped>, cluster: Cluster) {
+async function swapRate(
+  swap: (node: number, known: string) => Promise<Swapped>,
+  cluster: StoreCluster,
+): Promise<Figure> {
+  const cpuBefore = cluster.cpuSeconds();
   const endMs = performance.now() + seconds * 1000;
   let count = 0;
   const swapper = async (index: number): Promise<void> => {
-    const url = urlOf(cluster.targets[index % NODES]!);
     for (let known = ""; performance.now() < endMs;) {
-      const swapped = await swap(url, known);
+      const swapped = await swap(index % NODES, known);
       known = swapped.known;
       if (swapped.isDone) count++;
     }
   };
   await Promise.all(Array.from({ length: SWAPPERS }, (_, index) => swapper(index)));
-  return count / seconds;
+  return { rate: count / seconds, cpuUs: (1e6 * (cluster.cpuSeconds() - cpuBefore)) / count };
 }
 
 interface Swapped {
@@ -112,33 +147,24 @@ interface Swapped {
   readonly known: string;
 }
 
-async function swapHere(url: string, known: string): Promise<Swapped> {
+async function swapHere(node: number, known: string): Promise<Swapped> {
+  const url = urlOf(hutch.targets[node]!);
   const headers = known === "" ? { "If-None-Match": "*" } : { "If-Match": known };
   const answer = await fetch(`${url}/v1/kv/strong/swapped`, { method: "PUT", body: "x", headers });
   await answer.arrayBuffer();
   return { isDone: answer.status === 204, known: answer.headers.get("etag") ?? "" };
 }
 
-const SWAPPED = btoa("swapped");
+const ONE_BYTE = Buffer.from("x");
+const etcdClients = await Promise.all(etcd.targets.map(etcdClient));
 
-async function swapThere(url: string, known: string): Promise<Swapped> {
-  const body = JSON.stringify({
-    compare: [{ key: SWAPPED, target: "MOD", modRevision: known || "0" }],
-    success: [{ requestPut: { key: SWAPPED, value: btoa("x") } }],
-    failure: [{ requestRange: { key: SWAPPED } }],
-  });
-  const answer = await fetch(`${url}/v3/kv/txn`, { method: "POST", body });
-  const { succeeded, header, responses } = (await answer.json()) as {
-    succeeded?: boolean;
-    header: { revision: string };
-    responses: { response_range?: { kvs?: { mod_revision: string }[] } }[];
-  };
-  const found = responses[0]?.response_range?.kvs?.[0]?.mod_revision ?? "";
-  return { isDone: succeeded === true, known: succeeded === true ? header.revision : found };
+async function swapThere(node: number, known: string): Promise<Swapped> {
+  const { isDone, revision } = await etcdClients[node]!.swap("swapped", ONE_BYTE, Number(known));
+  return { isDone, known: `${revision}` };
 }
 
-const strongPuts = (): Promise<number> => rateOf(hutch, strong, "write");
-const strongGets = (): Promise<number> => rateOf(hutch, strong, "read");
+const strongPuts = (): Promise<Figure> => rateOf(strong, "write");
+const strongGets = (): Promise<Figure> => rateOf(strong, "read");
 const LINEARIZABLE = "etcd";
 const comparisons: readonly Comparison[] = [
   {
@@ -146,22 +172,21 @@ const comparisons: readonly Comparison[] = [
     peer: LINEARIZABLE,
     goal: 1,
     own: strongPuts,
-    theirs: () => rateOf(etcd, plainEtcd, "write"),
+    theirs: () => rateOf(plainEtcd, "write"),
   },
   {
     what: "GET",
     peer: LINEARIZABLE,
     goal: 3,
     own: strongGets,
-    theirs: () => rateOf(etcd, plainEtcd, "read"),
+    theirs: () => rateOf(plainEtcd, "read"),
   },
   {
     what: "new names",
     peer: LINEARIZABLE,
     goal: 0.8,
-    own: () =>
-      rateOf(hutch, hutchProtocol("strong", VALUE_BYTES, ["If-None-Match: *"]), "write", nextName),
-    theirs: () => rateOf(etcd, etcdCreation(VALUE_BYTES), "write", nextName),
+    own: () => rateOf(bucketSide("strong", "If-None-Match: *"), "write", nextName),
+    theirs: () => rateOf(creatingEtcd, "write", nextName),
   },
   {
     what: `swaps of one key by ${SWAPPERS}`,
@@ -175,40 +200,53 @@ const comparisons: readonly Comparison[] = [
     peer: "QUORUM",
     goal: 0.9,
     own: strongPuts,
-    theirs: () => rateOf(hutch, quorum, "write"),
+    theirs: () => rateOf(quorum, "write"),
   },
   {
     what: "GET",
     peer: "QUORUM",
     goal: 0.9,
     own: strongGets,
-    theirs: () => rateOf(hutch, quorum, "read"),
+    theirs: () => rateOf(quorum, "read"),
   },
 ];
 
 const selected = comparisons.filter(({ what }) => values.only?.split(",").includes(what) ?? true);
 if (selected.length === 0) throw new Error(`Cannot select "${values.only}": no row has that name`);
-const rounds = new Map<Comparison, RatePair[]>(selected.map((own) => [own, []]));
 const measurements = [...new Set(selected.flatMap(({ own, theirs }) => [own, theirs]))];
 for (const measure of measurements) await measure();
 seconds = SECONDS;
-for (let round = 0; round < ROUNDS; round++) {
-  const rates = new Map<Measurement, number>();
-  for (const measure of orderIn(round, measurements)) rates.set(measure, await measure());
-  for (const [{ own, theirs }, pairs] of rounds) pairs.push([rates.get(own)!, rates.get(theirs)!]);
+const figures = new Map(measurements.map((measure) => [measure, [] as Figure[]]));
+for (let round = 0; round < ROUNDS; round++)
+  for (const measure of orderIn(round, measurements)) figures.get(measure)!.push(await measure());
+
+function rowOf({ what, peer, goal, own, theirs }: Comparison): object {
+  const [ours, peers] = [figures.get(own)!, figures.get(theirs)!];
+  const pairs = ours.map(({ rate }, round) => [rate, peers[round]!.rate] as const);
+  const cpuText = (rounds: readonly Figure[]): string =>
+    rangeText(
+      rounds.map(({ cpuUs }) => cpuUs),
+      (us) => us.toFixed(0),
+    );
+  return {
+    ...ratioCells(medianRow(what, pairs, peer, goal)),
+    "servers' CPU, µs": cpuText(ours),
+    "peer's CPU, µs": cpuText(peers),
+  };
 }
-printRatios(
-  `strong keys on three nodes, ${CONNECTIONS} connections, median of ${ROUNDS} rounds of ${SECONDS} s`,
-  [...rounds].map(([{ what, peer, goal }, pairs]) => medianRow(what, pairs, peer, goal)),
+
+printTable(
+  `strong keys on three nodes, ${CONNECTIONS} requests in flight, median of ${ROUNDS} rounds of ${SECONDS} s`,
+  selected.map(rowOf),
 );
 
 /** Milliseconds from the death of the node behind `leader` until somebody has written `write` through another one. */
 async function writtenAgainMs(
-  cluster: Cluster,
+  cluster: StoreCluster,
   leader: number,
-  write: (url: string) => Promise<boolean>,
+  write: (node: number) => Promise<boolean>,
 ): Promise<number> {
-  const others = cluster.targets.filter((_, index) => index !== leader).map(urlOf);
+  const others = [...cluster.targets.keys()].filter((index) => index !== leader);
   await cluster.kill(leader);
   const startMs = performance.now();
   let isWritten = false;
@@ -230,39 +268,30 @@ async function leaderHere(): Promise<number> {
   return Number(lead.node.slice(1)) - 1;
 }
 
-async function writeHere(url: string): Promise<boolean> {
-  const headers = { "Idempotency-Key": crypto.randomUUID(), "X-Timeout": "1s" };
+async function writeHere(node: number): Promise<boolean> {
+  const url = urlOf(hutch.targets[node]!);
+  const headers = { "Idempotency-Key": crypto.randomUUID(), "X-Timeout": `${ATTEMPT_MS}ms` };
   const sent = { method: "PUT", body: "x", headers };
   return (await fetch(`${url}/v1/kv/strong/led`, sent)).status === 204;
 }
 
-async function writeThere(url: string): Promise<boolean> {
-  const body = JSON.stringify({ key: btoa("led"), value: btoa("x") });
-  const signal = AbortSignal.timeout(1000);
-  return (await fetch(`${url}/v3/kv/put`, { method: "POST", body, signal })).ok;
-}
-
-async function leaderThere(): Promise<number> {
-  for (const [index, target] of etcd.targets.entries()) {
-    const sent = { method: "POST", body: "{}" };
-    const answer = await fetch(`${urlOf(target)}/v3/maintenance/status`, sent);
-    const status = (await answer.json()) as { leader: string; header: { member_id: string } };
-    if (status.leader === status.header.member_id) return index;
-  }
-  throw new Error("etcd has no leader");
+function writeThere(node: number): Promise<boolean> {
+  const written = etcdClients[node]!.put("led", ONE_BYTE).then(() => true);
+  return Promise.race([written, Bun.sleep(ATTEMPT_MS).then(() => false)]);
 }
 
 // A cluster settles while the other one has its turn.
 const afterKills = { hutch: [] as number[], etcd: [] as number[] };
 for (let kill = 0; kill < ROUNDS; kill++) {
-  await writeHere(urlOf(hutch.targets[0]!));
+  await writeHere(0);
   afterKills.hutch.push(await writtenAgainMs(hutch, await leaderHere(), writeHere));
-  afterKills.etcd.push(await writtenAgainMs(etcd, await leaderThere(), writeThere));
+  const leader = await etcdLeaderOf(etcd.targets);
+  afterKills.etcd.push(await writtenAgainMs(etcd, leader, writeThere));
+  etcdClients[leader] = await etcdClient(etcd.targets[leader]!);
 }
 printTable(
   `until the key of a killed leader is written again, ${ROUNDS} kills (goal 100 ms)`,
   Object.entries(afterKills).map(([what, times]) => ({ what, ms: rangeText(times, inMs) })),
 );
-await hutch.stop();
-await etcd.stop();
+await Promise.all([hutch, etcd].map(discard));
 process.exit();

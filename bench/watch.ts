@@ -1,5 +1,5 @@
 /**
- * How soon whoever watches is told, and what it costs those who write, beside etcd's watch: bun run bench watch [--seconds 5 --rounds 5 --watchers 100]
+ * How soon whoever watches is told, and what it costs those who write, beside etcd's watch over gRPC: bun run bench watch [--seconds 5 --rounds 5 --watchers 100]
  *
  * Three nodes each, both clusters up all the time, one of them under load; watchers and writes go to all nodes in turn. From write to event counts from the moment
  * that a PUT is sent until a watcher has read of it, at a steady rate. Then as many PUTs as 64 connections get through, without watchers, with watchers of other
@@ -9,9 +9,22 @@ import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import { uniform } from "../src/load/key-choice.ts";
 import type { Target } from "../src/load/lane.ts";
-import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./support/clusters.ts";
-import { inMs, perSecond, printTable } from "./support/figures.ts";
-import { only, runLoad } from "./support/run-load.ts";
+import {
+  type StoreCluster,
+  HAS_ETCD,
+  startEtcdCluster,
+  startHutchCluster,
+} from "./support/clusters.ts";
+import { etcdClient } from "./support/etcd-client.ts";
+import { asRatio, inMs, perSecond, printTable, rangeText } from "./support/figures.ts";
+import {
+  type RunningLoad,
+  type Throughput,
+  only,
+  runLoad,
+  throughputOf,
+} from "./support/run-load.ts";
+import { discard } from "./support/stores.ts";
 
 const { values: options } = parseArgs({
   options: {
@@ -37,79 +50,80 @@ const SETTLE_MS = 300;
 const EVENT_GOAL_MS = 20;
 const PUT_GOAL = 0.9;
 
-/** How a system is asked; `prefix` begins the keys that are watched. */
-interface Words {
-  put(url: string, key: string): Promise<Response>;
-  watch(url: string, prefix: string, signal: AbortSignal): Promise<Response>;
-  /** As an event has it. */
-  nameOf(key: string): string;
+const VALUE = Buffer.alloc(VALUE_BYTES, "x");
+
+type OnKey = (key: string) => void;
+type Close = () => void;
+
+/** How a system is asked. */
+interface Client {
+  writer(
+    target: Target,
+  ): Promise<{ put(key: string, value: Buffer): Promise<void>; close(): void }>;
+  /** Each watcher has a connection of its own. Without `onKey`, its events are received but not decoded. */
+  watch(target: Target, prefix: string, onKey?: OnKey): Promise<Close>;
 }
 
-const base64 = (text: string): string => Buffer.from(text).toString("base64");
-const VALUE = "x".repeat(VALUE_BYTES);
-
-const WORDS: Readonly<Record<Cluster["name"], Words>> = {
+const CLIENTS: Readonly<Record<StoreCluster["name"], Client>> = {
   hutch: {
-    put: (url, key) => fetch(`${url}/v1/kv/bench/${key}`, { method: "PUT", body: VALUE }),
-    watch: (url, prefix, signal) =>
-      fetch(`${url}/v1/watch/bench?prefix=${prefix}`, {
-        headers: { Accept: "application/x-ndjson" },
-        signal,
+    writer: (target) =>
+      Promise.resolve({
+        async put(key, body) {
+          const { ok, status } = await fetch(`${urlOf(target)}/v1/kv/bench/${key}`, {
+            method: "PUT",
+            body,
+          });
+          if (!ok) throw new Error(`A PUT was answered with ${status}`);
+        },
+        close: () => undefined,
       }),
-    nameOf: (key) => key,
+    async watch(target, prefix, onKey) {
+      const end = new AbortController();
+      const answer = await fetch(`${urlOf(target)}/v1/watch/bench?prefix=${prefix}`, {
+        headers: { Accept: "application/x-ndjson" },
+        signal: end.signal,
+      });
+      if (!answer.ok) throw new Error(`A watch was answered with ${answer.status}`);
+      readEvents(answer.body!, onKey).catch((thrown: unknown) => {
+        if (!end.signal.aborted) throw thrown;
+      });
+      return () => end.abort();
+    },
   },
   etcd: {
-    put: (url, key) =>
-      fetch(`${url}/v3/kv/put`, {
-        method: "POST",
-        body: JSON.stringify({ key: base64(key), value: base64(VALUE) }),
-      }),
-    watch(url, prefix, signal) {
-      const end = prefix === "" ? "\0" : `${prefix}~`;
-      const create_request = { key: base64(prefix || "\0"), range_end: base64(end) };
-      const body = JSON.stringify({ create_request });
-      return fetch(`${url}/v3/watch`, { method: "POST", body, signal });
+    writer: etcdClient,
+    async watch(target, prefix, onKey) {
+      const client = await etcdClient(target);
+      await client.watch(prefix, onKey);
+      return () => client.close();
     },
-    nameOf: base64,
   },
 };
 
-/** Clients of one cluster that are told of changes until they are let go. */
-class Watchers {
-  readonly #end = new AbortController();
-  readonly #reading: Promise<void>[] = [];
+async function readEvents(body: ReadableStream<Uint8Array>, onKey?: OnKey): Promise<void> {
+  const decoder = new TextDecoder();
+  for await (const chunk of body)
+    if (onKey !== undefined)
+      for (const [, key] of decoder.decode(chunk, { stream: true }).matchAll(/"key":"([^"]+)"/g))
+        onKey(key!);
+  throw new Error("A watch of hutch has ended before the measurement");
+}
 
-  static async open(
-    cluster: Cluster,
-    count: number,
-    prefix: string,
-    told: (text: string) => void,
-  ): Promise<Watchers> {
-    const watchers = new Watchers();
-    for (let i = 0; i < count; i++) {
-      const url = urlOf(cluster.targets[i % NODES]!);
-      const answer = await WORDS[cluster.name].watch(url, prefix, watchers.#end.signal);
-      if (!answer.ok) throw new Error(`A watch was answered with ${answer.status}`);
-      watchers.#reading.push(watchers.#read(answer.body!, told));
-    }
-    await Bun.sleep(SETTLE_MS);
-    return watchers;
-  }
-
-  async #read(body: ReadableStream<Uint8Array>, told: (text: string) => void): Promise<void> {
-    const decoder = new TextDecoder();
-    try {
-      for await (const chunk of body) told(decoder.decode(chunk, { stream: true }));
-    } catch (thrown) {
-      if (!this.#end.signal.aborted) throw thrown;
-    }
-  }
-
-  async close(): Promise<void> {
-    this.#end.abort();
-    await Promise.all(this.#reading);
-    await Bun.sleep(SETTLE_MS);
-  }
+/** Spreads watchers over the nodes. The result closes them. */
+async function openWatchers(
+  cluster: StoreCluster,
+  count: number,
+  prefix: string,
+  onKey?: OnKey,
+): Promise<() => Promise<void>> {
+  const closers: Close[] = [];
+  for (let i = 0; i < count; i++)
+    closers.push(await CLIENTS[cluster.name].watch(cluster.targets[i % NODES]!, prefix, onKey));
+  await Bun.sleep(SETTLE_MS);
+  return () => {
+    for (const close of closers) close();
+    return Bun.sleep(SETTLE_MS);
+  };
 }
 
 const urlOf = ({ hostname, port }: Target): string => `http://${hostname}:${port}`;
@@ -123,29 +137,28 @@ interface Delays {
 
 let written = 0;
 
-async function delaysWith(cluster: Cluster, count: number): Promise<Delays> {
-  const { put, nameOf } = WORDS[cluster.name];
+async function delaysWith(cluster: StoreCluster, count: number): Promise<Delays> {
+  const writers = await Promise.all(
+    cluster.targets.map((target) => CLIENTS[cluster.name].writer(target)),
+  );
   const sentMs = new Map<string, number>();
   const delays: number[] = [];
-  const watchers = await Watchers.open(cluster, count, "t", (text) => {
-    const nowMs = performance.now();
-    for (const [, name] of text.matchAll(/"key":"([^"]+)"/g)) {
-      const sent = sentMs.get(name!);
-      if (sent !== undefined) delays.push(nowMs - sent);
-    }
+  const closeWatchers = await openWatchers(cluster, count, "t", (key) => {
+    const sent = sentMs.get(key);
+    if (sent !== undefined) delays.push(performance.now() - sent);
   });
-  const answers: Promise<Response>[] = [];
+  const answers: Promise<void>[] = [];
   const startMs = performance.now();
   for (let i = 0; i < RATE * SECONDS; i++) {
     await Bun.sleep(Math.max(0, startMs + (1000 * i) / RATE - performance.now()));
     const key = `t${String(written++).padStart(8, "0")}`;
-    sentMs.set(nameOf(key), performance.now());
-    answers.push(put(urlOf(cluster.targets[i % NODES]!), key));
+    sentMs.set(key, performance.now());
+    answers.push(writers[i % NODES]!.put(key, VALUE));
   }
-  for (const { ok, status } of await Promise.all(answers))
-    if (!ok) throw new Error(`A PUT was answered with ${status}`);
+  await Promise.all(answers);
+  for (const writer of writers) writer.close();
   await Bun.sleep(SETTLE_MS);
-  await watchers.close();
+  await closeWatchers();
   delays.sort((a, b) => a - b);
   const at = (q: number): number => delays[Math.floor(q * (delays.length - 1))] ?? Infinity;
   return { p50: at(0.5), p99: at(0.99), share: delays.length / (count * sentMs.size) };
@@ -153,36 +166,37 @@ async function delaysWith(cluster: Cluster, count: number): Promise<Delays> {
 
 const prng = new Prng("bench/watch");
 
-async function putRate(cluster: Cluster, seconds = SECONDS): Promise<number> {
-  const tally = await runLoad(
-    {
-      targets: cluster.targets,
-      protocol: cluster.protocol(VALUE_BYTES),
-      workload: only("write", uniform(prng, KEYS)),
-      connections: CONNECTIONS,
-    },
-    { seconds, warmupSeconds: 0.2 },
-  );
-  if (tally.failed > 0) throw new Error(`PUTs failed:${tally.problemText()}`);
-  return tally.rate;
+function putsTo(cluster: StoreCluster): RunningLoad {
+  return cluster.load({
+    targets: cluster.targets,
+    valueBytes: VALUE_BYTES,
+    workload: only("write", uniform(prng, KEYS)),
+    connections: CONNECTIONS,
+  });
 }
 
-async function putRateWith(cluster: Cluster, prefix: string): Promise<number> {
-  const watchers = await Watchers.open(cluster, WATCHERS, prefix, () => undefined);
+async function putRate(cluster: StoreCluster): Promise<Throughput> {
+  const throughput = await throughputOf(cluster, putsTo(cluster), SECONDS);
+  if (throughput.tally.failed > 0) throw new Error(`PUTs failed:${throughput.tally.problemText()}`);
+  return throughput;
+}
+
+async function putRateWith(cluster: StoreCluster, prefix: string): Promise<Throughput> {
+  const closeWatchers = await openWatchers(cluster, WATCHERS, prefix);
   const rate = await putRate(cluster);
-  await watchers.close();
+  await closeWatchers();
   return rate;
 }
 
 interface Round {
   readonly one: Delays;
   readonly many: Delays;
-  readonly alone: number;
-  readonly others: number;
-  readonly these: number;
+  readonly alone: Throughput;
+  readonly others: Throughput;
+  readonly these: Throughput;
 }
 
-async function roundOf(cluster: Cluster): Promise<Round> {
+async function roundOf(cluster: StoreCluster): Promise<Round> {
   const one = await delaysWith(cluster, 1);
   const many = await delaysWith(cluster, WATCHERS);
   const alone = await putRate(cluster);
@@ -191,36 +205,38 @@ async function roundOf(cluster: Cluster): Promise<Round> {
   return { one, many, alone, others, these };
 }
 
-function spread(figures: readonly number[], text: (figure: number) => string): string {
-  const sorted = [...figures].sort((a, b) => a - b);
-  const middle = sorted[(sorted.length - 1) >> 1]!;
-  return `${text(middle)} (${text(sorted[0]!)} to ${text(sorted.at(-1)!)})`;
-}
+const inUs = (us: number): string => us.toFixed(0);
 
 const ROWS: readonly (readonly [string, (round: Round) => number, (figure: number) => string])[] = [
   ["write to event, 1 watcher: p50 ms", ({ one }) => one.p50, inMs],
   ["write to event, 1 watcher: p99 ms", ({ one }) => one.p99, inMs],
   [`write to event, ${WATCHERS} watchers: p50 ms`, ({ many }) => many.p50, inMs],
   [`write to event, ${WATCHERS} watchers: p99 ms`, ({ many }) => many.p99, inMs],
-  ["PUT/s without watchers", ({ alone }) => alone, perSecond],
+  ["PUT/s without watchers", ({ alone }) => alone.tally.rate, perSecond],
   [
     `of them with ${WATCHERS} watchers of other keys`,
-    ({ alone, others }) => others / alone,
-    (ratio) => `${ratio.toFixed(2)}x`,
+    ({ alone, others }) => others.tally.rate / alone.tally.rate,
+    asRatio,
   ],
   [
     `of them with ${WATCHERS} watchers of these keys`,
-    ({ alone, these }) => these / alone,
-    (ratio) => `${ratio.toFixed(2)}x`,
+    ({ alone, these }) => these.tally.rate / alone.tally.rate,
+    asRatio,
   ],
+  ["servers' CPU for a PUT without watchers, µs", ({ alone }) => alone.cpuUs, inUs],
+  ["the same with watchers of other keys", ({ others }) => others.cpuUs, inUs],
+  ["the same with watchers of these keys", ({ these }) => these.cpuUs, inUs],
 ];
 
-const clusters: Cluster[] = [];
+const clusters: StoreCluster[] = [];
 try {
   clusters.push(await startHutchCluster(NODES));
   if (HAS_ETCD) clusters.push(await startEtcdCluster(NODES));
   else console.log("etcd is not installed: hutch alone");
-  for (const cluster of clusters) await putRate(cluster, COMPILE_SECONDS);
+  for (const cluster of clusters) {
+    const warmup = await runLoad(putsTo(cluster), { seconds: COMPILE_SECONDS, warmupSeconds: 0 });
+    if (warmup.failed > 0) console.log(`${cluster.name}: in the warm-up${warmup.problemText()}`);
+  }
   const rounds = clusters.map((): Round[] => []);
   for (let round = 0; round < ROUNDS; round++)
     for (let turn = 0; turn < clusters.length; turn++) {
@@ -235,11 +251,11 @@ try {
   const table = ROWS.map(([what, figureOf, text]) => ({
     what,
     ...Object.fromEntries(
-      clusters.map(({ name }, index) => [name, spread(rounds[index]!.map(figureOf), text)]),
+      clusters.map(({ name }, index) => [name, rangeText(rounds[index]!.map(figureOf), text)]),
     ),
   }));
   printTable(`goals: p99 below ${EVENT_GOAL_MS} ms, PUTs at ${PUT_GOAL}x`, table);
 } finally {
-  for (const cluster of clusters) await cluster.stop();
+  await Promise.all(clusters.map(discard));
 }
 process.exit();

@@ -5,8 +5,9 @@
 import { join } from "node:path";
 import type { Target } from "../../src/load/lane.ts";
 import { temporaryDirectory } from "../support/cleanup.ts";
-import { Processes, freePorts } from "../support/clusters.ts";
-import { type Caller, type Done, Wire } from "./caller.ts";
+import { Processes, type StoreCluster, freePorts } from "../support/clusters.ts";
+import { CallLoad } from "../support/call-load.ts";
+import { type Caller, type Done, Wire } from "../support/caller.ts";
 
 const HOST = "127.0.0.1";
 const REPLY = /^H?MSG reply\.\w+\.(\d+) .* (\d+)$/;
@@ -30,7 +31,7 @@ interface NatsCaller extends Caller {
   request(subject: string, body: Buffer, done: Done): void;
 }
 
-export async function natsCaller(target: Target): Promise<NatsCaller> {
+async function natsCaller(target: Target): Promise<NatsCaller> {
   const calls = new Map<number, Done>();
   let count = 0;
   const wire: Wire = await Wire.open(target, (bytes) => {
@@ -69,13 +70,9 @@ function isAcknowledgement(reply: Buffer | string): boolean {
   return reply.includes('"seq"') && !reply.includes('"error"');
 }
 
-export interface NatsCluster {
-  readonly targets: readonly Target[];
-  pid(index: number): number;
-  stop(): Promise<void>;
-}
+export type Servers = Pick<StoreCluster, "targets" | "load" | "cpuSeconds" | "stop">;
 
-export async function startNatsCluster(): Promise<NatsCluster> {
+export async function startNatsCluster(): Promise<Servers> {
   const directory = temporaryDirectory("nats");
   const ports = await freePorts(3);
   const routes = ports.map(({ peer }) => `nats://${HOST}:${peer}`);
@@ -98,7 +95,12 @@ export async function startNatsCluster(): Promise<NatsCluster> {
       if (!(await takesWrites(target))) return "the bucket takes no write";
     return undefined;
   });
-  return { targets, pid: (index) => processes.pid(index), stop: () => processes.stop() };
+  return {
+    targets,
+    load: (options) => new CallLoad(natsCaller, options),
+    cpuSeconds: () => processes.cpuSeconds(),
+    stop: () => processes.stop(),
+  };
 }
 
 async function takesWrites(target: Target): Promise<boolean> {

@@ -1,7 +1,7 @@
 /** How long a node that was killed takes to catch up with the writes that it missed. */
 import { eachKeyOnce } from "../../src/load/workload.ts";
-import type { Cluster } from "./clusters.ts";
-import { runLoad } from "./run-load.ts";
+import type { StoreCluster } from "./clusters.ts";
+import { runLoad, throughputOf } from "./run-load.ts";
 import type { Row } from "./stores.ts";
 
 const VALUE_BYTES = 1000;
@@ -14,6 +14,7 @@ const VICTIM = 2;
 
 export interface CatchUp {
   readonly missedWrites: number;
+  readonly cpuUs: number;
   readonly writingSeconds: number;
   /** From the start of the process. */
   readonly readySeconds: number;
@@ -22,6 +23,7 @@ export interface CatchUp {
 
 export const CATCH_UP_ROWS: readonly Row<keyof CatchUp>[] = [
   ["missedWrites", "writes of 1,000 bytes that the node missed"],
+  ["cpuUs", "the two servers' CPU time for each, µs"],
   ["writingSeconds", "time that they took, s"],
   ["readySeconds", "from its start until it is ready, s"],
   ["ratio", "ready, in times the missed writes took", "2 or less"],
@@ -31,14 +33,20 @@ export const CATCH_UP_ROWS: readonly Row<keyof CatchUp>[] = [
  * Kills one of three nodes, writes new keys through the others at full speed, and starts the node again. The health
  * check of etcd is a linearizable read, so a member that passes it has applied all that it missed.
  */
-export async function measureCatchUp(cluster: Cluster, writingSeconds: number): Promise<CatchUp> {
+export async function measureCatchUp(
+  cluster: StoreCluster,
+  writingSeconds: number,
+): Promise<CatchUp> {
   const targets = cluster.targets.filter((_, index) => index !== VICTIM);
   const workload = eachKeyOnce("write", Number.MAX_SAFE_INTEGER);
-  const protocol = cluster.protocol(VALUE_BYTES);
-  const options = { targets, protocol, workload, connections: CONNECTIONS };
-  await runLoad(options, { warmupSeconds: 0, seconds: WARMUP_SECONDS });
+  const options = { targets, valueBytes: VALUE_BYTES, workload, connections: CONNECTIONS };
+  await runLoad(cluster.load(options), { warmupSeconds: 0, seconds: WARMUP_SECONDS });
   await cluster.kill(VICTIM);
-  const missed = await runLoad(options, { warmupSeconds: 0, seconds: writingSeconds });
+  const { tally: missed, cpuUs } = await throughputOf(
+    cluster,
+    cluster.load(options),
+    writingSeconds,
+  );
   if (missed.failed > 0) console.log(`  ${cluster.name}: while writing${missed.problemText()}`);
   const startMs = performance.now();
   cluster.restart(VICTIM);
@@ -50,6 +58,7 @@ export async function measureCatchUp(cluster: Cluster, writingSeconds: number): 
   const readySeconds = (performance.now() - startMs) / 1000;
   return {
     missedWrites: missed.succeeded,
+    cpuUs,
     writingSeconds,
     readySeconds,
     ratio: readySeconds / writingSeconds,

@@ -7,30 +7,43 @@ import { join } from "node:path";
 import { removeDirectory, spawnServer, temporaryDirectory } from "./cleanup.ts";
 import type { Target } from "../../src/load/lane.ts";
 import { type Protocol, hutchProtocol } from "../../src/load/protocol.ts";
-import { etcdProtocol } from "./etcd-protocol.ts";
+import { Load } from "../../src/load/load-generator.ts";
+import { CallLoad, type StoreLoad } from "./call-load.ts";
+import { etcdClient } from "./etcd-client.ts";
+import type { RunningLoad } from "./run-load.ts";
 
 const START_MS_MAX = 30_000;
 const STOP_MS_MAX = 10_000;
 const POLL_MS = 50;
 const PROBE_TIMEOUT_MS = 2000;
 const LOG_CHARS_SHOWN = 2000;
+/** `USER_HZ`, the unit of the times in `/proc`. */
+const TICKS_PER_SECOND = 100;
 const HOST = "127.0.0.1";
 const CHECKOUT = join(import.meta.dir, "..", "..");
 
-export interface Cluster {
+export interface StoreCluster {
   readonly name: "hutch" | "etcd";
   /** Where clients connect; of etcd the leader first, which is where one node serves best. */
   readonly targets: readonly Target[];
-  protocol(valueBytes: number): Protocol;
+  /** Over REST for hutch, and over gRPC for etcd. */
+  load(options: StoreLoad): RunningLoad;
+  /** Of the running nodes, since their start. */
+  cpuSeconds(): number;
   pid(index: number): number;
   /** SIGKILL, as `kill -9`. */
   kill(index: number): Promise<void>;
   restart(index: number): void;
   /** This node alone says that it is ready. */
   isReady(index: number): Promise<boolean>;
+  stop(): Promise<void>;
+}
+
+export interface Cluster extends StoreCluster {
+  readonly name: "hutch";
+  readonly protocol: (valueBytes: number) => Protocol;
   /** OpenMetrics text of all nodes. */
   metrics(): Promise<string[]>;
-  stop(): Promise<void>;
 }
 
 export interface Ports {
@@ -82,6 +95,16 @@ export class Processes {
 
   pid(index: number): number {
     return this.#children[index]!.pid;
+  }
+
+  cpuSeconds(): number {
+    let ticks = 0;
+    for (const { pid, exitCode, signalCode } of this.#children) {
+      if (exitCode !== null || signalCode !== null) continue;
+      const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
+      ticks += Number(fields[11]) + Number(fields[12]);
+    }
+    return ticks / TICKS_PER_SECOND;
   }
 
   async kill(index: number): Promise<void> {
@@ -169,6 +192,12 @@ export async function startHutchCluster(
     name: "hutch",
     targets,
     protocol: (valueBytes) => hutchProtocol("bench", valueBytes),
+    load: ({ valueBytes, keyPrefix = "", ...options }) =>
+      new Load({
+        ...options,
+        protocol: hutchProtocol(`bench/${keyPrefix}`.slice(0, -1), valueBytes),
+      }),
+    cpuSeconds: () => processes.cpuSeconds(),
     pid: (index) => processes.pid(index),
     kill: (index) => processes.kill(index),
     restart: (index) => processes.restart(index),
@@ -198,7 +227,7 @@ export const HAS_ETCD = Bun.which("etcd") !== null;
 /** More than a bench writes; the default of 2 GiB is for production. */
 const ETCD_QUOTA_BYTES = 8 * 1024 ** 3;
 
-export async function startEtcdCluster(nodeCount: number): Promise<Cluster> {
+export async function startEtcdCluster(nodeCount: number): Promise<StoreCluster> {
   const directory = temporaryDirectory("etcd");
   const ports = await freePorts(nodeCount);
   const peerUrl = ({ peer }: Ports): string => `http://${HOST}:${peer}`;
@@ -224,32 +253,26 @@ export async function startEtcdCluster(nodeCount: number): Promise<Cluster> {
       if (!(await isHealthy(node))) return `port ${node.port} is not healthy`;
     return undefined;
   });
-  const leader = await leaderOf(nodes);
+  const leader = await etcdLeaderOf(nodes);
   // `order[i]` is the process behind `targets[i]`.
   const order = [leader, ...nodes.keys().filter((index) => index !== leader)];
   const targets = order.map((index) => nodes[index]!);
   return {
     name: "etcd",
     targets,
-    protocol: etcdProtocol,
+    load: (options) => new CallLoad(etcdClient, options),
+    cpuSeconds: () => processes.cpuSeconds(),
     pid: (index) => processes.pid(order[index]!),
     kill: (index) => processes.kill(order[index]!),
     restart: (index) => processes.restart(order[index]!),
     isReady: (index) => isHealthy(targets[index]!),
-    metrics: () => metricsOf(targets),
     stop: () => processes.stop(),
   };
 }
 
-async function leaderOf(nodes: readonly Target[]): Promise<number> {
-  for (const [index, node] of nodes.entries()) {
-    const answer = await asks(`${urlOf(node)}/v3/maintenance/status`, {
-      method: "POST",
-      body: "{}",
-    });
-    const status = (await answer?.json()) as
-      { leader: string; header: { member_id: string } } | undefined;
-    if (status !== undefined && status.leader === status.header.member_id) return index;
-  }
-  return 0;
+export async function etcdLeaderOf(nodes: readonly Target[]): Promise<number> {
+  for (const [index, node] of nodes.entries())
+    if ((await metricsOf([node])).some((page) => /^etcd_server_is_leader 1$/m.test(page)))
+      return index;
+  throw new Error("Cannot find the leader of etcd: no member says that it leads");
 }

@@ -1,19 +1,18 @@
 /**
- * The rates of PUTs with an `Idempotency-Key`, from the load generator and from `hutch/client`, beside plain PUTs and
- * etcd. A client in JavaScript shares the cores with the nodes, so etcd is also measured through `fetch`.
+ * The rates of PUTs with an `Idempotency-Key`, from the load generator and from `hutch/client`, beside plain PUTs. The
+ * client shares the cores with the nodes.
  */
 import { Prng } from "../../src/base/prng.ts";
 import { HutchClient, bytes } from "../../src/client/index.ts";
 import { uniform } from "../../src/load/key-choice.ts";
 import { KEY_TEXT, type Protocol } from "../../src/load/protocol.ts";
 import type { Cluster } from "./clusters.ts";
-import { perSecond, rangeText } from "./figures.ts";
+import { asRatio, perSecond, rangeText } from "./figures.ts";
 import { idempotentProtocol } from "./idempotent-protocol.ts";
 import { only, runLoad } from "./run-load.ts";
 
 export interface KeyedWrites {
   readonly hutch: Cluster;
-  readonly etcd: Cluster | undefined;
   readonly keys: number;
   readonly valueBytes: number;
   readonly connections: number;
@@ -25,7 +24,6 @@ export interface KeyedWrites {
 type Way = () => Promise<number>;
 
 const PLAIN = "PUT";
-const ETCD = "etcd put";
 const prng = new Prng("bench/keyed-writes");
 
 /** One row for each way. The first round is a warm-up, and the order changes from round to round. */
@@ -37,44 +35,36 @@ export async function keyedWriteRows(options: KeyedWrites): Promise<object[]> {
       const rate = await way();
       if (round > 0) rates.get(name)!.push(rate);
     }
-  const beside = (own: readonly number[], name: string): string => {
-    const ratios = rates.get(name)?.map((rate, round) => own[round]! / rate);
-    return ratios === undefined ? "" : rangeText(ratios, (ratio) => ratio.toFixed(2));
-  };
+  const plain = rates.get(PLAIN)!;
   return [...rates].map(([what, own]) => ({
     what,
     "per second": rangeText(own, perSecond),
-    "of PUT": beside(own, PLAIN),
-    "of etcd": beside(own, ETCD),
+    "of PUT": rangeText(
+      own.map((rate, round) => rate / plain[round]!),
+      asRatio,
+    ),
   }));
 }
 
 function waysOf(options: KeyedWrites): Record<string, Way> {
-  const { hutch, etcd, valueBytes } = options;
+  const { hutch, valueBytes } = options;
   const value = prng.bytes(valueBytes);
   const bucket = new HutchClient({ urls: urlsOf(hutch) }).bucket("bench", { codec: bytes() });
   const keyed = (...headers: string[]): Way =>
-    generated(options, hutch, idempotentProtocol("bench", valueBytes, headers));
-  const own = {
-    [PLAIN]: generated(options, hutch, hutch.protocol(valueBytes)),
+    generated(options, idempotentProtocol("bench", valueBytes, headers));
+  return {
+    [PLAIN]: generated(options, hutch.protocol(valueBytes)),
     "PUT with Idempotency-Key": keyed(),
     "the same with X-Attempt: first": keyed("X-Attempt: first"),
     "put of hutch/client": called(options, (key) => bucket.put(key, value)),
   };
-  if (etcd === undefined) return own;
-  const urls = urlsOf(etcd);
-  return {
-    ...own,
-    [ETCD]: generated(options, etcd, etcd.protocol(valueBytes)),
-    "etcd put through fetch": called(options, (key) => etcdPut(prng.pick(urls), key, value)),
-  };
 }
 
-function generated(options: KeyedWrites, { targets }: Cluster, protocol: Protocol): Way {
+function generated(options: KeyedWrites, protocol: Protocol): Way {
   const { keys, connections, seconds } = options;
   const workload = only("write", uniform(prng, keys));
   return async () => {
-    const load = { targets, protocol, workload, connections };
+    const load = { targets: options.hutch.targets, protocol, workload, connections };
     const tally = await runLoad(load, { seconds, warmupSeconds: 0 });
     if (tally.failed > 0) throw new Error(`Cannot measure the writes${tally.problemText()}`);
     return tally.rate;
@@ -93,13 +83,6 @@ function called(options: KeyedWrites, write: (key: string) => Promise<unknown>):
     await Promise.all(Array.from({ length: connections }, caller));
     return (count * 1000) / (performance.now() - startMs);
   };
-}
-
-async function etcdPut(url: string, key: string, value: Uint8Array): Promise<void> {
-  const body = JSON.stringify({ key: btoa(key), value: value.toBase64() });
-  const response = await fetch(`${url}/v3/kv/put`, { method: "POST", body });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`Cannot put into etcd: ${response.status} ${text}`);
 }
 
 function urlsOf({ targets }: Cluster): string[] {

@@ -1,13 +1,12 @@
 /**
- * What nodes say to each other for one operation: from the counters that they export (`hutch_peer_*`; etcd: bytes between peers), and from the loopback
+ * What nodes say to each other for one operation: from the counters that they export (`hutch_peer_*`), and from the loopback
  * device, which sees everything, less what the load generator itself sent and received.
  */
 import { readFileSync } from "node:fs";
 import type { Cluster } from "./clusters.ts";
 import type { Tally } from "../../src/load/tally.ts";
 
-const PEER_COUNTER =
-  /^(hutch_peer_\w+_total|etcd_network_peer_\w+_bytes_total)(?:\{.*\})? (\S+)$/gm;
+const PEER_COUNTER = /^(hutch_peer_\w+_total)(?:\{.*\})? (\S+)$/gm;
 /** IPv4 and TCP headers with timestamps; a request and its answer are one packet each. */
 const PACKET_OVERHEAD_BYTES = 52;
 const PACKETS_PER_REQUEST = 2;

@@ -4,14 +4,26 @@ import { Load, type LoadOptions } from "../../src/load/load-generator.ts";
 import { Tally } from "../../src/load/tally.ts";
 import type { Workload } from "../../src/load/workload.ts";
 
+/** A `Load`, or its counterpart for another protocol. */
+export type RunningLoad = Pick<Load, "tally" | "start" | "setRate" | "finished" | "stop">;
+
+export interface Throughput {
+  readonly tally: Tally;
+  /** The CPU time of all servers for one successful operation. */
+  readonly cpuUs: number;
+}
+
 export interface Stretch {
   readonly seconds: number;
   readonly warmupSeconds: number;
 }
 
 /** Runs a load for a while; what happened before the end of the warm-up is not in the tally. */
-export async function runLoad(options: LoadOptions, stretch: Stretch): Promise<Tally> {
-  const load = new Load(options);
+export async function runLoad(
+  options: LoadOptions | RunningLoad,
+  stretch: Stretch,
+): Promise<Tally> {
+  const load = "start" in options ? options : new Load(options);
   try {
     await load.start();
     await Bun.sleep(stretch.warmupSeconds * 1000);
@@ -27,9 +39,19 @@ export async function runLoad(options: LoadOptions, stretch: Stretch): Promise<T
   }
 }
 
+export async function throughputOf(
+  servers: { cpuSeconds(): number },
+  load: LoadOptions | RunningLoad,
+  seconds: number,
+): Promise<Throughput> {
+  const before = servers.cpuSeconds();
+  const tally = await runLoad(load, { seconds, warmupSeconds: 0 });
+  return { tally, cpuUs: (1e6 * (servers.cpuSeconds() - before)) / tally.succeeded };
+}
+
 /** Runs a workload that ends by itself; a problem is an error. */
-export async function runThrough(options: LoadOptions): Promise<Tally> {
-  const load = new Load(options);
+export async function runThrough(options: LoadOptions | RunningLoad): Promise<Tally> {
+  const load = "start" in options ? options : new Load(options);
   try {
     await load.start();
     await load.finished();

@@ -1,10 +1,10 @@
 /** Three nodes of hutch and three of etcd, for the benches that put both through the same trouble. */
-import { type Cluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./clusters.ts";
+import { type StoreCluster, HAS_ETCD, startEtcdCluster, startHutchCluster } from "./clusters.ts";
 import { rangeText } from "./figures.ts";
 
 export interface Store {
-  readonly name: Cluster["name"];
-  start(): Promise<Cluster>;
+  readonly name: StoreCluster["name"];
+  start(): Promise<StoreCluster>;
 }
 
 /** A field of a round's result, and its row in the table. */
@@ -22,7 +22,7 @@ export function storesOf(options: { only?: string; checkout?: string }): Store[]
 }
 
 /** Kills the nodes, because a graceful shutdown takes seconds and their data is not needed. */
-export async function discard(cluster: Cluster): Promise<void> {
+export async function discard(cluster: StoreCluster): Promise<void> {
   await Promise.all(cluster.targets.map((_, index) => cluster.kill(index)));
   await cluster.stop();
 }

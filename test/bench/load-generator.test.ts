@@ -1,7 +1,6 @@
 /** The load generator of the benches against a server that spoils its answers in known ways. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { Load, type LoadOptions } from "../../src/load/load-generator.ts";
-import { etcdProtocol } from "../../bench/support/etcd-protocol.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";
 import { eachKeyOnce, KeySpace, mixed } from "../../src/load/workload.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -126,18 +125,5 @@ describe("the load generator", () => {
     await load.stop();
     expect([...load.tally.problems.keys()]).toEqual(["connection lost"]);
     expect(load.tally.failed).toBeLessThanOrEqual(4);
-  });
-
-  test("what it sends to etcd's gateway is the key and the value in base64", () => {
-    const { write, read } = etcdProtocol(VALUE_BYTES);
-    const jsonIn = (request: Buffer) =>
-      JSON.parse(request.toString().split("\r\n\r\n")[1]!) as Record<string, string>;
-    const hutch = hutchProtocol("bench", VALUE_BYTES).write(1234).toString("latin1");
-    const { key, value } = jsonIn(write(1234));
-    expect(atob(key!)).toBe("user00001234");
-    expect(atob(value!)).toBe(hutch.slice(hutch.indexOf("\r\n\r\n") + 4));
-    expect(atob(jsonIn(read(7))["key"]!)).toBe("user00000007");
-    const length = /Content-Length: (\d+)/.exec(write(1).toString())![1];
-    expect(Number(length)).toBe(write(1).toString().split("\r\n\r\n")[1]!.length);
   });
 });

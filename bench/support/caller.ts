@@ -17,7 +17,11 @@ export class Wire {
   #unread: Buffer = Buffer.alloc(0);
 
   /** @param parse handles the first message of the bytes, and returns its length; 0 if it is incomplete */
-  static async open(target: Target, parse: (bytes: Buffer) => number): Promise<Wire> {
+  static async open(
+    target: Target,
+    parse: (bytes: Buffer) => number,
+    onClose: () => void = () => undefined,
+  ): Promise<Wire> {
     const wire = new Wire();
     const data = (_: unknown, piece: Buffer): void => {
       let bytes = Buffer.concat([wire.#unread, piece]);
@@ -28,7 +32,7 @@ export class Wire {
     wire.#socket = await Bun.connect({
       hostname,
       port,
-      socket: { data, drain: () => wire.#flush() },
+      socket: { data, drain: () => wire.#flush(), close: onClose, error: rethrow },
     });
     return wire;
   }
@@ -47,4 +51,11 @@ export class Wire {
     const written = bytes.length === 0 ? 0 : Math.max(0, this.#socket.write(bytes));
     this.#unsent = written < bytes.length ? [bytes.subarray(written)] : [];
   }
+}
+
+/** A handler threw, which ends the bench. */
+function rethrow(_: unknown, error: Error): void {
+  queueMicrotask(() => {
+    throw error;
+  });
 }
