@@ -52,6 +52,17 @@ test("a slow node serves a long burst whose requests have long timeouts, and she
   expect(statusesWith({})).toContain(503);
 });
 
+test("a pool of 64 connections is not refused while a slow node serves each request in time", () => {
+  const { cluster, put } = busyCluster("pool", 6);
+  const statuses = new Set<number>();
+  const connection = async (_: unknown, at: number) => {
+    for (let count = 0; count < 8; count++)
+      statuses.add(((await put(`loud/k${at}.${count}`)) as Answer).status);
+  };
+  cluster.world.runUntil(Promise.all(Array.from({ length: 64 }, connection)));
+  expect(statuses).toEqual(new Set([204]));
+});
+
 test("requests that cannot wait overtake a burst together, and a standing queue one at a time", async () => {
   let nowMs = 0;
   const admission = new Admission({ monoMs: () => nowMs } as Clock);

@@ -21,12 +21,17 @@ const WAIT_MS = 500;
  */
 const USUAL_PATIENCE_MS = 2 * WAIT_MS;
 /**
- * The limit over all lanes. Beyond it only a lane with fewer than `ROOM_MIN` takes more, up to
+ * The limit over all lanes. Beyond it only a lane with fewer than `QUIET_LANE` takes more, up to
  * twice as much.
  */
 export const WAITING_MAX = 4096;
 export const WAITING_BYTES_MAX = 32 * 1024 * 1024;
-const ROOM_MIN = 16;
+const QUIET_LANE = 16;
+/**
+ * A lane takes this many however slow the node is. A refused connection of a pool sends its next request at once, so a
+ * short stall would otherwise fail hundreds of requests that could have waited.
+ */
+const ROOM_MIN = 128;
 /** A queue that has not been empty for so long is no burst. */
 const STANDING_MS = 100;
 
@@ -102,7 +107,7 @@ export class Admission {
       this.#waitingBytes / WAITING_BYTES_MAX,
     );
     const room = patienceMs > USUAL_PATIENCE_MS ? Infinity : (lane?.room ?? Infinity);
-    const isRefused = waiting >= room || fullness >= (waiting < ROOM_MIN ? 2 : 1);
+    const isRefused = waiting >= room || fullness >= (waiting < QUIET_LANE ? 2 : 1);
     if (isRefused) this.#countRefusal();
     return isRefused;
   }
