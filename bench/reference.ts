@@ -35,8 +35,11 @@ const WARMUP_SECONDS = 10;
 const BURST = 1000;
 const P99_MS_MAX = 10;
 /** Each attempt at the reference workload has this share of the rate of the one before. */
-const RATE_STEP = 0.85;
+const RATE_STEP = 0.8;
 const RATE_MIN = 100;
+const SHARES = { read: 5 / 6, write: 1 / 6 } as const;
+/** The default memtable would hold all writes of an attempt, which then had no flush and no compaction. */
+const FLUSHING_FLAGS = ["--memtable-bytes", "8MiB"];
 const NAMES = Object.keys(SYSTEMS);
 const prng = new Prng("bench/reference");
 
@@ -122,11 +125,12 @@ async function refusedOfBurst(): Promise<number> {
 /** Starts all systems with their keys. One is under load at a time. */
 async function withSystems(
   sizes: Omit<LoadShape, "workload">,
+  hutchFlags: string[],
   work: (systems: ReadonlyMap<string, System>) => Promise<void>,
 ): Promise<void> {
   const systems = new Map<string, System>();
   for (const name of NAMES) {
-    const system = await SYSTEMS[name]!();
+    const system = await SYSTEMS[name]!(hutchFlags);
     systems.set(name, system);
     await system.run({ ...sizes, inFlight: SMALL.inFlight, workload: eachKeyOnce("write", KEYS) });
   }
@@ -135,7 +139,7 @@ async function withSystems(
 }
 
 function warm(): Promise<void> {
-  return withSystems(SMALL, async (systems) => {
+  return withSystems(SMALL, [], async (systems) => {
     const rows: object[] = [];
     for (const [what, kind, goal] of [
       ["PUT", "write", 1.4],
@@ -155,40 +159,39 @@ function warm(): Promise<void> {
 }
 
 function reference(): Promise<void> {
-  return withSystems(REFERENCE, async (systems) => {
+  return withSystems(REFERENCE, FLUSHING_FLAGS, async (systems) => {
     const rows = await rowsOf("reference", 2, (name) => highestRate(name, systems.get(name)!));
     printTable(`the highest rate with a p99 below ${P99_MS_MAX} ms for ${options.hold} s`, rows);
   });
 }
 
-/** Steps down from the closed loop's rate. A short attempt rules most rates out before the long one. */
+/** Steps down from the closed loop's rate. */
 async function highestRate(name: string, system: System): Promise<Figure> {
-  const workload = mixed(
-    prng,
-    { read: 5 / 6, write: 1 / 6 },
-    uniform(prng, KEYS),
-    new KeySpace(KEYS),
-  );
+  const workload = mixed(prng, SHARES, uniform(prng, KEYS), new KeySpace(KEYS));
   const shape = { ...REFERENCE, workload };
-  const attempt = async (ratePerSecond: number, seconds: number): Promise<Figure | undefined> => {
-    const { tally, ...figure } = await measured(system, { ...shape, ratePerSecond, seconds });
-    const p99Ms = Math.max(
-      tally.latencies.read.quantileMs(0.99),
-      tally.latencies.write.quantileMs(0.99),
+  const closed = await system.run({ ...shape, inFlight: SMALL.inFlight, seconds: SECONDS });
+  const seconds = Number(options.hold);
+  for (let rate = closed.rate * RATE_STEP; rate >= RATE_MIN; rate *= RATE_STEP) {
+    const isDecided = (tally: Tally): boolean => hasMissed(tally, rate * seconds);
+    const attempt = await measured(system, { ...shape, ratePerSecond: rate, seconds, isDecided });
+    const { latencies, failed, startedMs, endedMs } = attempt.tally;
+    const [readMs, writeMs] = [latencies.read.quantileMs(0.99), latencies.write.quantileMs(0.99)];
+    console.log(
+      `${name} at ${perSecond(rate)}/s for ${Math.round((endedMs - startedMs) / 1000)} s: ` +
+        `p99 ${inMs(readMs)} ms for reads, ${inMs(writeMs)} ms for writes`,
     );
-    console.log(`${name} at ${perSecond(ratePerSecond)}/s for ${seconds} s: p99 ${inMs(p99Ms)} ms`);
-    return p99Ms < P99_MS_MAX && tally.failed === 0 ? figure : undefined;
-  };
-  const { rate: closedRate } = await system.run({
-    ...shape,
-    inFlight: SMALL.inFlight,
-    seconds: SECONDS,
-  });
-  for (let rate = closedRate * RATE_STEP; rate >= RATE_MIN; rate *= RATE_STEP) {
-    const held = (await attempt(rate, 2)) && (await attempt(rate, Number(options.hold)));
-    if (held !== undefined) return held;
+    if (Math.max(readMs, writeMs) < P99_MS_MAX && failed === 0) return attempt;
   }
   return { rate: 0, cpuUs: 0 };
+}
+
+/** True once an operation has failed, or more are slow than the p99 of the whole attempt allows. */
+function hasMissed(tally: Tally, plannedCount: number): boolean {
+  const isOver = (kind: keyof typeof SHARES): boolean => {
+    const slow = [...tally.latencies[kind].counts()].filter(([ms]) => ms >= P99_MS_MAX);
+    return slow.reduce((sum, [, count]) => sum + count, 0) > 0.01 * SHARES[kind] * plannedCount;
+  };
+  return tally.failed > 0 || isOver("read") || isOver("write");
 }
 
 console.log(`systems: ${NAMES.join(", ")} (Debian has etcd-server and nats-server)`);

@@ -3,7 +3,7 @@ import { KEY_BYTES } from "../../src/load/protocol.ts";
 import type { Tally } from "../../src/load/tally.ts";
 import type { Workload } from "../../src/load/workload.ts";
 import { HAS_ETCD, startEtcdCluster, startHutchCluster } from "../support/clusters.ts";
-import { runLoad, runThrough } from "../support/run-load.ts";
+import { type Stretch, runLoad, runThrough } from "../support/run-load.ts";
 import { HAS_NATS, type Servers, startNatsCluster } from "./nats-kv.ts";
 
 const NODES = 3;
@@ -17,6 +17,7 @@ export interface LoadShape {
   readonly ratePerSecond?: number;
   /** Without it, the load runs until its workload ends. */
   readonly seconds?: number;
+  readonly isDecided?: Stretch["isDecided"];
 }
 
 export interface System {
@@ -27,15 +28,15 @@ export interface System {
 }
 
 /** Those that are installed, by name. */
-export const SYSTEMS: Readonly<Record<string, () => Promise<System>>> = {
-  hutch: async () => systemOf(await startHutchCluster(NODES)),
+export const SYSTEMS: Readonly<Record<string, (hutchFlags?: string[]) => Promise<System>>> = {
+  hutch: async (flags) => systemOf(await startHutchCluster(NODES, flags)),
   ...(HAS_ETCD && { etcd: async () => systemOf(await startEtcdCluster(NODES)) }),
   ...(HAS_NATS && { NATS: async () => systemOf(await startNatsCluster()) }),
 };
 
 function systemOf(servers: Servers): System {
   return {
-    run({ keyBytes, inFlight, seconds, ...shape }) {
+    run({ keyBytes, inFlight, seconds, isDecided, ...shape }) {
       const { targets } = servers;
       const load = servers.load({
         ...shape,
@@ -45,7 +46,7 @@ function systemOf(servers: Servers): System {
       });
       return seconds === undefined
         ? runThrough(load)
-        : runLoad(load, { seconds, warmupSeconds: 0 });
+        : runLoad(load, { seconds, warmupSeconds: 0, ...(isDecided && { isDecided }) });
     },
     cpuSeconds: () => servers.cpuSeconds(),
     stop: () => servers.stop(),

@@ -16,6 +16,8 @@ export interface Throughput {
 export interface Stretch {
   readonly seconds: number;
   readonly warmupSeconds: number;
+  /** Asked every second. The load ends early once its result is certain. */
+  readonly isDecided?: (tally: Tally) => boolean;
 }
 
 /** Runs a load for a while; what happened before the end of the warm-up is not in the tally. */
@@ -28,7 +30,9 @@ export async function runLoad(
     await load.start();
     await Bun.sleep(stretch.warmupSeconds * 1000);
     const tally = (load.tally = new Tally());
-    await Bun.sleep(stretch.seconds * 1000);
+    const leftMs = (): number => tally.startedMs + stretch.seconds * 1000 - performance.now();
+    while (leftMs() > 0 && stretch.isDecided?.(tally) !== true)
+      await Bun.sleep(Math.min(1000, leftMs()));
     tally.end();
     const drained = (load.tally = new Tally());
     await load.stop();

@@ -191,8 +191,8 @@ export class Load implements LaneOwner {
   }
 }
 
-/** ` overloaded` of a problem document or ` 14` of etcd's gateway, where there is one. */
+/** The code of a problem document after a space, where there is one. */
 function codeIn(body: Buffer): string {
-  const found = /"code":"?([\w-]{1,40})/.exec(body.toString("latin1", 0, 2048));
+  const found = /"code":"([\w-]{1,40})/.exec(body.toString("latin1", 0, 2048));
   return found === null ? "" : ` ${found[1]}`;
 }

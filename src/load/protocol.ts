@@ -5,7 +5,7 @@
  * A value begins with its key and goes on with one of a few windows of noise that the key chooses:
  * every byte of a response can be checked.
  *
- *   key     user00000042                      12 bytes, a multiple of 3: in base64 it is a piece of its value
+ *   key     user00000042                      12 bytes
  *   value   user00000042 | noise window 42 % 64
  */
 import { Prng } from "../base/prng.ts";
