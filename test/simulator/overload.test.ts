@@ -40,6 +40,14 @@ test("a burst that the node can work off in time waits, and nothing is refused",
   );
 });
 
+test("a new cluster that needs more than a second for 1,000 simultaneous PUTs fails none", () => {
+  const { cluster, statusesOf } = busyCluster("new", 1.2);
+  const sent = Array.from({ length: 1000 }, (_, at) =>
+    cluster.send(at % 3, `/v1/kv/loud/k${at}`, { method: "PUT", body: "x" }),
+  );
+  expect(new Set(statusesOf(sent))).toEqual(new Set([204]));
+});
+
 test("a slow node serves a long burst whose requests have long timeouts, and sheds it otherwise", () => {
   const statusesWith = (headers: Record<string, string>) => {
     const { cluster, put, statusesOf } = busyCluster("patient", 10);

@@ -1,5 +1,6 @@
 /** A request of HTTP before admission control (`gate/admission.ts`): it waits for its turn, or gets a cheap 503. */
 import { PROBLEM_KINDS } from "../../base/errors.ts";
+import { PATIENCE_SHARE } from "../gate/admission.ts";
 import { PROBLEM_MEDIA_TYPE } from "../text/problem.ts";
 import { baseHeaders, bytesAnswer, comesFirst } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
@@ -35,7 +36,7 @@ export function whenAdmitted(
   const { admission } = exchange.services;
   const token = exchange.grant?.id ?? "";
   const bucket = bucketOffset === 0 ? "" : rawBucketOf(exchange, bucketOffset);
-  const patienceMs = timeoutOf(exchange) / 2;
+  const patienceMs = timeoutOf(exchange) * PATIENCE_SHARE;
   if (admission.refuses(token, bucket, patienceMs)) return refusal(exchange);
   const { contentLength, isChunked } = exchange.head;
   if (isChunked || contentLength > WAITING_BODY_BYTES_MAX)

@@ -15,11 +15,13 @@ import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { FairQueue, type Lane } from "./fair-queue.ts";
 
 const WAIT_MS = 500;
+/** The share of its timeout for which a request may wait. The rest of the default timeout is one `replica-timeout`. */
+export const PATIENCE_SHARE = 0.75;
 /**
  * The patience that the default timeout gives. A client with more has chosen waiting over failing, so an estimate of
  * its wait is no reason to refuse it.
  */
-const USUAL_PATIENCE_MS = 2 * WAIT_MS;
+const USUAL_PATIENCE_MS = 2000 * PATIENCE_SHARE;
 /**
  * The limit over all lanes. Beyond it only a lane with fewer than `QUIET_LANE` takes more, up to
  * twice as much.

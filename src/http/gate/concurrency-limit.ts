@@ -12,8 +12,10 @@
 import type { Clock } from "../../ports/clock.ts";
 
 const MEASURED_FROM = 16;
-/** The limit of a node that keeps up. It bounds the burst that comes before the first measurement. */
+/** The limit of a node that keeps up. It bounds the burst that comes before the next measurement. */
 const OPEN_LIMIT = 1024;
+/** The limit before the first measurement. A new process is several times slower until its code is compiled. */
+const FIRST_LIMIT = 128;
 const LIMIT_MIN = 4;
 /** Slow disks and long links need many operations in flight. */
 const WAITING_LIMIT_MIN = 256;
@@ -42,7 +44,7 @@ export class Generation {
 }
 
 export class ConcurrencyLimit {
-  limit = OPEN_LIMIT;
+  limit = FIRST_LIMIT;
   readonly #clock: Clock;
   readonly #onRoom: () => void;
   #young = new Generation();
