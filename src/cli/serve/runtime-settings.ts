@@ -1,9 +1,7 @@
 /**
  * Settings that Bun reads when its process starts and at no other time. `hutch serve` gives them to
  * itself: the process becomes the same program once more (`execve`), with the same process id,
- * files and parent, some 20 ms later. The user's own values are kept.
- *
- * Under load on two cores they are worth a third more reads, and a tenth more writes.
+ * files and parent, some 20 ms later. The user's own values are kept (docs/decisions/speed.md).
  */
 import { messageOf } from "../../base/errors.ts";
 import { isExecutable } from "../../bun/own-files.ts";
@@ -22,8 +20,10 @@ const SETTINGS: Settings = {
   MIMALLOC_PURGE_DELAY: "10000",
   // A thread that prepares memory ahead takes 8 % of two cores.
   BUN_JSC_useWarmUpMarkedBlocks: "false",
-  // The last stage of the compilers takes a third of the machine in the first seconds under load, for 4 % of speed
-  // later.
+  // The two cheap tiers of the compilers begin sooner, because a node under load leaves the interpreter anyway.
+  BUN_JSC_thresholdForJITAfterWarmUp: "100",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
+  // The last tier begins later, because it takes a third of the machine in the first seconds under load.
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "400000",
 };
 
