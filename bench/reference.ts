@@ -119,6 +119,7 @@ async function refusedOfBurst(): Promise<number> {
   await load.finished();
   await load.stop();
   await cluster.stop();
+  if (load.tally.failed > 0) console.log(`burst${load.tally.problemText()}`);
   return load.tally.failed;
 }
 

@@ -25,7 +25,8 @@ interface Idler {
 export async function printRealIdleCpu(rounds: number, seconds: number): Promise<void> {
   const directory = temporaryDirectory("idle");
   const idlers: Idler[] = [];
-  for (const members of SIZES) idlers.push(await startIdler(members, directory));
+  // The largest cluster starts first. Its layout blocks all mocks for seconds, and a mock never refutes a suspicion.
+  for (const members of SIZES.toReversed()) idlers.unshift(await startIdler(members, directory));
   await Bun.sleep(SETTLE_MS);
   for (let round = 0; round <= rounds; round++) {
     if (round > 0) await Bun.sleep(seconds * 1000);
