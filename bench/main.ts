@@ -12,6 +12,7 @@ const FILES = {
   depth: "depth",
   cluster: "cluster",
   reference: "reference",
+  "request-path": "request-path",
   overload: "overload",
   "catch-up": "catch-up",
   "slow-node": "slow-node",

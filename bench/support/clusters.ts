@@ -20,7 +20,7 @@ const LOG_CHARS_SHOWN = 2000;
 /** `USER_HZ`, the unit of the times in `/proc`. */
 const TICKS_PER_SECOND = 100;
 const HOST = "127.0.0.1";
-const CHECKOUT = join(import.meta.dir, "..", "..");
+export const CHECKOUT = join(import.meta.dir, "..", "..");
 
 export interface StoreCluster {
   readonly name: "hutch" | "etcd";
@@ -150,7 +150,7 @@ export async function asks(url: string, init: RequestInit = {}): Promise<Respons
   }
 }
 
-const urlOf = (target: Target): string => `http://${target.hostname}:${target.port}`;
+export const urlOf = (target: Target): string => `http://${target.hostname}:${target.port}`;
 
 async function metricsOf(targets: readonly Target[]): Promise<string[]> {
   const pages = targets.map(async (target) => (await asks(`${urlOf(target)}/metrics`))?.text());
@@ -160,11 +160,13 @@ async function metricsOf(targets: readonly Target[]): Promise<string[]> {
 /**
  * @param nodeCount 1 starts a node without seeds
  * @param checkout whose program runs: that of this one, unless another version is to be compared
+ * @param headers of the probing writes, for a cluster that needs a token
  */
 export async function startHutchCluster(
   nodeCount: number,
   args: readonly string[] = [],
   checkout: string = CHECKOUT,
+  headers: Readonly<Record<string, string>> = {},
 ): Promise<Cluster> {
   const directory = temporaryDirectory("hutch");
   const ports = await freePorts(nodeCount);
@@ -186,7 +188,7 @@ export async function startHutchCluster(
   await processes.until("the hutch cluster", async () => {
     for (let index = 0; index < nodeCount; index++)
       if (!(await isReady(index))) return `n${index + 1} is not ready`;
-    return complaintAboutAcks(targets);
+    return complaintAboutAcks(targets, headers);
   });
   return {
     name: "hutch",
@@ -208,13 +210,16 @@ export async function startHutchCluster(
 }
 
 /** A write through every node at ALL is acknowledged by as many owners as there should be: what is measured is a cluster, not nodes each on its own. */
-async function complaintAboutAcks(targets: readonly Target[]): Promise<string | undefined> {
+export async function complaintAboutAcks(
+  targets: readonly Target[],
+  headers: Readonly<Record<string, string>>,
+): Promise<string | undefined> {
   const copies = Math.min(3, targets.length);
   for (const target of targets) {
     const answer = await asks(`${urlOf(target)}/v1/kv/bench-probe/key`, {
       method: "PUT",
       body: "probe",
-      headers: { "X-Consistency": "ALL" },
+      headers: { ...headers, "X-Consistency": "ALL" },
     });
     const acks = answer?.headers.get("x-acks") ?? "none";
     if (answer?.status !== 204 || !new RegExp(`\\bok=${copies}\\b`).test(acks))
