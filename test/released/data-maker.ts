@@ -47,6 +47,8 @@ const SMALL_RESERVE = ["--disk-reserve", SETTINGS["disk-reserve"]];
 const MANY = 360;
 const LATE = 10;
 const POLL_MS = 50;
+/** A hint may be stored after its write was acknowledged, so the count waits for longer than `replica-timeout`. */
+const LAST_HINTS_MS = 6000;
 const LINK_WAIT_MS = 60_000;
 /** 2900-01-01, which no header may ask for, and an import may. */
 const FAR_MS = Date.UTC(2900, 0);
@@ -195,6 +197,7 @@ async function makeCluster(checkout: string, directory: string): Promise<Omit<Ma
     noteContents(directory, "contents.json", [...narrow.contents, ...rest.contents]);
     const reads = [...narrow.reads, ...rest.reads].map((each) => JSON.stringify(each));
     writeFileSync(join(directory, "reads.json"), `[\n${reads.join(",\n")}\n]\n`);
+    await Bun.sleep(LAST_HINTS_MS);
     const { targets: hints } = JSON.parse(await get("/v1/admin/hints")) as {
       targets: Made["hints"];
     };

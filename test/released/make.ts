@@ -2,14 +2,15 @@
  * Makes what is kept of a release: files of all kinds as its program wrote them, what it says that is in them, and what it answers.
  *
  *   git worktree add ../release COMMIT && (cd ../release && bun scripts/setup.ts)
- *   mkdir test/released/COMMIT        and into it `requests.sh` and `program.ts` of the release before, with what is new
+ *   mkdir test/released/COMMIT        and into it `requests.sh` and `program.ts` with only what is new
  *   bun test/released/make.ts ../release test/released/COMMIT
+ *   git add -f test/released/COMMIT   because `hutch init` writes a .gitignore
  *
  *   n1 n2 n3       data directories of a cluster (`data-maker.ts`), with a snapshot in each
  *   n1.toml ...    configuration with every knob, and the files that it names: tokens, certificates for a hundred years, the cluster's key
  *   alone          data directory of a node that had no others
  *   far            data directory of a node whose cluster shares a linked bucket with n1, n2 and n3
- *   backup         `hutch snapshot save`, and a table of `hutch export`
+ *   backup         `hutch snapshot save`, and a table of `hutch export`; large files are compressed
  *   absent ...     the state of operations, and the folders of `hutch init` (`operations.ts`)
  *   contents.json  all keys with their causal state, from the release itself; `alone.json` the same of the node alone
  *   reads.json     the values that a client reads, with their headers and digests (`reads.ts`)
@@ -29,6 +30,7 @@ import { ReleasedCluster } from "./cluster.ts";
 import { makeData } from "./data-maker.ts";
 import { namesIn } from "./names.ts";
 import { makeOperations } from "./operations.ts";
+import { compressLargeFiles } from "./restored.ts";
 
 const [from = "", release = ""] = process.argv.slice(2);
 if (from === "" || release === "") throw new Error("want: make.ts CHECKOUT FOLDER");
@@ -48,6 +50,7 @@ function note(name: string, content: object): void {
 if (!existsSync(join(release, "made.json")))
   await withDirectory(async (directory) => {
     await makeData(checkout, directory);
+    compressLargeFiles(join(directory, "backup"));
     cpSync(directory, release, { recursive: true });
   });
 

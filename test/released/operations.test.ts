@@ -6,7 +6,8 @@ import { BunDisk } from "../../src/bun/disk.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
 import { hutch, withDirectory } from "../e2e/node-process.ts";
-import { OpenedCluster } from "./opened.ts";
+import { NODES } from "./cluster.ts";
+import { isWhole, OpenedCluster } from "./opened.ts";
 import { KEPT_KEYS, MEMBERS, type Operations } from "./operations.ts";
 import { RELEASES } from "./releases.ts";
 
@@ -16,7 +17,9 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
 
 describe.each(releases)("release $name", ({ release }) => {
   const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
-  const { absent, collected } = JSON.parse(textOf(release, "operations.json")) as Operations;
+  const { absent, collected, recovered } = JSON.parse(
+    textOf(release, "operations.json"),
+  ) as Operations;
 
   test("its killed node has left prepared zeros in the log", () =>
     withDirectory(async (directory) => {
@@ -63,6 +66,21 @@ describe.each(releases)("release $name", ({ release }) => {
     expect(ask("/v1/kv/full/b", { method: "PUT", body: "x" })).toContain("quota-exceeded");
     expect(ask("/metrics")).toMatch(/^hutch_\w*backup\w*\{kind="export"\} [1-9]/m);
   });
+
+  if (recovered !== undefined)
+    test("a restored cluster keeps its horizon and the marks of its loss, and repeats no fencing token", () => {
+      const cluster = new OpenedCluster(join(release, "recovered"), recovered.atMs);
+      for (const name of NODES) cluster.start(name, name);
+      for (const name of NODES) cluster.waitFor(name, "/v1/cluster", isWhole);
+      const { store } = cluster.inside("n1");
+      for (const name of ["horizon", "sequence-clock/lost", "term/floor", "vote/"])
+        expect(store.get(Buffer.from(`\0\0\x01${name}`)), name).toBeDefined();
+      cluster.world.run(30_000);
+      expect(cluster.ask("n2", "/v1/kv/names/gone").status).toBe(404);
+      expect(cluster.ask("n2", "/v1/kv/locks/a").text).toBe("kept");
+      const { headers } = cluster.ask("n3", "/v1/kv/locks/a", { method: "PUT", body: "next" });
+      expect(Number(headers.get("X-Fencing-Token"))).toBeGreaterThan(recovered.lostToken);
+    });
 
   test("hutch init adds a machine to its folders, and keeps their secrets", () =>
     withDirectory(async (directory) => {

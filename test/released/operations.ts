@@ -4,12 +4,13 @@
  *
  *   absent      four nodes that were killed during a deletion by prefix, after a layout change had passed over n3
  *   collected   a node that has collected a tombstone, with a quota and the time of a backup
+ *   recovered   three nodes with a horizon that were all restored from copies, since `f7d7dc4`
  *   deploy      the folders of `hutch init`
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort, hutch, NodeProcess } from "../e2e/node-process.ts";
-import { type Ask, askWith, jsonBody } from "./cluster.ts";
+import { type Ask, askWith, jsonBody, NODES } from "./cluster.ts";
 import { sendTo } from "./reads.ts";
 
 export const MEMBERS = ["n1", "n2", "n3", "n4"] as const;
@@ -36,6 +37,11 @@ export interface Operations {
     readonly saved: string;
     readonly savedMs: number;
   };
+  readonly recovered?: {
+    readonly atMs: number;
+    /** The fencing token of a write that the restore has lost. */
+    readonly lostToken: number;
+  };
 }
 
 export async function makeOperations(checkout: string, directory: string): Promise<void> {
@@ -44,6 +50,7 @@ export async function makeOperations(checkout: string, directory: string): Promi
   const operations: Operations = {
     collected: await makeCollected(checkout, directory),
     absent: await makeAbsent(checkout, join(directory, "absent")),
+    recovered: await makeRecovered(checkout, join(directory, "recovered")),
   };
   writeFileSync(join(directory, "operations.json"), `${JSON.stringify(operations, null, 1)}\n`);
 }
@@ -84,7 +91,7 @@ async function makeCollected(
   }
 }
 
-function configurationOf(name: string, index: number): string {
+function configurationOf(name: string, index: number, others: object): string {
   const addressOf = (at: number): string => `127.0.0.1:${FIRST_PEER_PORT + at}`;
   const settings = {
     ...SMALL_FILES,
@@ -96,23 +103,30 @@ function configurationOf(name: string, index: number): string {
     seeds: [0, 1, 2].map(addressOf).join(),
     "cluster-key-file": "cluster.keys",
     "pass-over-after": "1s",
+    ...others,
   };
   return Object.entries(settings)
     .map(([setting, value]) => `${setting} = "${value}"\n`)
     .join("");
 }
 
-async function makeAbsent(checkout: string, directory: string): Promise<Operations["absent"]> {
+/** Prepares the folder of a cluster. `nodes` holds the members that `start` has spawned. */
+async function prepareCluster(checkout: string, directory: string, settings: object = {}) {
   mkdirSync(directory);
   await run(checkout, directory, ["keys", "new", "--file", "cluster.keys"]);
   const nodes: NodeProcess[] = [];
   const start = (index: number): Promise<NodeProcess> => {
     const name = MEMBERS[index]!;
-    writeFileSync(join(directory, `${name}.toml`), configurationOf(name, index));
+    writeFileSync(join(directory, `${name}.toml`), configurationOf(name, index, settings));
     const args = ["--config", `${name}.toml`, "--peer", `127.0.0.1:${FIRST_PEER_PORT + index}`];
     const onSpawn = (node: NodeProcess): void => void (nodes[index] = node);
     return NodeProcess.start(name, { checkout, directory, port: freePort(), args, onSpawn });
   };
+  return { nodes, start };
+}
+
+async function makeAbsent(checkout: string, directory: string): Promise<Operations["absent"]> {
+  const { nodes, start } = await prepareCluster(checkout, directory);
   try {
     await Promise.all([0, 1, 2].map(start));
     const ask = askWith(sendTo(nodes[0]!.url));
@@ -131,4 +145,41 @@ async function makeAbsent(checkout: string, directory: string): Promise<Operatio
   } finally {
     await Promise.all(nodes.map((node) => node.end("SIGKILL")));
   }
+}
+
+async function makeRecovered(
+  checkout: string,
+  directory: string,
+): Promise<Required<Operations>["recovered"]> {
+  // A strong bucket needs this delay at least.
+  const settings = { ...EARLY_COLLECTION, "gc-delay": "10s" };
+  const { nodes, start } = await prepareCluster(checkout, directory, settings);
+  const folders = NODES.map((name) => join(directory, name));
+  const running = async <Result>(work: (ask: Ask) => Promise<Result>): Promise<Result> => {
+    try {
+      await Promise.all([0, 1, 2].map(start));
+      return await work(askWith(sendTo(nodes[0]!.url)));
+    } finally {
+      await Promise.all(nodes.map((node) => node.end("SIGTERM")));
+    }
+  };
+  await running(async (ask) => {
+    await ask("PUT /v1/buckets/locks", jsonBody({ strong: true }));
+    await ask("PUT /v1/kv/locks/a", { body: "kept" });
+  });
+  for (const folder of folders) cpSync(folder, `${folder}.copy`, { recursive: true });
+  const lostToken = await running(async (ask) => {
+    const { headers } = await ask("PUT /v1/kv/locks/a", { body: "lost" });
+    return Number(headers.get("X-Fencing-Token"));
+  });
+  for (const folder of folders) {
+    rmSync(folder, { recursive: true });
+    renameSync(`${folder}.copy`, folder);
+  }
+  await running(async (ask) => {
+    await ask("PUT /v1/kv/names/gone", { body: "x" });
+    await ask("DELETE /v1/kv/names/gone");
+    await until(ask, "/v1/export/names", (text) => text === "");
+  });
+  return { atMs: Date.now(), lostToken };
 }

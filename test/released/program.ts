@@ -6,6 +6,9 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } f
 import { join } from "node:path";
 import { ROOT } from "../support/pages.ts";
 
+/** The releases whose WebAssembly kernels have to be built. Later ones have them in `src`. */
+const BUILDS_KERNELS: readonly string[] = ["97ae4f1", "1f0a7ed", "27fe801"];
+
 /** @throws Error where `CI` is set and a clone with history lacks the commit, because a skip would hide that */
 export function hasHistoryOf(commit: string, root = ROOT, ci = process.env["CI"] ?? ""): boolean {
   const git = (...args: string[]) => Bun.spawnSync(["git", "-C", root, ...args]);
@@ -38,13 +41,14 @@ export async function checkOut(commit: string, directory: string): Promise<strin
 
 async function extract(commit: string, directory: string): Promise<string> {
   mkdirSync(directory, { recursive: true });
-  const paths = ["src", "wasm", "scripts/build-wasm.ts", "package.json"];
+  const hasBuildStep = BUILDS_KERNELS.includes(commit);
+  const paths = ["src", "package.json", ...(hasBuildStep ? ["wasm", "scripts/build-wasm.ts"] : [])];
   const archive = Bun.spawn(["git", "-C", ROOT, "archive", commit, ...paths], { stdout: "pipe" });
   const { exited } = Bun.spawn(["tar", "-x", "-C", directory], { stdin: archive.stdout });
   if ((await archive.exited) !== 0 || (await exited) !== 0)
     throw new Error(`Cannot check out ${commit}`);
   symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
-  // Its kernels are made, and so in no history.
+  if (!hasBuildStep) return directory;
   const build = Bun.spawn([process.execPath, "scripts/build-wasm.ts"], { cwd: directory });
   if ((await build.exited) !== 0) throw new Error(`Cannot build the kernels of ${commit}`);
   return directory;
