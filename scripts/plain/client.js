@@ -176,6 +176,42 @@ class ValueError extends HutchError {
   }
 }
 
+// src/client/arguments.ts
+var INHERITED_OPTIONS = [
+  ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
+  ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
+  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches"]
+];
+function takeOptions(options) {
+  const taken = { ...options };
+  if (Object.getPrototypeOf(options) !== Object.prototype) {
+    for (const name of INHERITED_OPTIONS)
+      if (name in options)
+        taken[name] = Reflect.get(options, name);
+  }
+  const { metadata, range } = taken;
+  if (metadata)
+    taken["metadata"] = { ...metadata };
+  if (Array.isArray(range))
+    taken["range"] = [...range];
+  return taken;
+}
+function takeBytes(value) {
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
+  const isBuffer = Object.prototype.toString.call(value).endsWith("ArrayBuffer]");
+  return isBuffer ? new Uint8Array(value).slice() : undefined;
+}
+async function takeBody(body) {
+  if (Array.isArray(body) || body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
+    throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
+  try {
+    return takeBytes(body) ?? new Uint8Array(await new Response(body).arrayBuffer());
+  } catch (cause) {
+    throw new ValueError("Cannot read the bytes of the value", [], cause);
+  }
+}
+
 // src/base/bucket-name.ts
 var BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 function bucketNameMistake(name) {
@@ -367,8 +403,10 @@ function hasTextHeaders() {
 
 // src/client/codecs.ts
 async function encodedBy(codec, value) {
-  const encoded = await codec.encode(value);
-  return typeof encoded === "string" ? wellFormed(encoded) : encoded;
+  const result = codec.encode(value);
+  const isPending = typeof result?.then === "function";
+  const encoded = isPending ? await result : result;
+  return typeof encoded === "string" ? wellFormed(encoded) : takeBody(encoded);
 }
 function bytes(contentType = "application/octet-stream") {
   return { contentType, encode: (value) => value, decode: (value) => value };
@@ -393,8 +431,12 @@ function json(schema) {
   return {
     contentType,
     async encode(value) {
-      await checked(schema, value, "write");
-      return encodeJson(value);
+      const checking = checked(schema, value, "write");
+      try {
+        return encodeJson(value);
+      } finally {
+        await checking;
+      }
     },
     decode: (value) => checked(schema, decodeJson(value), "read")
   };
@@ -702,12 +744,12 @@ async function batchBody(bucket, operations, codec) {
   const ops = operations.map(async (operation) => {
     wellFormed(operation.key);
     if (operation.op !== "put")
-      return { bucket, ...operation };
+      return JSON.stringify({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
-    return typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) };
+    return JSON.stringify(typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) });
   });
-  return JSON.stringify({ ops: await Promise.all(ops) });
+  return `{"ops":[${(await Promise.all(ops)).join()}]}`;
 }
 function batchResults(answer, operations, codec) {
   const results = listIn(answer, "results");
@@ -1203,6 +1245,7 @@ class Bucket {
     this.#options = options;
   }
   async get(key, options = {}) {
+    options = takeOptions(options);
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     if (raw.kind === "value") {
@@ -1215,6 +1258,7 @@ class Bucket {
     return entry.value;
   }
   async getEntry(key, options = {}) {
+    options = takeOptions(options);
     return this.#entry(await this.#read(key, options), key, options);
   }
   #read(key, options) {
@@ -1237,12 +1281,13 @@ class Bucket {
     return this.#calls.key(this.name, key, request, options, readHead);
   }
   async put(key, value, options = {}) {
+    options = takeOptions(options);
     const encoded = await encodedBy(this.#options.codec, value);
     return this.#write("PUT", key, options, await encodeContent(encoded, options.contentEncoding));
   }
   async upload(key, source, options = {}) {
     const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...write } = options;
-    const body = new Upload(source, this.#calls.platform, onProgress);
+    const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     try {
       return await this.#write("PUT", key, { ...write, timeoutMs, contentType }, body);
@@ -1251,7 +1296,7 @@ class Bucket {
     }
   }
   async download(key, options = {}) {
-    const begun = await this.#calls.download(this.name, key, options);
+    const begun = await this.#calls.download(this.name, key, takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.set(key, entry.context);
@@ -1283,6 +1328,7 @@ class Bucket {
     return entry.value;
   }
   async add(value, options = {}) {
+    options = takeOptions(options);
     const encoded = await encodedBy(this.#options.codec, value);
     const body = await encodeContent(encoded, options.contentEncoding);
     const headers = this.#writeHeaders(options, "");
@@ -1294,6 +1340,7 @@ class Bucket {
     });
   }
   async update(key, change, options = {}) {
+    options = takeOptions(options);
     const { resolve: _, writeBack: __, ...write } = options;
     const { platform } = this.#calls;
     for (let attempt = 0;; attempt++) {
@@ -1322,12 +1369,18 @@ class Bucket {
   async list(options = {}) {
     return listedPage(await this.#page(options, false, false));
   }
-  async* keys(options = {}) {
+  keys(options = {}) {
+    return this.#keys(takeOptions(options));
+  }
+  async* #keys(options) {
     for await (const page of this.#pages(options, false))
       for (const { key } of listedPage(page).keys)
         yield key;
   }
-  async* entries(options = {}) {
+  entries(options = {}) {
+    return this.#entries(takeOptions(options));
+  }
+  async* #entries(options) {
     for await (const page of this.#pages(options, true)) {
       const { keys } = listedPage(page);
       for (const [index, listed] of keys.entries()) {
@@ -1336,7 +1389,10 @@ class Bucket {
       }
     }
   }
-  async* watch(options = {}) {
+  watch(options = {}) {
+    return this.#watch(takeOptions(options));
+  }
+  async* #watch(options) {
     const { since = "", onReady } = options;
     let marker = since;
     for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
@@ -1349,6 +1405,8 @@ class Bucket {
     }
   }
   async batch(operations, options = {}) {
+    options = takeOptions(options);
+    operations = operations.map(takeOptions);
     const { codec } = this.#options;
     const isWrite = operations.some(({ op }) => op !== "get");
     const key = isWrite ? this.#calls.idempotencyKey(options.idempotencyKey) : "";
@@ -2106,11 +2164,10 @@ var PAUSE_MS_MIN3 = 100;
 var EMPTIES = "another size or policy empties the cache";
 async function ensureBuckets(calls, buckets, options) {
   const differing = [];
-  for (const [name, declared] of Object.entries(buckets)) {
-    const bucket = new DeclaredBucket(name, declared, calls, options);
+  const all = Object.entries(buckets).map(([name, declared]) => new DeclaredBucket(name, declared, calls, options));
+  for (const bucket of all)
     if (await bucket.settle(false))
       differing.push(bucket);
-  }
   const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
   for (const bucket of unsettled) {
     unsettled.delete(bucket);
@@ -2136,10 +2193,10 @@ class DeclaredBucket {
   constructor(name, declared, calls, options) {
     this.name = name;
     this.#calls = calls;
-    this.#options = options;
+    this.#options = takeOptions(options);
     if (!isObject(declared))
       throw this.#refusal("want an object of properties");
-    this.#declared = declared;
+    this.#declared = JSON.parse(JSON.stringify(declared));
   }
   async settle(isSetting) {
     const { platform } = this.#calls;

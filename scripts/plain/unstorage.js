@@ -43,7 +43,8 @@ function hutchDriver(options) {
     getItemRaw: async (key) => await bucket.get(pathOf(key), KEEP_SIBLINGS) ?? null,
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
-      await put(key, new Uint8Array(await new Response(value).arrayBuffer()), item);
+      const ttl = item?.ttl;
+      await put(key, new Uint8Array(await new Response(value).arrayBuffer()), { ttl });
     },
     async removeItem(key) {
       await bucket.delete(pathOf(key), { context: "" });

@@ -91,12 +91,13 @@ class KvNamespace {
   async put(key, value, options = {}) {
     const { expirationTtl: ttl, expiration, metadata } = options;
     checkKey("PUT", key);
+    const storedMetadata = metadata === undefined || metadata === null ? undefined : { [METADATA]: JSON.stringify(metadata) };
     const stored = await bytesOf(value);
     await asKv("PUT", () => this.#bucket.put(key, stored, {
       context: "",
       ttl,
       expiresAt: expiration === undefined ? undefined : instantOf(expiration),
-      metadata: metadata === undefined || metadata === null ? undefined : { [METADATA]: JSON.stringify(metadata) }
+      metadata: storedMetadata
     }));
   }
   async delete(key) {

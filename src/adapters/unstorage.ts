@@ -66,7 +66,8 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
       // Accepts any response body: bytes, a string, a Blob, a stream.
-      await put(key, new Uint8Array(await new Response(value as Blob).arrayBuffer()), item);
+      const ttl = item?.ttl;
+      await put(key, new Uint8Array(await new Response(value as Blob).arrayBuffer()), { ttl });
     },
     async removeItem(key) {
       await bucket.delete(pathOf(key), { context: "" });

@@ -18,14 +18,16 @@ export async function batchBody<Value, Input>(
 ): Promise<string> {
   const ops = operations.map(async (operation) => {
     wellFormed(operation.key);
-    if (operation.op !== "put") return { bucket, ...operation };
+    if (operation.op !== "put") return JSON.stringify({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
-    return typeof encoded === "string"
-      ? { bucket, ...others, value: encoded }
-      : { bucket, ...others, valueB64: toBase64url(encoded) };
+    return JSON.stringify(
+      typeof encoded === "string"
+        ? { bucket, ...others, value: encoded }
+        : { bucket, ...others, valueB64: toBase64url(encoded) },
+    );
   });
-  return JSON.stringify({ ops: await Promise.all(ops) });
+  return `{"ops":[${(await Promise.all(ops)).join()}]}`;
 }
 
 export function batchResults<Value, Input>(

@@ -13,6 +13,7 @@
 
 import { utf8 } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
+import { takeBytes, takeOptions } from "./arguments.ts";
 import { batchBody, batchResults } from "./batch.ts";
 import type { Calls } from "./calls.ts";
 import { type Codec, bytes, encodedBy, text } from "./codecs.ts";
@@ -107,6 +108,7 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values and nothing resolves them
    */
   async get(key: string, options: ReadOptions<Value, Input> = {}): Promise<Value | undefined> {
+    options = takeOptions(options);
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     if (raw.kind === "value") {
@@ -121,6 +123,7 @@ export class Bucket<Value, Input = Value> {
 
   /** Returns the value with its metadata, its siblings if nothing resolves them, or an absent entry. */
   async getEntry(key: string, options: ReadOptions<Value, Input> = {}): Promise<Entry<Value>> {
+    options = takeOptions(options);
     return this.#entry(await this.#read(key, options), key, options);
   }
 
@@ -156,6 +159,7 @@ export class Bucket<Value, Input = Value> {
 
   /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
+    options = takeOptions(options);
     const encoded = await encodedBy(this.#options.codec, value);
     return this.#write("PUT", key, options, await encodeContent(encoded, options.contentEncoding));
   }
@@ -169,7 +173,7 @@ export class Bucket<Value, Input = Value> {
    */
   async upload(key: string, source: UploadSource, options: UploadOptions = {}): Promise<Written> {
     const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...write } = options;
-    const body = new Upload(source, this.#calls.platform, onProgress);
+    const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     try {
       return await this.#write("PUT", key, { ...write, timeoutMs, contentType }, body);
@@ -188,7 +192,7 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
   async download(key: string, options: DownloadOptions = {}): Promise<Download | undefined> {
-    const begun = await this.#calls.download(this.name, key, options);
+    const begun = await this.#calls.download(this.name, key, takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.set(key, entry.context);
@@ -251,6 +255,7 @@ export class Bucket<Value, Input = Value> {
 
   /** Writes a value under a new key, which sorts by time. */
   async add(value: Input, options: WriteOptions = {}): Promise<Written> {
+    options = takeOptions(options);
     const encoded = await encodedBy(this.#options.codec, value);
     const body = await encodeContent(encoded, options.contentEncoding);
     const headers = this.#writeHeaders(options, "");
@@ -279,6 +284,7 @@ export class Bucket<Value, Input = Value> {
     change: Change<Value, Input>,
     options: UpdateOptions<Value, Input> = {},
   ): Promise<Updated<Value, Input>> {
+    options = takeOptions(options);
     const { resolve: _, writeBack: __, ...write } = options;
     const { platform } = this.#calls;
     for (let attempt = 0; ; attempt++) {
@@ -317,7 +323,11 @@ export class Bucket<Value, Input = Value> {
   }
 
   /** All keys in byte order. A key that is not UTF-8 comes as base64url: `entries` and `list` tell which those are. */
-  async *keys(options: ListOptions = {}): AsyncGenerator<string, void, undefined> {
+  keys(options: ListOptions = {}): AsyncGenerator<string, void, undefined> {
+    return this.#keys(takeOptions(options));
+  }
+
+  async *#keys(options: ListOptions): AsyncGenerator<string, void, undefined> {
     for await (const page of this.#pages(options, false))
       for (const { key } of listedPage(page).keys) yield key;
   }
@@ -326,8 +336,14 @@ export class Bucket<Value, Input = Value> {
    * All keys in byte order with their values. Siblings come as such, and a value that cannot be read as `{ kind:
    * "failed", error }`.
    */
-  async *entries(
+  entries(
     options: ListOptions = {},
+  ): AsyncGenerator<ListedKey & { readonly entry: Entry<Value> | FailedEntry }, void, undefined> {
+    return this.#entries(takeOptions(options));
+  }
+
+  async *#entries(
+    options: ListOptions,
   ): AsyncGenerator<ListedKey & { readonly entry: Entry<Value> | FailedEntry }, void, undefined> {
     for await (const page of this.#pages(options, true)) {
       const { keys } = listedPage(page);
@@ -344,7 +360,11 @@ export class Bucket<Value, Input = Value> {
    *
    * @throws RequestError `too-old` if `since` is older than the retention of tombstones
    */
-  async *watch(options: WatchOptions = {}): AsyncGenerator<Changed<Value>, void, undefined> {
+  watch(options: WatchOptions = {}): AsyncGenerator<Changed<Value>, void, undefined> {
+    return this.#watch(takeOptions(options));
+  }
+
+  async *#watch(options: WatchOptions): AsyncGenerator<Changed<Value>, void, undefined> {
     const { since = "", onReady } = options;
     let marker = since;
     for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
@@ -363,6 +383,8 @@ export class Bucket<Value, Input = Value> {
     operations: readonly BatchOperation<Input>[],
     options: CallOptions & { readonly idempotencyKey?: string } = {},
   ): Promise<BatchResult<Value>[]> {
+    options = takeOptions(options);
+    operations = operations.map(takeOptions);
     const { codec } = this.#options;
     const isWrite = operations.some(({ op }) => op !== "get");
     const key = isWrite ? this.#calls.idempotencyKey(options.idempotencyKey) : "";

@@ -9,6 +9,7 @@
  */
 
 import { utf8Text } from "../base/bytes.ts";
+import { takeBody } from "./arguments.ts";
 import { ValueError, type ValueIssue } from "./errors.ts";
 import { wellFormed } from "./wire.ts";
 import type { InputOf, OutputOf, SchemaIssue, StandardSchema } from "./standard-schema.ts";
@@ -16,16 +17,21 @@ import type { InputOf, OutputOf, SchemaIssue, StandardSchema } from "./standard-
 export interface Codec<Value, Input = Value> {
   /** Stored with the value; "" for none. */
   readonly contentType: string;
+  /** An asynchronous encoder has to read or copy the value before its first `await`. */
   encode(value: Input): Uint8Array | string | Promise<Uint8Array | string>;
   decode(bytes: Uint8Array): Value | Promise<Value>;
 }
 
+/** The result shares no memory with the value, or with a buffer that the codec reuses. */
 export async function encodedBy<Value, Input>(
   codec: Codec<Value, Input>,
   value: Input,
 ): Promise<Uint8Array | string> {
-  const encoded = await codec.encode(value);
-  return typeof encoded === "string" ? wellFormed(encoded) : encoded;
+  const result = codec.encode(value);
+  // An `await` of ready bytes would let the caller change them before they are copied.
+  const isPending = typeof (result as Partial<Promise<unknown>> | null)?.then === "function";
+  const encoded = isPending ? await result : result;
+  return typeof encoded === "string" ? wellFormed(encoded) : takeBody(encoded);
 }
 
 /** Values as they are. */
@@ -60,8 +66,13 @@ export function json(schema?: StandardSchema<unknown, unknown>): Codec<unknown> 
   return {
     contentType,
     async encode(value) {
-      await checked(schema, value, "write");
-      return encodeJson(value);
+      const checking = checked(schema, value, "write");
+      try {
+        return encodeJson(value);
+      } finally {
+        // The value is encoded before the caller can change it, but the schema's error comes first.
+        await checking;
+      }
     },
     decode: (value) => checked(schema, decodeJson(value), "read"),
   };

@@ -13,6 +13,7 @@
  */
 
 import { parseDurationMs, parseSizeBytes, parseSwitch } from "../base/spellings.ts";
+import { takeOptions } from "./arguments.ts";
 import type { Calls } from "./calls.ts";
 import { RequestError } from "./errors.ts";
 import { sleep } from "./platform.ts";
@@ -33,10 +34,10 @@ export async function ensureBuckets(
   options: EnsureOptions,
 ): Promise<string[]> {
   const differing: DeclaredBucket[] = [];
-  for (const [name, declared] of Object.entries(buckets)) {
-    const bucket = new DeclaredBucket(name, declared, calls, options);
-    if (await bucket.settle(false)) differing.push(bucket);
-  }
+  const all = Object.entries(buckets).map(
+    ([name, declared]) => new DeclaredBucket(name, declared, calls, options),
+  );
+  for (const bucket of all) if (await bucket.settle(false)) differing.push(bucket);
   // Resized caches come first, so that they are refused before any bucket is changed.
   const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
   for (const bucket of unsettled) {
@@ -64,9 +65,9 @@ class DeclaredBucket {
   constructor(name: string, declared: unknown, calls: Calls, options: EnsureOptions) {
     this.name = name;
     this.#calls = calls;
-    this.#options = options;
+    this.#options = takeOptions(options);
     if (!isObject(declared)) throw this.#refusal("want an object of properties");
-    this.#declared = declared;
+    this.#declared = JSON.parse(JSON.stringify(declared));
   }
 
   /** Returns whether the bucket differs from its declaration, and sets the properties if `isSetting`. */

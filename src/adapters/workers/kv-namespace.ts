@@ -139,6 +139,10 @@ export class KvNamespace {
   async put(key: string, value: PutValue, options: PutOptions = {}): Promise<void> {
     const { expirationTtl: ttl, expiration, metadata } = options;
     checkKey("PUT", key);
+    const storedMetadata =
+      metadata === undefined || metadata === null
+        ? undefined
+        : { [METADATA]: JSON.stringify(metadata) };
     const stored = await bytesOf(value);
     await asKv("PUT", () =>
       this.#bucket.put(key, stored, {
@@ -146,10 +150,7 @@ export class KvNamespace {
         context: "",
         ttl,
         expiresAt: expiration === undefined ? undefined : instantOf(expiration),
-        metadata:
-          metadata === undefined || metadata === null
-            ? undefined
-            : { [METADATA]: JSON.stringify(metadata) },
+        metadata: storedMetadata,
       }),
     );
   }

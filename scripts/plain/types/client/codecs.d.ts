@@ -5,9 +5,11 @@ export interface Codec<
 > {
 	/** Stored with the value; "" for none. */
 	readonly contentType: string;
+	/** An asynchronous encoder has to read or copy the value before its first `await`. */
 	encode(value: Input): Uint8Array | string | Promise<Uint8Array | string>;
 	decode(bytes: Uint8Array): Value | Promise<Value>;
 }
+/** The result shares no memory with the value, or with a buffer that the codec reuses. */
 export declare function encodedBy<
 	Value,
 	Input
