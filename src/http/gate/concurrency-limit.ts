@@ -101,7 +101,7 @@ export class ConcurrencyLimit {
       this.#adapt(nowMs - windowStartMs, nowMs);
       if (nowMs - this.#youngSinceMs >= GENERATION_MS)
         [this.#old, this.#young, this.#youngSinceMs] = [this.#young, new Generation(), nowMs];
-      this.#isMeasuring = this.limit !== OPEN_LIMIT || this.inFlight >= MEASURED_FROM;
+      this.#isMeasuring = this.limit !== OPEN_LIMIT || this.#inFlightMax >= MEASURED_FROM;
       if (this.#isMeasuring) this.#beginWindow(nowMs);
       this.#onRoom();
     });
@@ -113,7 +113,8 @@ export class ConcurrencyLimit {
     this.#rate = this.#rate === undefined ? rate : this.#rate + SMOOTHING * (rate - this.#rate);
     const least = nowMs < this.#busyUntilMs ? LIMIT_MIN : WAITING_LIMIT_MIN;
     const wanted = Math.max(least, this.#rate * TARGET_MS);
-    const isUnneeded = this.inFlight <= wanted && 2 * this.#inFlightMax < this.limit;
+    // The operations of a turn end together, so the number in flight at one moment says little.
+    const isUnneeded = this.#inFlightMax <= wanted && 2 * this.#inFlightMax < this.limit;
     this.limit = isUnneeded ? OPEN_LIMIT : Math.min(wanted, this.limit * INCREASE);
   }
 }
