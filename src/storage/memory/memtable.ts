@@ -30,6 +30,8 @@ const GROUPS = 65_536;
 export const SPAN_BITS = 8;
 /** Average entry that the index is first sized for; smaller entries make it grow once or twice. */
 const EXPECTED_ENTRY_BYTES = 128;
+/** The index grows when a larger share of its slots is taken. */
+const LOAD_MAX = 0.7;
 const SLACK_BYTES = 64 * 1024;
 
 /** The address space of a memtable: its threshold, plus slack for the last batches and the current one. */
@@ -68,9 +70,11 @@ export class Memtable {
   /** Span of groups -> 1 if any of them has a key. A scan skips an empty span in one step. */
   readonly usedSpans = new Uint8Array(GROUPS >> SPAN_BITS);
   private readonly sortedGroups = new Map<number, Int32Array>();
+  /**
+   * Two words for each slot, so that a probe touches one cache line: the key's first version, and its hash. The low
+   * bits of the hash are the slot where the search starts.
+   */
   private slots: Int32Array;
-  /** The hash of the key in each slot; its low bits are the slot where the search starts. */
-  private hashes: Int32Array;
   private mask: number;
 
   /**
@@ -94,9 +98,8 @@ export class Memtable {
     this.walId = walId;
     this.createdMs = createdMs;
     let slotCount = 1024;
-    while (slotCount < expectedKeys * 2) slotCount *= 2;
-    this.slots = new Int32Array(slotCount);
-    this.hashes = new Int32Array(slotCount);
+    while (slotCount * LOAD_MAX < expectedKeys) slotCount *= 2;
+    this.slots = new Int32Array(2 * slotCount);
     this.mask = slotCount - 1;
   }
 
@@ -106,7 +109,7 @@ export class Memtable {
 
   /** Memory besides the arena's unused tail. */
   get heapBytes(): number {
-    return this.usedBytes + this.slots.length * 8 + GROUPS * 8;
+    return this.usedBytes + this.slots.byteLength + GROUPS * 8;
   }
 
   hasRoomFor(entryCount: number, contentBytes: number): boolean {
@@ -116,7 +119,7 @@ export class Memtable {
 
   /** Grows the index for `count` more keys. If the allocation fails, nothing has changed. */
   reserveKeys(count: number): void {
-    while ((this.keyCount + count) * 10 > this.slots.length * 7) this.growIndex();
+    while (this.keyCount + count > (this.mask + 1) * LOAD_MAX) this.growIndex();
   }
 
   /**
@@ -135,7 +138,7 @@ export class Memtable {
       return;
     }
     this.slots[slot] = offset;
-    this.hashes[slot] = hash;
+    this.slots[slot + 1] = hash;
     words[offset + 1] = offset;
     this.linkIntoGroup(key, offset);
     this.keyCount++;
@@ -230,15 +233,15 @@ export class Memtable {
     return offset;
   }
 
-  /** The slot of `key`, or the empty one where it would go. */
+  /** The position in `slots` of the slot of `key`, or of the empty one where it would go. */
   private slotOf(key: Uint8Array, hash: number): number {
-    const { slots, hashes, mask } = this;
+    const { slots, mask } = this;
     const wanted = hash | 0;
     let slot = wanted & mask;
     for (;;) {
-      const first = slots[slot]!;
-      if (first === 0) return slot;
-      if (hashes[slot] === wanted && this.hasKey(first, key)) return slot;
+      const first = slots[2 * slot]!;
+      if (first === 0 || (slots[2 * slot + 1] === wanted && this.hasKey(first, key)))
+        return 2 * slot;
       slot = (slot + 1) & mask;
     }
   }
@@ -267,19 +270,17 @@ export class Memtable {
   }
 
   private growIndex(): void {
-    const { slots, hashes } = this;
+    const { slots } = this;
     const grown = new Int32Array(slots.length * 2);
-    const grownHashes = new Int32Array(slots.length * 2);
-    const mask = grown.length - 1;
-    for (let old = 0; old < slots.length; old++) {
+    const mask = 2 * this.mask + 1;
+    for (let old = 0; old < slots.length; old += 2) {
       if (slots[old] === 0) continue;
-      let slot = hashes[old]! & mask;
-      while (grown[slot] !== 0) slot = (slot + 1) & mask;
-      grown[slot] = slots[old]!;
-      grownHashes[slot] = hashes[old]!;
+      let slot = slots[old + 1]! & mask;
+      while (grown[2 * slot] !== 0) slot = (slot + 1) & mask;
+      grown[2 * slot] = slots[old]!;
+      grown[2 * slot + 1] = slots[old + 1]!;
     }
     this.slots = grown;
-    this.hashes = grownHashes;
     this.mask = mask;
   }
 }
