@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { ByteWriter } from "../src/base/byte-writer.ts";
 import { hex, utf8 } from "../src/base/bytes.ts";
 import { Prng } from "../src/base/prng.ts";
+import { settle } from "../src/base/waiter.ts";
 import { BunClock } from "../src/bun/clock.ts";
 import { BunDisk } from "../src/bun/disk.ts";
 import "../src/bun/native-kernels.ts";
@@ -136,6 +137,8 @@ class BenchNode {
     };
     return {
       call,
+      send: (node, request, timeoutMs, _priority, waiter) =>
+        settle(waiter, call(node, request, timeoutMs)),
       isReachable: () => true,
       isConnectionRefused: () => false,
       versionsOf: () => undefined,

@@ -2,7 +2,7 @@
  * What a PUT, a GET and a QUORUM PUT of 100 bytes cost by stage: bun bench/path.ts [--rounds 5] [--seconds 5]
  *
  * The nodes run in this process, and requests go straight into them, 64 at a time. A stage is some methods: each of their calls is timed, and what the stages
- * within it take is taken off. Objects are counted when some of the calls are made once more, by themselves. What no stage has belongs to the answer: the body,
+ * within it take is taken off. What no stage has belongs to the answer: the body,
  * the headers, promises, and the runtime's own `Request` and `Response`.
  *
  * A round alternates between batches with the timers off, which give the CPU time of the whole request, and batches with the timers on. A median above its budget
@@ -10,9 +10,9 @@
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { Stage } from "../src/base/stages.ts";
 import { MerkleIndex } from "../src/cluster/anti-entropy/merkle-index.ts";
 import { Coordinator } from "../src/cluster/coordinator/coordinator.ts";
-import { WriteForwarding } from "../src/cluster/request/forward-write.ts";
 import { PeerLink } from "../src/cluster/peers/peer-link.ts";
 import { ServerLink } from "../src/cluster/peers/peer-server-link.ts";
 import { RecordWriter } from "../src/cluster/replica/record-writer.ts";
@@ -84,12 +84,16 @@ const ONE_NODE: Methods = {
   coordinate: [
     [Coordinator, "write"],
     [Coordinator, "read"],
+    [Stage, "run"],
   ],
   decide: [
     [Replica, "mint"],
     [Replica, "merge"],
   ],
-  record: [[RecordWriter, "write"]],
+  record: [
+    [RecordWriter, "put"],
+    [RecordWriter, "apply"],
+  ],
   trees: [
     [MerkleIndex, "changing"],
     [MerkleIndex, "applying"],
@@ -102,47 +106,22 @@ const ONE_NODE: Methods = {
 };
 const THREE_NODES: Methods = {
   ...ONE_NODE,
-  coordinate: [
-    [Coordinator, "write"],
-    [Coordinator, "coordinate"],
-    [WriteForwarding, "forward"],
-  ],
   links: [
-    [PeerLink, "call"],
+    [PeerLink, "send"],
     [PeerLink, "flush"],
-    [PeerLink, "heard"],
-    [ServerLink, "message"],
+    [PeerLink, "match"],
+    [ServerLink, "receive"],
     [ServerLink, "flush"],
   ],
 };
 
-/** The calls of one stage. */
-class Calls {
-  /** Of each, without the stages within: microseconds. */
-  readonly us: number[] = [];
-  /** The first ones, to be made again. */
-  readonly kept: (() => unknown)[] = [];
-  /** Whose calls make these; "" for those of the request itself. */
-  readonly around: string;
-
-  constructor(around: string) {
-    this.around = around;
-  }
-
-  /** Objects of one call, with those of the stages within. */
-  async objects(): Promise<number> {
-    const again = (): Promise<unknown> => Promise.all(this.kept.map((call) => call()));
-    return (await objectsOf(again)) / this.kept.length;
-  }
-}
-
 /** Times each call of the stages. */
 class Meter {
-  stages = new Map<string, Calls>();
+  /** The microseconds of each call, without the stages within it. */
+  stages = new Map<string, number[]>();
   /** The wrappers stay while it is off, because replacing a method discards compiled code. */
   isOn = false;
   readonly #restore: (() => void)[] = [];
-  #stage = "";
   /** What the stages within the present call have taken. */
   #withinUs = 0;
 
@@ -159,19 +138,14 @@ class Meter {
   }
 
   time(stage: string, call: () => unknown): unknown {
-    const [aroundStage, aroundUs] = [this.#stage, this.#withinUs];
-    this.#stage = stage;
+    const aroundUs = this.#withinUs;
     this.#withinUs = 0;
     const startMs = performance.now();
     try {
       return call();
     } finally {
       const allUs = (performance.now() - startMs) * 1000;
-      const calls = this.stages.get(stage) ?? new Calls(aroundStage);
-      this.stages.set(stage, calls);
-      calls.us.push(allUs - this.#withinUs);
-      if (calls.kept.length < COUNTED) calls.kept.push(call);
-      this.#stage = aroundStage;
+      this.stages.getOrInsertComputed(stage, () => []).push(allUs - this.#withinUs);
       this.#withinUs = aroundUs + allUs;
     }
   }
@@ -256,51 +230,20 @@ async function roundOf(one: Send, meter: Meter, seconds: number): Promise<Round>
     requests += BATCH;
     return BATCH;
   });
-  const us = new Map(
-    [...meter.stages].map(([stage, calls]) => [stage, sumOf(calls.us) / requests]),
-  );
+  const us = new Map([...meter.stages].map(([stage, calls]) => [stage, sumOf(calls) / requests]));
   const knownUs = us.values().reduce((sum, each) => sum + each, 0);
   us.set("answer", allUs / requests - knownUs).set("all", allUs / requests);
   return { us, requests };
 }
 
-/** For one request, by stage. */
-async function objectsBy(
-  stages: ReadonlyMap<string, Calls>,
-  requests: number,
-): Promise<Map<string, number>> {
-  const objects = new Map<string, number>();
-  const add = (stage: string, count: number): unknown =>
-    objects.set(stage, (objects.get(stage) ?? 0) + count);
-  for (const [stage, calls] of stages) {
-    const count = ((await calls.objects()) * calls.us.length) / requests;
-    add(stage, count);
-    add(calls.around, -count);
-  }
-  return objects;
-}
-
-/** @param isCounted whether by stage: a state that is merged once more on another node writes nothing */
-async function print(
-  title: string,
-  one: Send,
-  methods: Methods,
-  budget: Budget,
-  isCounted: boolean,
-): Promise<void> {
+async function print(title: string, one: Send, methods: Methods, budget: Budget): Promise<void> {
   await repeatFor(WARMUP_SECONDS / 2, () => send(one, BATCH).then(() => BATCH));
   const allObjects = (await objectsOf(() => send(one, COUNTED))) / COUNTED;
   const rounds: Round[] = [];
-  const lastStages = await metered(methods, async (meter) => {
+  await metered(methods, async (meter) => {
     await roundOf(one, meter, WARMUP_SECONDS / 2);
     for (let round = 0; round < ROUNDS; round++) rounds.push(await roundOf(one, meter, SECONDS));
-    return meter.stages;
   });
-  const objects = isCounted
-    ? await objectsBy(lastStages, rounds.at(-1)!.requests)
-    : new Map<string, number>();
-  if (isCounted) objects.set("answer", allObjects + objects.get("")!);
-  objects.set("all", allObjects);
   const stages = new Set([...Object.keys(budget), ...rounds.flatMap(({ us }) => [...us.keys()])]);
   const rows = [...stages].map((stage) => {
     const figures = rounds.map(({ us }) => us.get(stage) ?? 0);
@@ -310,7 +253,7 @@ async function print(
       us: rangeText(figures, (us) => us.toFixed(1)),
       budget: allowed ?? "",
       reached: allowed === undefined ? "" : median(figures) <= allowed ? "yes" : "MISSED",
-      objects: objects.get(stage)?.toFixed(0) ?? "",
+      objects: stage === "all" ? allObjects.toFixed(0) : "",
     };
   });
   printTable(`${title}, ${ROUNDS} rounds of ${SECONDS} s`, rows);
@@ -331,14 +274,14 @@ function requestTo({ nodes }: LocalNodes, method: "GET" | "PUT"): Send {
 const one = await startLocalNodes(1);
 const put = requestTo(one, "PUT");
 await send(put, KEYS);
-await print("PUT, one node", put, ONE_NODE, PUT_BUDGET, true);
+await print("PUT, one node", put, ONE_NODE, PUT_BUDGET);
 await one.nodes[0]!.inside.store.flush();
 const get = requestTo(one, "GET");
-await print("GET, one node", get, ONE_NODE, GET_BUDGET, true);
+await print("GET, one node", get, ONE_NODE, GET_BUDGET);
 await one.stop();
 
 const three = await startLocalNodes(3);
 const quorumPut = requestTo(three, "PUT");
-await print("QUORUM PUT, three nodes", quorumPut, THREE_NODES, QUORUM_BUDGET, false);
+await print("QUORUM PUT, three nodes", quorumPut, THREE_NODES, QUORUM_BUDGET);
 await three.stop();
 process.exit();

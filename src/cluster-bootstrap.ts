@@ -10,6 +10,8 @@
 import { HutchError } from "./base/errors.ts";
 import { hex } from "./base/bytes.ts";
 import type { Metrics } from "./base/metrics.ts";
+import { Stages } from "./base/stages.ts";
+import { type Waiter, settle } from "./base/waiter.ts";
 import { ClockCheck } from "./cluster/clocks/clock-check.ts";
 import { notePresenceAtStart } from "./cluster/horizon/rollback-check.ts";
 import { ClusterNode } from "./cluster/cluster-node.ts";
@@ -20,10 +22,10 @@ import { OwnLoad } from "./cluster/scale/own-load.ts";
 import { LocalNode } from "./cluster/node/local-node.ts";
 import type { NodeConfig } from "./cluster/node/node-config.ts";
 import { PeerClient } from "./cluster/peers/peer-client.ts";
-import type { PeerHandler, PeerReply, PeerRequest } from "./cluster/peers/peer-messages.ts";
+import type { PeerHandler, PeerReply, PeerRequest, Sender } from "./cluster/peers/peer-messages.ts";
 import { type Hello, MERGING_VERSION, VERSIONS } from "./cluster/peers/peer-protocol.ts";
 import { PeerServer } from "./cluster/peers/peer-server.ts";
-import { answerTraced } from "./cluster/peers/peer-trace.ts";
+import { traceAnswer } from "./cluster/peers/peer-trace.ts";
 import { MERGING_FORMAT } from "./cluster/replica/merging-format.ts";
 import { firstView } from "./cluster/view/alone.ts";
 import { ViewHolder } from "./cluster/view/view-holder.ts";
@@ -62,12 +64,13 @@ export class ClusterBootstrap implements PeerHandler {
     this.#isUnchecked = directory.isCopied;
     this.#own = nodeConfigOf(config, directory.identity.nodeId);
     const { disk, clock, logger, scheduleFlush } = ports;
+    const stages = new Stages(clock, scheduleFlush ?? ((run) => void clock.sleep(0).then(run)));
     const { transport } = links;
     const hello = (): Hello => this.#hello();
     const nameOf = (node: NodeId): string | undefined =>
       this.#views?.view.state.members.get(node)?.name;
     const addressOf = (node: NodeId): string | undefined => this.#views?.view.addressOf(node);
-    this.#peers = new PeerClient({ ...ports, transport, hello, addressOf, nameOf });
+    this.#peers = new PeerClient({ ...ports, stages, transport, hello, addressOf, nameOf });
     this.#formation = new Formation(this.#own, directory, this.#peers, lastAliveMs(disk) ?? 0);
     this.#server = new PeerServer({
       transport,
@@ -80,7 +83,7 @@ export class ClusterBootstrap implements PeerHandler {
         this.#cluster?.membership.duplicates.isDuplicate(node, incarnation) ?? false,
       isHidden: () => this.#isUnchecked,
       onInbound: () => this.#cluster?.membership.guard.check(),
-      ...(scheduleFlush && { scheduleFlush }),
+      stages,
     });
   }
 
@@ -100,21 +103,21 @@ export class ClusterBootstrap implements PeerHandler {
     };
   }
 
-  handle(
-    request: PeerRequest,
-    from: NodeId,
-    budgetMs: number,
-    certified: readonly string[] | undefined,
-  ): PeerReply | Promise<PeerReply> {
-    checkNewcomer(request, certified);
-    return answerTraced(this.#ports.tracer, request, from, (traced) =>
-      this.#answer(traced, from, budgetMs),
-    );
+  handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
+    checkNewcomer(request, sender.certified);
+    const traced = traceAnswer(this.#ports.tracer, request, sender.node, waiter);
+    try {
+      if (this.#cluster === undefined || request.kind === "knock")
+        settle(traced ?? waiter, this.#answerEarly(request, sender.node));
+      else this.#cluster.handle(traced?.request ?? request, sender, budgetMs, traced ?? waiter);
+    } catch (thrown) {
+      (traced ?? waiter).reject(thrown);
+    }
   }
 
-  #answer(request: PeerRequest, from: NodeId, budgetMs: number): PeerReply | Promise<PeerReply> {
+  /** Serves the requests that need no running node. */
+  #answerEarly(request: PeerRequest, from: NodeId): PeerReply | Promise<PeerReply> {
     if (request.kind === "knock") return this.#formation.answer(request);
-    if (this.#cluster !== undefined) return this.#cluster.handle(request, from, budgetMs);
     if (request.kind === "clock" && this.#clocks !== undefined)
       return this.#clocks.answer(request.body, from).then((body) => ({ kind: "clock", body }));
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
@@ -195,7 +198,8 @@ export class ClusterBootstrap implements PeerHandler {
       firstView(layouts, config.self, config.clientAddress, incarnation),
     );
     this.#views = views;
-    const local = new LocalNode({ ...this.#ports, store, config, directory, views, peers });
+    const { stages } = peers.options;
+    const local = new LocalNode({ ...this.#ports, stages, store, config, directory, views, peers });
     local.events.viewChanged.on((changes) => peers.membersChanged(changes));
     this.#formation.formed(local);
     notePresenceAtStart(local, lastAliveMs(this.#ports.disk));

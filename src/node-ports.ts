@@ -39,6 +39,6 @@ export interface NodePorts extends StorePorts {
   readonly auditSink?: AuditSink;
   /** Defines the metrics that are measured outside the node. */
   readonly defineMetrics?: (metrics: Metrics) => void;
-  /** Calls back at the end of this turn's work, so that messages to peers are sent in one batch. */
+  /** Calls back at the end of this turn's work, when its requests pass the stages together (`base/stages.ts`). */
   readonly scheduleFlush?: (run: () => void) => void;
 }

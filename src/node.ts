@@ -12,6 +12,7 @@
 import { hex } from "./base/bytes.ts";
 import { CorruptionError, HutchError } from "./base/errors.ts";
 import { Metrics } from "./base/metrics.ts";
+import { Stages } from "./base/stages.ts";
 import { forgetForests } from "./cluster/anti-entropy/merkle-store.ts";
 import { Admin } from "./cluster/admin/admin.ts";
 import { ClusterBootstrap } from "./cluster-bootstrap.ts";
@@ -271,7 +272,16 @@ function coreAlone(parts: NodeParts): Core {
   const { nodeId, q } = directory.identity;
   const config = nodeConfigOf(settings, nodeId);
   const views = new ViewHolder(viewOfOne(config.self, config.clientAddress, q));
-  const local = new LocalNode({ ...ports, store, config, directory, views, peers: NO_PEERS });
+  const stages = ports.scheduleFlush && new Stages(ports.clock, ports.scheduleFlush);
+  const local = new LocalNode({
+    ...ports,
+    stages,
+    store,
+    config,
+    directory,
+    views,
+    peers: NO_PEERS,
+  });
   const tombstones = new Tombstones(local);
   const coordinator = new Coordinator(local, new BucketExchange(local));
   const links = new Links(local, coordinator, tombstones);

@@ -10,6 +10,7 @@
  * refuse links.
  */
 import { HutchError } from "../../src/base/errors.ts";
+import { Stages } from "../../src/base/stages.ts";
 import { BunClock } from "../../src/bun/clock.ts";
 import { type BoundPeerPorts, bindPeerPorts } from "../../src/bun/transport.ts";
 import { ROOTS, rootVerdicts } from "../../src/cluster/anti-entropy/exchange-codec.ts";
@@ -86,7 +87,11 @@ export class MockMembers {
       transport: ports.transport,
       clock: this.#clock,
       logger,
-      handler: { handle: (request, from) => this.#handle(request, from) },
+      handler: {
+        handle: (request, { node }, _budgetMs, waiter) =>
+          waiter.resolve(this.#handle(request, node)),
+      },
+      stages: new Stages(this.#clock, setImmediate),
       isHidden: () => this.isDown,
       hello: () => ({
         versions: VERSIONS,

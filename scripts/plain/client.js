@@ -1506,6 +1506,8 @@ function assert(condition, fact) {
 }
 
 // src/base/slots.ts
+var PLACES_KEPT = 256;
+
 class Places {
   values = [];
   #free = [];
@@ -1522,7 +1524,7 @@ class Places {
   release(place) {
     this.values[place] = undefined;
     this.#free.push(place);
-    if (this.#free.length === this.values.length)
+    if (this.#free.length > PLACES_KEPT && this.count === 0)
       this.clear();
   }
   clear() {

@@ -27,10 +27,13 @@ export class ByteReader {
   }
 
   private need(count: number): void {
-    if (count > this.end - this.offset)
-      throw new DecodeError(
-        `Cannot read ${count} bytes at ${this.offset}: input ends at ${this.end}`,
-      );
+    if (count > this.end - this.offset) throw this.tooShort(count);
+  }
+
+  private tooShort(count: number): DecodeError {
+    return new DecodeError(
+      `Cannot read ${count} bytes at ${this.offset}: input ends at ${this.end}`,
+    );
   }
 
   u8(): number {
@@ -62,14 +65,20 @@ export class ByteReader {
   }
 
   varint(): number {
-    let value = 0;
-    let scale = 1;
-    for (let count = 0; count < 8; count++) {
+    const first = this.u8();
+    return first < 0x80 ? first : this.longVarint(first);
+  }
+
+  private longVarint(first: number): number {
+    let value = first & 0x7f;
+    let scale = 128;
+    for (let count = 1; count < 8; count++) {
       const byte = this.u8();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
         if (value > Number.MAX_SAFE_INTEGER) break;
-        return value;
+        // The engine would keep a length as a double, and with it every offset that follows.
+        return count < 4 ? value | 0 : value;
       }
       scale *= 128;
     }

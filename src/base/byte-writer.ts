@@ -10,14 +10,16 @@
  */
 import { assert } from "./assert.ts";
 
+const TWO_28 = 2 ** 28;
 const TWO_32 = 2 ** 32;
 
 export class ByteWriter {
   buffer: Uint8Array;
   length: number;
 
-  constructor(capacity = 256) {
-    this.buffer = new Uint8Array(capacity);
+  /** @param room a capacity, or the buffer to use until it is outgrown */
+  constructor(room: number | Uint8Array = 256) {
+    this.buffer = typeof room === "number" ? new Uint8Array(room) : room;
     this.length = 0;
   }
 
@@ -28,8 +30,10 @@ export class ByteWriter {
 
   /** Reserves `more` bytes after `length`. Call it before writing to `buffer` directly. */
   reserve(more: number): void {
-    const wanted = this.length + more;
-    if (wanted <= this.buffer.length) return;
+    if (this.length + more > this.buffer.length) this.grow(this.length + more);
+  }
+
+  private grow(wanted: number): void {
     let capacity = this.buffer.length < 64 ? 64 : this.buffer.length;
     while (capacity < wanted) capacity *= 2;
     const grown = new Uint8Array(capacity);
@@ -57,32 +61,33 @@ export class ByteWriter {
   /** An exact non-negative integer below 2^53 in eight bytes. */
   u64(value: number): void {
     assert(value >= 0 && Number.isSafeInteger(value), "a u64 is an integer in 0..2^53-1");
-    this.u32((value % TWO_32) >>> 0);
-    this.u32(Math.floor(value / TWO_32));
+    this.u32(value | 0);
+    this.u32((value / TWO_32) | 0);
   }
 
   /** Overwrites four bytes at `offset`, which must lie inside what was reserved. */
   setU32(offset: number, value: number): void {
     const buffer = this.buffer;
-    buffer[offset] = value;
-    buffer[offset + 1] = value >>> 8;
-    buffer[offset + 2] = value >>> 16;
-    buffer[offset + 3] = value >>> 24;
+    const word = value | 0;
+    buffer[offset] = word;
+    buffer[offset + 1] = word >> 8;
+    buffer[offset + 2] = word >> 16;
+    buffer[offset + 3] = word >> 24;
   }
 
   varint(value: number): void {
     this.reserve(8);
     const buffer = this.buffer;
-    let rest = value;
-    while (rest >= 0x80000000) {
-      buffer[this.length++] = (rest % 128) | 0x80;
-      rest = Math.floor(rest / 128);
+    let at = this.length;
+    let rest = value | 0;
+    if (value >= TWO_28) {
+      // Four bytes take the low 28 bits, and the rest fits into 32-bit arithmetic.
+      for (let shift = 0; shift < 28; shift += 7) buffer[at++] = (rest >> shift) | 0x80;
+      rest = (value / TWO_28) | 0;
     }
-    while (rest >= 0x80) {
-      buffer[this.length++] = (rest & 0x7f) | 0x80;
-      rest >>>= 7;
-    }
-    buffer[this.length++] = rest;
+    for (; rest >= 0x80; rest >>= 7) buffer[at++] = rest | 0x80;
+    buffer[at] = rest;
+    this.length = at + 1;
   }
 
   /** `bytes` as they are, without a length. */

@@ -49,6 +49,29 @@ export function readText(reader: ByteReader, bytesMax = TEXT_BYTES_MAX): string 
   return text;
 }
 
+/** Reads a field whose text is mostly that of the previous message, and then needs no decoder. */
+export class RepeatedText {
+  #last = "";
+
+  read(reader: ByteReader): string {
+    const last = this.#last;
+    if (!isNext(reader, last)) return (this.#last = readText(reader));
+    reader.offset += 1 + last.length;
+    return last;
+  }
+}
+
+/** True if the next field is `text`, as `writeShortAscii` writes it. */
+function isNext({ bytes, offset, end }: ByteReader, text: string): boolean {
+  const { length } = text;
+  if (length > SHORT_LENGTH_MAX || offset + length >= end || bytes[offset] !== length) return false;
+  for (let i = 0; i < length; i++) {
+    const code = text.charCodeAt(i);
+    if (code > 127 || code !== bytes[offset + 1 + i]) return false;
+  }
+  return true;
+}
+
 /** The text form of a node id has 16 hex digits. */
 export const NODE_ID_BYTES = 8;
 

@@ -9,6 +9,9 @@
  * Both collections grow to their peak size, and release that memory when they become empty.
  */
 
+/** A smaller array is not worth releasing. */
+const PLACES_KEPT = 256;
+
 /** An item of a `SlotSet`. It stores its own slot, so no lookup is needed. */
 export interface Slotted {
   /** -1 while the item is in no set. Only the set writes it. */
@@ -34,7 +37,7 @@ export class Places<Value> {
   release(place: number): void {
     this.values[place] = undefined;
     this.#free.push(place);
-    if (this.#free.length === this.values.length) this.clear();
+    if (this.#free.length > PLACES_KEPT && this.count === 0) this.clear();
   }
 
   clear(): void {

@@ -7,6 +7,8 @@
  * does not keep a large chunk alive. For a message that is announced but not there yet it takes
  * memory as the bytes come, never more than twice the bytes received: a length is only a claim.
  */
+import { pooledCopy } from "../base/byte-pool.ts";
+import { EMPTY_BYTES } from "../base/bytes.ts";
 import { MESSAGE_BYTES_MAX } from "../ports/transport.ts";
 
 const PREFIX_BYTES = 4;
@@ -67,7 +69,7 @@ export class MessageReader {
   private prefixFilled = 0;
   private length = 0;
   private isInMessage = false;
-  private message: Uint8Array<ArrayBuffer> = new Uint8Array(0);
+  private message: Uint8Array<ArrayBuffer> = EMPTY_BYTES;
   private filled = 0;
 
   constructor(receive: (message: Uint8Array) => void) {
@@ -107,8 +109,11 @@ export class MessageReader {
       this.message = new Uint8Array(Math.min(length, FIRST_ALLOCATION_BYTES_MAX));
       return this.fill(chunk, at);
     }
-    // A chunk may be a Buffer, whose own `slice` does not copy.
-    this.hand(Uint8Array.prototype.slice.call(chunk, at, at + length));
+    // A view of a chunk costs more than a copy, so a chunk with one message is copied with its prefix.
+    const isOnly = at + length === chunk.length && at <= PREFIX_BYTES;
+    this.hand(
+      isOnly ? pooledCopy(chunk).subarray(at) : pooledCopy(chunk.subarray(at, at + length)),
+    );
     return at + length;
   }
 
@@ -132,7 +137,7 @@ export class MessageReader {
     this.isInMessage = false;
     this.prefixFilled = 0;
     this.length = 0;
-    this.message = new Uint8Array(0);
+    this.message = EMPTY_BYTES;
     this.receive(message);
   }
 }

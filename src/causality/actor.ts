@@ -8,7 +8,7 @@
  * The text order of actors equals their byte order, which the LWW order and every sorted list of entries use.
  */
 import { assert } from "../base/assert.ts";
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError, readU32 } from "../base/byte-reader.ts";
 import type { ByteReader } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
 import { hex } from "../base/bytes.ts";
@@ -26,47 +26,69 @@ export function makeActor(nodeId: Uint8Array, incarnation: number): Actor {
   return joinActor(hex(nodeId), incarnation);
 }
 
-/** Nearly every record of a node names the same actor, so its text form is cached. */
-let lastJoinedNode = "";
-let lastIncarnation = -1;
-let lastActor = "" as Actor; // never returned: no incarnation is -1
-
 /** From a node id in text form: 16 lower-case digits. */
 export function joinActor(node: string, incarnation: number): Actor {
-  if (incarnation === lastIncarnation && node === lastJoinedNode) return lastActor;
-  lastJoinedNode = node;
-  lastIncarnation = incarnation;
-  lastActor = (node + incarnation.toString(16).padStart(8, "0")) as Actor; // 16 + 8 digits
-  return lastActor;
+  return (node + incarnation.toString(16).padStart(8, "0")) as Actor; // 16 + 8 digits
+}
+
+/** An actor in both forms. Records name few actors, so the conversions are cached in each direction. */
+interface KnownActor {
+  readonly actor: Actor;
+  readonly node: string;
+  /** The node id as two little-endian words. */
+  readonly low: number;
+  readonly high: number;
+  readonly incarnation: number;
+}
+
+/** A power of two. `byText` is emptied at this size, and in `byBytes` an actor replaces the one in its slot. */
+const KNOWN_MAX = 4096;
+const byText = new Map<Actor, KnownActor>();
+const byBytes: (KnownActor | undefined)[] = Array.from({ length: KNOWN_MAX });
+
+function known(actor: Actor): KnownActor {
+  return byText.get(actor) ?? learn(actor);
+}
+
+function learn(actor: Actor): KnownActor {
+  const node = actor.slice(0, NODE_ID_DIGITS);
+  const id = Uint8Array.fromHex(node);
+  const incarnation = Number.parseInt(actor.slice(NODE_ID_DIGITS), 16);
+  const learned = { actor, node, low: readU32(id, 0) | 0, high: readU32(id, 4) | 0, incarnation };
+  if (byText.size >= KNOWN_MAX) byText.clear();
+  byText.set(actor, learned);
+  return learned;
+}
+
+function knownAt(bytes: Uint8Array, offset: number, incarnation: number): KnownActor {
+  const low = readU32(bytes, offset) | 0;
+  const high = readU32(bytes, offset + 4) | 0;
+  const slot = (low ^ high ^ incarnation) & (KNOWN_MAX - 1);
+  const kept = byBytes[slot];
+  if (kept?.low === low && kept.high === high && kept.incarnation === incarnation) return kept;
+  const node = hex(bytes.subarray(offset, offset + NODE_ID_BYTES));
+  return (byBytes[slot] = known(joinActor(node, incarnation)));
+}
+
+/** The actor whose node id is at `bytes[offset, offset + 8)`; the caller has checked the bounds. */
+export function actorAt(bytes: Uint8Array, offset: number, incarnation: number): Actor {
+  return knownAt(bytes, offset, incarnation).actor;
 }
 
 /** The node id of `actor` in text form. */
 export function nodeOf(actor: Actor): string {
-  return actor.slice(0, NODE_ID_DIGITS);
+  return known(actor).node;
 }
 
 export function incarnationOf(actor: Actor): number {
-  if (actor !== splitActor) split(actor);
-  return splitIncarnation;
+  return known(actor).incarnation;
 }
 
 /** Writes the node id of `actor`, eight bytes. */
 export function writeNode(writer: ByteWriter, actor: Actor): void {
-  if (actor !== splitActor) split(actor);
-  writer.reserve(NODE_ID_BYTES);
-  const { buffer } = writer;
-  for (let i = 0; i < NODE_ID_BYTES; i++) buffer[writer.length++] = splitNode[i]!;
-}
-
-/** Caches the last actor that was split: the tokens, ETags and records of one response name the same actor. */
-let splitActor: Actor | undefined;
-let splitIncarnation = 0;
-const splitNode = new Uint8Array(NODE_ID_BYTES);
-
-function split(actor: Actor): void {
-  splitNode.setFromHex(nodeOf(actor));
-  splitIncarnation = Number.parseInt(actor.slice(NODE_ID_DIGITS), 16);
-  splitActor = actor;
+  const { low, high } = known(actor);
+  writer.u32(low);
+  writer.u32(high);
 }
 
 /** Throws `DecodeError` if the text is not an actor. */
@@ -80,21 +102,9 @@ export function dotText(actor: Actor, counter: number): string {
   return `${actor}.${counter}`;
 }
 
-/** Nearly every record names the same node, so its text form is cached. */
-const lastNodeBytes = new Uint8Array(NODE_ID_BYTES);
-let lastNode = "00".repeat(NODE_ID_BYTES);
-
 /** The text of the node id at `bytes[offset, offset + 8)`; the caller has checked the bounds. */
 export function nodeAt(bytes: Uint8Array, offset: number): string {
-  for (let i = 0; i < NODE_ID_BYTES; i++)
-    if (bytes[offset + i] !== lastNodeBytes[i]) return rememberNode(bytes, offset);
-  return lastNode;
-}
-
-function rememberNode(bytes: Uint8Array, offset: number): string {
-  for (let i = 0; i < NODE_ID_BYTES; i++) lastNodeBytes[i] = bytes[offset + i]!;
-  lastNode = hex(lastNodeBytes);
-  return lastNode;
+  return knownAt(bytes, offset, 0).node;
 }
 
 export function readNode(reader: ByteReader): string {
@@ -126,7 +136,9 @@ export function writeActor(writer: ByteWriter, actor: Actor): void {
 }
 
 export function readActor(reader: ByteReader): Actor {
-  return joinActor(readNode(reader), readIncarnation(reader));
+  const nodeStart = reader.offset;
+  readNode(reader);
+  return actorAt(reader.bytes, nodeStart, readIncarnation(reader));
 }
 
 export function readIncarnation(reader: ByteReader): number {

@@ -11,19 +11,20 @@
  * (docs/decisions/context-bound.md), it stays below 8 KiB: 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
  */
 import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import type { ByteWriter } from "../base/byte-writer.ts";
 import { base64url, fromBase64url } from "../base/bytes.ts";
 import { attempt, HutchError } from "../base/errors.ts";
+import { kernelWriter } from "../kernels/kernels.ts";
 import {
   type Actor,
   groupByNode,
   incarnationOf,
-  joinActor,
   readActor,
   readIncarnation,
   readNode,
   writeActor,
   writeNode,
+  actorAt,
 } from "./actor.ts";
 import type { CausalContext, ContextEntry } from "./causal-context.ts";
 import { MAC_BYTES, isSealed, seal } from "./mac.ts";
@@ -39,7 +40,7 @@ export interface DecodedContext extends CausalContext {
 export class ContextTokens {
   private readonly cluster: number;
   private readonly secret: Uint8Array;
-  private readonly scratch = new ByteWriter(512);
+  private readonly scratch = kernelWriter();
 
   constructor(clusterId: Uint8Array, secret: Uint8Array) {
     this.cluster = readU32(clusterId, 0);
@@ -131,10 +132,14 @@ function readVector(reader: ByteReader): ContextEntry[] {
   const entries: ContextEntry[] = [];
   const groups = reader.varint();
   for (let group = 0; group < groups; group++) {
-    const node = readNode(reader);
+    const nodeStart = reader.offset;
+    readNode(reader);
     const count = reader.varint();
     for (let i = 0; i < count; i++)
-      entries.push({ actor: joinActor(node, readIncarnation(reader)), counter: reader.varint() });
+      entries.push({
+        actor: actorAt(reader.bytes, nodeStart, readIncarnation(reader)),
+        counter: reader.varint(),
+      });
   }
   return entries;
 }

@@ -21,12 +21,11 @@ import {
   NODE_ID_BYTES,
   groupByNode,
   incarnationOf,
-  joinActor,
-  nodeAt,
   nodeOf,
   readIncarnation,
   readNode,
   writeNode,
+  actorAt,
 } from "./actor.ts";
 import { decodeMemo, expectPart } from "./parts.ts";
 import {
@@ -72,6 +71,30 @@ export function singleOf(record: Record): Dotted | undefined {
   if (only === undefined || value === undefined || value.counter !== only.counterMax)
     return undefined;
   return { actor: only.actor, counter: value.counter, payload: value.payload };
+}
+
+/** The payload of a state that has exactly one, however many actors its version vector names. */
+export function onlyPayloadOf(record: Record): Payload | undefined {
+  let only: Payload | undefined;
+  for (const { values } of record) {
+    if (values.length === 0) continue;
+    if (values.length > 1 || only !== undefined) return undefined;
+    only = values[0]!.payload;
+  }
+  return only;
+}
+
+/**
+ * True if both records have one value of the same actor, and the first has the greater counter. Their merge is then the
+ * first record. Reads only their heads.
+ */
+export function supersedes(newer: Uint8Array, older: Uint8Array): boolean {
+  if (newer[0] !== ONE_VALUE || Math.min(newer.length, older.length) < PLAIN_HEAD_BYTES)
+    return false;
+  for (let at = 0; at < COUNTER_AT; at++) if (newer[at] !== older[at]) return false;
+  for (let at = FLAGS_AT - 1; at >= COUNTER_AT; at--)
+    if (newer[at] !== older[at]) return newer[at]! > older[at]!;
+  return false;
 }
 
 export function encodeRecord(writer: ByteWriter, record: Record): void {
@@ -144,7 +167,7 @@ export function decodeSingle(bytes: Uint8Array): Dotted | undefined {
   if (bytes.length < PLAIN_HEAD_BYTES)
     throw new DecodeError(`Cannot read record: ${bytes.length} bytes`);
   const counter = readCounter(bytes);
-  const actor = joinActor(nodeAt(bytes, 1), readU32(bytes, INCARNATION_AT));
+  const actor = actorAt(bytes, 1, readU32(bytes, INCARNATION_AT));
   const flags = bytes[FLAGS_AT]!;
   const payload =
     flags === 0 ? plainValue(counter, bytes.subarray(PLAIN_HEAD_BYTES)) : readTail(bytes, counter);
@@ -188,13 +211,14 @@ function decodeAny(bytes: Uint8Array): Record {
 }
 
 function readGroup(reader: ByteReader, entries: Entry<Payload>[]): void {
+  const nodeStart = reader.offset;
   const node = readNode(reader);
   const count = reader.varint();
   if (count === 0) throw new DecodeError("Cannot read record: a node without entries");
   if (entries.length > 0 && nodeOf(entries.at(-1)!.actor) >= node)
     throw new DecodeError("Cannot read record: nodes out of order");
   for (let i = 0; i < count; i++) {
-    const actor = joinActor(node, readIncarnation(reader));
+    const actor = actorAt(reader.bytes, nodeStart, readIncarnation(reader));
     const counterMax = reader.varint();
     if (counterMax === 0) throw new DecodeError("Cannot read record: an entry without a counter");
     entries.push({ actor, counterMax, values: readValues(reader, counterMax) });

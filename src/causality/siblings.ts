@@ -143,7 +143,8 @@ export function knowsAll<P>(a: Siblings<P>, b: Siblings<P>): boolean {
 }
 
 export function entryOf<P>(state: Siblings<P>, actor: Actor): Entry<P> | undefined {
-  return state.find((entry) => entry.actor === actor);
+  for (const entry of state) if (entry.actor === actor) return entry;
+  return undefined;
 }
 
 export function valueCount<P>(state: Siblings<P>): number {

@@ -5,13 +5,12 @@
  *   input: for each entry: node id 8, incarnation u32 | counterMax u64 | value count u32 | counters u64 ...
  *   ETag: 16 hex digits of the first half of the key hash (MurmurHash3 x64 128)
  */
-import { ByteWriter } from "../base/byte-writer.ts";
 import { hex } from "../base/bytes.ts";
-import { hashKey } from "../kernels/kernels.ts";
+import { hashKey, kernelWriter } from "../kernels/kernels.ts";
 import { type Actor, incarnationOf, writeNode } from "./actor.ts";
 import type { Siblings } from "./siblings.ts";
 
-const scratch = new ByteWriter(512);
+const scratch = kernelWriter();
 const words = new Uint32Array(4);
 const hash = new Uint8Array(8);
 

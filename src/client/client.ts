@@ -15,6 +15,7 @@ import { assert } from "../base/assert.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { HutchError } from "../base/errors.ts";
 import type { SiblingJson } from "../base/sibling-json.ts";
+import { takeBody, takeBytes } from "./arguments.ts";
 import { Calls, type WatchedLines } from "./calls.ts";
 import { Incoming } from "./download.ts";
 import { listQuery, type PageJson } from "./listing.ts";
@@ -118,7 +119,7 @@ export class Client {
   ): Promise<Written> {
     const contentType = options.contentType || "application/octet-stream";
     const request = this.#write("PUT", bucket, key, { ...options, contentType });
-    return this.exchange({ ...request, body: value }, readAcks);
+    return this.exchange({ ...request, body: await takeBody(value) }, readAcks);
   }
 
   /** Like `put`, for a value that is streamed. */
@@ -128,7 +129,7 @@ export class Client {
     source: UploadSource,
     options: WriteOptions & Pick<UploadOptions, "onProgress"> = {},
   ): Promise<Written> {
-    const body = new Upload(source, this.#calls.platform, options.onProgress);
+    const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, options.onProgress);
     const call = { timeoutMs: UPLOAD_SILENT_MS };
     try {
       const request = { ...this.#write("PUT", bucket, key, options), body };

@@ -1,6 +1,6 @@
 /** A node of a cluster: constructs its mechanisms in dependency order, and routes peer requests to them. */
 import type { Metrics } from "../base/metrics.ts";
-import type { NodeId } from "../gossip/member.ts";
+import type { Waiter } from "../base/waiter.ts";
 import type { Datagrams } from "../ports/transport.ts";
 import { OtherNodes } from "./admin/other-nodes.ts";
 import { Strain } from "./admin/strain.ts";
@@ -23,7 +23,7 @@ import { MechanismList } from "./node/mechanism.ts";
 import { rememberedTopics } from "./node/remembered-versions.ts";
 import { NodePeerHandler } from "./peer-handler.ts";
 import type { PeerClient } from "./peers/peer-client.ts";
-import type { PeerReply, PeerRequest } from "./peers/peer-messages.ts";
+import type { PeerReply, PeerRequest, Sender } from "./peers/peer-messages.ts";
 import type { OwnLoad } from "./scale/own-load.ts";
 import { Tombstones } from "./tombstones/tombstones.ts";
 import type { ClusterView } from "./view/cluster-view.ts";
@@ -69,6 +69,7 @@ export class ClusterNode {
     this.ring = new RingChange(node, antiEntropy, buckets);
     const { layouts } = this.ring;
     const membership = new NodeMembership(node, peers, datagrams, antiEntropy, layouts, buckets);
+    node.stages.checkPause = () => membership.guard.check();
     const coordinator = new Coordinator(node, buckets, membership.guard, layouts);
     this.links = new Links(node, coordinator, this.tombstones);
     const restorer = new Restorer(node, antiEntropy, layouts, buckets);
@@ -128,9 +129,9 @@ export class ClusterNode {
     this.mechanisms.defineMetrics(metrics);
   }
 
-  /** Handles a peer request. `from` has presented the cluster's id. */
-  handle(request: PeerRequest, from: NodeId, budgetMs: number): PeerReply | Promise<PeerReply> {
-    this.ring.admit(request, from);
-    return this.ring.fenced(request, from, this.handler.handle(request, from, budgetMs));
+  /** As in `PeerHandler`. */
+  handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
+    this.ring.admit(request, sender.node);
+    this.handler.handle(request, sender, budgetMs, this.ring.fenced(request, sender.node, waiter));
   }
 }

@@ -4,6 +4,8 @@
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import { HutchError } from "../base/errors.ts";
+import type { Stage } from "../base/stages.ts";
+import { type Waiter, detour, settle } from "../base/waiter.ts";
 import { IDEMPOTENCY_KEY_MARK } from "../causality/retention.ts";
 import type { NodeId } from "../gossip/member.ts";
 import { EMPTY_BYTES, equalBytes } from "../base/bytes.ts";
@@ -13,7 +15,7 @@ import type { NodeMembership } from "./membership/node-membership.ts";
 import type { LocalNode } from "./node/local-node.ts";
 import { admitted, recordIn, takeState } from "./node/take-state.ts";
 import type { Coordinator } from "./coordinator/coordinator.ts";
-import { coordinatedReply } from "./request/pending-write.ts";
+import { ForwardedReply } from "./request/forwarded-reply.ts";
 import type { HintedHandoff } from "./handoff/hinted-handoff.ts";
 import type {
   CoordinateMessage,
@@ -22,6 +24,8 @@ import type {
   PeerReply,
   PeerRequest,
   ReadMessage,
+  Sender,
+  MergeMessage,
 } from "./peers/peer-messages.ts";
 import type { Question, Topics } from "./peers/topics.ts";
 import { answerScan } from "./listing/scan-answer.ts";
@@ -33,12 +37,19 @@ const LINGER_MS = 250;
 /** A node that has got no forwarded write for this long expects none. */
 const FORWARDED_LATELY_MS = 5000;
 
+interface PeerRead {
+  readonly request: ReadMessage;
+  readonly waiter: Waiter<PeerReply>;
+}
+
 export class NodePeerHandler {
   private readonly node: LocalNode;
   private readonly coordinator: Coordinator;
   private readonly handoff: HintedHandoff;
   private readonly membership: NodeMembership;
   private readonly topics: Topics;
+  /** Reads follow the merges of their turn, so they see those that were sent before them. */
+  private readonly reading: Stage<PeerRead>;
   private forwardedMs = -Infinity;
 
   constructor(
@@ -53,20 +64,33 @@ export class NodePeerHandler {
     this.handoff = handoff;
     this.membership = membership;
     this.topics = topics;
+    this.reading = node.stages.define("read", (reads) => this.readAll(reads));
   }
 
-  handle(request: PeerRequest, from: NodeId, budgetMs: number): PeerReply | Promise<PeerReply> {
+  /** As in `PeerHandler`. */
+  handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
     switch (request.kind) {
       case "read":
-        return this.read(request);
+        return this.reading.add({ request, waiter });
       case "merge":
-        return takeState(this.node, request, from);
-      case "hint":
-        return this.hint(request);
+        return takeState(this.node, request, sender.node, waiter);
       case "coordinate":
       case "insist":
       case "first":
-        return this.coordinate(request, budgetMs);
+        return this.coordinate(request, sender, budgetMs, waiter);
+      default:
+        return settle(waiter, this.handleRare(request, sender.node, budgetMs));
+    }
+  }
+
+  private handleRare(
+    request: Exclude<PeerRequest, ReadMessage | MergeMessage | CoordinateMessage>,
+    from: NodeId,
+    budgetMs: number,
+  ): PeerReply | Promise<PeerReply> {
+    switch (request.kind) {
+      case "hint":
+        return this.hint(request);
       case "hints-held":
         return this.hintsHeld(request, from);
       case "scan":
@@ -96,21 +120,39 @@ export class NodePeerHandler {
     if (clock.monoMs() - this.forwardedMs < FORWARDED_LATELY_MS) await clock.sleep(LINGER_MS);
   }
 
-  private read({ internalKey, knownDigest }: ReadMessage): PeerReply | Promise<PeerReply> {
-    const { node } = this;
-    node.foreground.operations++;
-    if (internalKey[MARK_AT] === IDEMPOTENCY_KEY_MARK) return this.readSide(internalKey);
-    const place = node.locate(internalKey);
-    const fetching = node.whenCached(internalKey, !node.isOwner(place));
-    if (fetching === undefined) return this.readPlace(place, knownDigest);
-    return fetching.then(() => this.readPlace(node.locate(internalKey), knownDigest));
+  private readAll(reads: readonly PeerRead[]): void {
+    for (const { request, waiter } of reads) {
+      try {
+        this.read(request, waiter);
+      } catch (thrown) {
+        waiter.reject(thrown);
+      }
+    }
   }
 
-  private readPlace(place: KeyPlace, knownDigest: Uint8Array): PeerReply | Promise<PeerReply> {
+  private read({ internalKey, knownDigest }: ReadMessage, waiter: Waiter<PeerReply>): void {
+    const { node } = this;
+    node.foreground.operations++;
+    if (internalKey[MARK_AT] === IDEMPOTENCY_KEY_MARK)
+      return settle(waiter, this.readSide(internalKey));
+    const place = node.locate(internalKey);
+    const isOwner = node.isOwner(place);
+    const fetching = node.whenCached(internalKey, !isOwner);
+    if (fetching === undefined) return settle(waiter, this.readPlace(place, isOwner, knownDigest));
+    detour(fetching, waiter, () => {
+      const now = node.locate(internalKey);
+      settle(waiter, this.readPlace(now, node.isOwner(now), knownDigest));
+    });
+  }
+
+  private readPlace(
+    place: KeyPlace,
+    isOwner: boolean,
+    knownDigest: Uint8Array,
+  ): PeerReply | Promise<PeerReply> {
     const { node } = this;
     if (place.bucket.kind.name === "cache")
       return recordReply(this.coordinator.cachedRecord(place), knownDigest, true);
-    const isOwner = node.isOwner(place);
     const { value, durable } = node.readHere(place, !isOwner);
     const isServing = isOwner && node.view.isServing(node.id);
     const reply = recordReply(value, knownDigest, isServing);
@@ -140,18 +182,22 @@ export class NodePeerHandler {
         `Cannot keep a hint for node "${target}": it is alive again; send the write to it`,
       );
     await node.hints.add(target, internalKey, record, side);
-    return { kind: "stored", isDurable: node.config.isDurable };
+    return node.storedReply;
   }
 
-  private coordinate(message: CoordinateMessage, budgetMs: number): Promise<PeerReply> {
-    const { kind, bucket, key, trace } = message;
+  private coordinate(
+    message: CoordinateMessage,
+    sender: Sender,
+    budgetMs: number,
+    waiter: Waiter<PeerReply>,
+  ): void {
+    const { kind, trace } = message;
     this.forwardedMs = this.node.clock.monoMs();
     const request: WriteDraft = message.request;
     request.isFirstAttempt = kind === "first";
     if (trace !== undefined) request.trace = trace;
-    return this.coordinator
-      .coordinate(bucket, key, request, budgetMs, kind === "insist")
-      .then(coordinatedReply);
+    const reply = new ForwardedReply(request.value, sender, waiter);
+    this.coordinator.writes.coordinate(message, budgetMs, reply);
   }
 
   private async hintsHeld(message: HintsHeldMessage, from: NodeId): Promise<PeerReply> {

@@ -4,6 +4,7 @@
  * from the RESULT words; nothing is kept there between calls.
  */
 
+import { ByteWriter } from "../base/byte-writer.ts";
 import { hashKeyJs } from "./kernels-js.ts";
 import { KERNELS_WASM_BASE64 } from "./kernels-wasm-bytes.generated.ts";
 
@@ -30,11 +31,22 @@ const INPUT_BYTES = exports.INPUT_BYTES.value as number;
 const memory = new Uint8Array(exports.memory.buffer);
 const result = new Uint32Array(exports.memory.buffer, exports.RESULT.value as number, 4);
 
+const input = memory.subarray(INPUT, INPUT + INPUT_BYTES);
+
+/**
+ * A writer whose bytes lie in the kernels' memory, so that hashing them copies nothing. All such writers share that
+ * memory: their content lasts until another one writes, or other bytes are hashed.
+ */
+export function kernelWriter(): ByteWriter {
+  return new ByteWriter(input);
+}
+
 /** From this length on, one view and a bulk copy cost less than a byte loop. */
 const BULK_COPY_BYTES = 64;
 
 /** Copies `bytes[start, end)` into the memory at `target`. */
 function copyIn(target: number, bytes: Uint8Array, start: number, end: number): void {
+  if (bytes === input && start === 0) return;
   if (end - start >= BULK_COPY_BYTES) memory.set(bytes.subarray(start, end), target);
   else for (let at = start; at < end; at++) memory[target++] = bytes[at]!;
 }

@@ -7,7 +7,7 @@ import { createXXHash128 } from "hash-wasm";
 import { crc32Js } from "./kernels-js.ts";
 
 export { bloomAdd, bloomBytesFor, bloomMayContain } from "./bloom-filter.ts";
-export { hashKey, sipHash24 } from "./kernels-wasm.ts";
+export { hashKey, kernelWriter, sipHash24 } from "./kernels-wasm.ts";
 
 /** Made once, while modules load, because its creation does not settle by microtasks alone (simulation). */
 const hasher = await createXXHash128(0, 0);

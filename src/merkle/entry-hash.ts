@@ -22,8 +22,7 @@
  * bytes) and allocates nothing.
  */
 import { assert } from "../base/assert.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
-import { hashKey, sipHash24, stateDigest } from "../kernels/kernels.ts";
+import { hashKey, sipHash24, stateDigest, kernelWriter } from "../kernels/kernels.ts";
 
 const SECRET_BYTES = 16;
 const DIRECT_BYTES_MAX = 512;
@@ -33,7 +32,7 @@ const DIGESTED = 1;
 export class EntryHasher {
   private readonly secret: Uint8Array;
   private readonly leafMask: number;
-  private readonly scratch = new ByteWriter(1024);
+  private readonly scratch = kernelWriter();
   private readonly words = new Uint32Array(4);
   /** The result of `hash`. */
   low = 0;

@@ -198,6 +198,8 @@ export function emptyWrite(
     consistency,
     timeoutMs,
     session: "",
+    trace: undefined,
+    waits: undefined,
   };
 }
 

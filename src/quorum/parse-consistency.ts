@@ -109,6 +109,7 @@ export function consistencyFor(
   effectiveN: number,
 ): Consistency {
   if (text === undefined) return defaultConsistency(properties, effectiveN);
+  if (text === "QUORUM") return levelConsistency("QUORUM", effectiveN, properties.strict);
   const request = parseConsistency(text);
   if (
     request.kind === "level" &&

@@ -133,16 +133,20 @@ export class WriteQuorums {
 
   /** Records that the write for the replica `owner` (an id) is sent to `node` (a name). */
   send(node: string, role: ReplicaRole, owner: string): void {
-    for (const quorum of this.sets) if (quorum.owners.includes(owner)) quorum.send(node, role);
+    for (const quorum of this.sets) if (this.isIn(quorum, owner)) quorum.send(node, role);
   }
 
   acknowledge(node: string, owner: string, isDurable: boolean): void {
     for (const quorum of this.sets)
-      if (quorum.owners.includes(owner)) quorum.acknowledge(node, isDurable);
+      if (this.isIn(quorum, owner)) quorum.acknowledge(node, isDurable);
   }
 
   fail(node: string, owner: string, result: "timeout" | "failed"): void {
-    for (const quorum of this.sets) if (quorum.owners.includes(owner)) quorum.fail(node, result);
+    for (const quorum of this.sets) if (this.isIn(quorum, owner)) quorum.fail(node, result);
+  }
+
+  private isIn(quorum: WriteQuorum, owner: string): boolean {
+    return this.sets.length === 1 || quorum.owners.includes(owner);
   }
 
   keepHints(count: number): void {

@@ -14,6 +14,7 @@
  * the node's real Hono application, in an event of the node's process: a paused node responds later, a dead one
  * refuses, one that dies meanwhile does not respond.
  */
+import { Prng } from "../base/prng.ts";
 import { zstdCompression } from "../bun/compression.ts";
 import { messageOf } from "../base/errors.ts";
 import { dueOfEntry, retainEntries } from "../causality/retention.ts";
@@ -24,6 +25,7 @@ import { type Node, startNode } from "../node.ts";
 import type { PeerPorts, PeerAddress } from "../ports/transport.ts";
 import { SimCrash } from "../simulated-world/crash.ts";
 import type { PowerLossProfile } from "../simulated-world/disk-power-loss.ts";
+import { seededEndOfTurn } from "../simulated-world/end-of-turn.ts";
 import type { Heal } from "../simulated-world/network.ts";
 import { SimProcess } from "../simulated-world/scheduler.ts";
 import { type SimNode, SimWorld } from "../simulated-world/world.ts";
@@ -166,7 +168,8 @@ export class SimCluster {
     const logger = tellingLogger(machine.logger, (event) => this.told(index, event));
     const peers = this.peersOf(index);
     const own = { disk, clock, random, workers, logger, peers, compression: zstdCompression };
-    return { ...own, ...this.options.ports?.(machine) };
+    const scheduleFlush = seededEndOfTurn(clock, new Prng(`${this.seed}/turns/${index}`));
+    return { ...own, scheduleFlush, ...this.options.ports?.(machine) };
   }
 
   private told(index: number, event: string): void {

@@ -80,7 +80,8 @@ export class Store {
   private readonly failStop: FailStop;
   private readonly writePath: WritePath;
   private readonly reader = new ReadPath();
-  private readonly cold: ColdReads;
+  /** For a caller whose keys cost something to compute; others use `whenCached`. */
+  readonly cold: ColdReads;
   private readonly readTimes = new Histogram();
   private readonly admission: Admission;
   private readonly space: SpaceGuard;
@@ -216,6 +217,16 @@ export class Store {
     const durable = this.writePath.apply(batch);
     this.ingestion.written(batch);
     return durable;
+  }
+
+  /** True under `fsync=always`, where writers must not share a batch. */
+  get syncsEachBatch(): boolean {
+    return this.tables.options.fsync === "always";
+  }
+
+  /** After a commit, the log waits for the writes of the current turn. `endOfTurn` returns no promise if none wait. */
+  commitAfter(endOfTurn: () => Promise<void> | undefined): void {
+    this.writePath.log.endOfTurn = endOfTurn;
   }
 
   /** The latest content format that the store may hold (`manifest-edit.ts`). */

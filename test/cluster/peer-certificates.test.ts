@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Stages } from "../../src/base/stages.ts";
 import { BunClock } from "../../src/bun/clock.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
@@ -44,7 +45,8 @@ function statusFor(node: string, certified: readonly string[] | undefined): numb
     transport: transport as unknown as Transport, // nothing else of it is used
     clock,
     logger: quietLogger,
-    handler: { handle: answer },
+    handler: { handle: (request, _sender, _budgetMs, waiter) => waiter.resolve(answer(request)) },
+    stages: new Stages(clock, queueMicrotask),
     hello: () => helloOf(B),
     nameOf,
   });
@@ -105,6 +107,7 @@ async function askedUnder(certified: string, to: string) {
     logger: quietLogger,
     hello: () => ({ ...helloOf(nodeId), clusterId }),
     addressOf: () => to,
+    stages: new Stages(new BunClock(), setImmediate),
   });
   const body = JOIN_REQUEST.encode({ member, replaces: "" });
   const { hello, reply: knocked } = await client.knock(to, { kind: "knock", body }, ANSWER_MS_MAX);

@@ -48,6 +48,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "cli/console/config-file.ts": "hands what TOML or JSON have made to `loadConfig`",
   "cli/console/pem-file.ts": "hands certificates and keys to the runtime",
   "cli/tour/tour.ts": "answers of the nodes that it has started itself",
+  "client/ensure.ts": "parses only the JSON that it has just made, as a copy",
   "client/client.ts": "answers of nodes; `test/client`",
   "client/readings.ts readStream": "hands the body on as it comes",
   "client/watching.ts": "a line of JSON each, made by a node; `test/client/watching.test.ts`",

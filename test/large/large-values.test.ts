@@ -69,7 +69,11 @@ describe("a value in chunks", () => {
     const readAll = async (): Promise<void> => {
       const { siblings } = await coordinator.read("films", utf8("a"), readRequest(coordinator));
       const large = siblings[0]!.large!;
-      void cluster.machines[0]!.clock.sleep(0).then(() => (partsAtTurn = parts));
+      const { clock } = cluster.machines[0]!;
+      void clock.sleep(0).then(() => (partsAtTurn = parts));
+      // The simulator shuffles events of one instant, whereas a real turn follows those asked for earlier.
+      const sleep = clock.sleep.bind(clock);
+      clock.sleep = (ms) => sleep(Math.max(ms, 0.001));
       for await (const _ of coordinator.readLarge("films", large, 0, large.sizeBytes)) parts++;
     };
     cluster.world.runUntil(readAll());

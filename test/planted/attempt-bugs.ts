@@ -21,8 +21,8 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/choose-coordinator.ts",
-        find: "write = asRetry(write);",
-        replace: "asRetry(write);",
+        find: "this.#write = asRetry(this.#write);",
+        replace: "asRetry(this.#write);",
       },
     ],
   },

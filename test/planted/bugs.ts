@@ -27,6 +27,7 @@ import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
 import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
+import { STAGES } from "./stage-bugs.ts";
 import { STALENESS } from "./staleness-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
@@ -94,6 +95,7 @@ export const OWN_RUN_NAMES = [
   "faulty node",
   "recovery",
   "recovery apart",
+  "shared turns",
 ] as const;
 
 export type OwnRun = (typeof OWN_RUN_NAMES)[number];
@@ -644,12 +646,14 @@ const SHARING: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/shared-reads.ts",
-        find: "    const outcome = read();\n",
-        replace: `    const joined = slot as Slot & { outcome?: Promise<ReadOutcome> | undefined };
-    const outcome = (joined.outcome ??= read());
-    const clear = (): void => void (joined.outcome = undefined);
-    outcome.then(clear, clear);
-`,
+        find: "    readers[0]!.read(new RunningRead(this, readers));",
+        replace: `    if (this.joined !== undefined) return void (this.#running--, this.joined.push(...readers));
+    readers[0]!.read(new RunningRead(this, (this.joined = readers)));`,
+      },
+      {
+        file: "cluster/replicated/shared-reads.ts",
+        find: "  ended(): void {",
+        replace: "  ended(): void { this.joined = undefined;",
       },
     ],
   },
@@ -705,9 +709,8 @@ const MERGING: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/coordinate-put.ts",
-        find: `      if (request.idempotencyKey !== "" && !isNew) await recallElsewhere(this.node, write, set);`,
-        replace: `      if (request.idempotencyKey !== "" && !isNew)
-        recallElsewhere(this.node, write, set).catch(() => undefined);`,
+        find: "await recallElsewhere(this.#node, this.#write, this.#set);",
+        replace: "recallElsewhere(this.#node, this.#write, this.#set).catch(() => undefined);",
       },
     ],
   },
@@ -767,4 +770,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...HORIZON_BUGS,
   ...FAULTY_NODES,
   ...RECOVERY,
+  ...STAGES,
 ];

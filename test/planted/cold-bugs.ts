@@ -9,15 +9,20 @@ export const COLD: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/coordinate-put.ts",
-        find: "const fetching = this.whenCached(write, set, isOwner);",
-        replace:
-          "const early = this.held(place); const fetching = this.whenCached(write, set, isOwner);",
+        find: "wait = this.#inTime(this.#whenCached());",
+        replace: `const early = this.#node.readHere(this.#write.place, false).value;
+          wait = this.#inTime(this.#whenCached());
+          if (wait) this.early = early ? decodeRecord(early) : [];`,
       },
       {
         file: "cluster/replicated/coordinate-put.ts",
-        find: "if (!isOwner) this.standIn(replication, place);",
-        replace:
-          "if (!isOwner) this.standIn(replication, place); else if (fetching) replication.before = early;",
+        find: "type NotRefused =",
+        replace: `import { decodeRecord } from "../../causality/record.ts"; type NotRefused =`,
+      },
+      {
+        file: "cluster/replicated/coordinate-put.ts",
+        find: "this.#replication = replication;",
+        replace: "this.#replication = replication; replication.before ??= this.early;",
       },
     ],
   },
@@ -41,8 +46,8 @@ export const COLD: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/node/take-state.ts",
-        find: "store.whenCached(message.internalKey)?.then(() => admitted(store)) ??",
-        replace: "",
+        find: "store.whenCached(this.#message.internalKey);",
+        replace: "undefined;",
       },
     ],
   },

@@ -45,8 +45,8 @@ export const LOAD: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/choose-coordinator.ts",
-        find: "return this.passOn(write);",
-        replace: "void this.passOn;",
+        find: "return passOn(node, write, waiter);",
+        replace: "void passOn;",
       },
     ],
   },
@@ -105,8 +105,8 @@ export const LOAD: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/replicated/replication.ts",
-        find: "isTimeout ? 2 * patience : patience",
-        replace: "patience",
+        find: "share.patience *= 2",
+        replace: "share.patience *= 1",
       },
     ],
   },

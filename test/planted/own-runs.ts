@@ -40,6 +40,7 @@ import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts"
 import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
+import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
 import { runSpread } from "../support/scenarios/spread-run.ts";
@@ -139,4 +140,5 @@ export const OWN_RUNS = {
   "faulty node": (seed) => runFaultyNode(seed),
   recovery: (seed) => runRecovery(seed),
   "recovery apart": (seed) => runOwnClusters(seed),
+  "shared turns": (seed) => runSharedTurns(seed),
 } satisfies Record<OwnRun, (seed: number, words: number) => string | Promise<string>>;

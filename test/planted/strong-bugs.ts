@@ -229,9 +229,8 @@ export const STRONG: readonly PlantedBug[] = [
     edits: [
       {
         file: LEADER,
-        find: `if (this.leads.get(group) === lead) this.leads.delete(group);
-        throw thrown;`,
-        replace: "throw thrown;",
+        find: "onRollback(() => this.leads.clear())",
+        replace: "onRollback(() => {})",
       },
     ],
   },

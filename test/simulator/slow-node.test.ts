@@ -109,10 +109,10 @@ test("a command that outlasts the drain of its node is coordinated by the next r
   const sent = cluster.send(first, "/redis/app", { method: "POST", body: `["INCR","k"]` });
   // The command has begun once it asks what the other replicas hold.
   const { peers } = cluster.clusterOf(first).local;
-  const call = peers.call.bind(peers);
-  spyOn(peers, "call").mockImplementation((node, request, ...rest) => {
+  const send = peers.send.bind(peers);
+  spyOn(peers, "send").mockImplementation((node, request, ...rest) => {
     if (request.kind === "read") aside.set(id, { untilMs: Infinity, hasDoubts: false });
-    return call(node, request, ...rest);
+    return send(node, request, ...rest);
   });
   expect(JSON.parse((cluster.world.runUntil(sent) as Answer).text)).toEqual({ result: 1 });
   expect([aside.has(id), mint.mock.calls.length]).toEqual([true, 0]);

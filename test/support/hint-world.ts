@@ -1,4 +1,5 @@
 /** One node that holds hints: a real store on a simulated disk, other nodes as maps of what they were given, a clock in the test's hand. */
+import { settle } from "../../src/base/waiter.ts";
 import { LayoutState } from "../../src/ring/layout-state.ts";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { hex, utf8, utf8Text } from "../../src/base/bytes.ts";
@@ -80,6 +81,8 @@ type Answer = (node: NodeId, message: MergeMessage) => Promise<PeerReply>;
 
 /** The other nodes. */
 export class OtherNodes implements Peers {
+  readonly send: Peers["send"] = (node, request, timeoutMs, priority, waiter) =>
+    settle(waiter, (this as Peers).call(node, request, timeoutMs, priority));
   readonly calls: { readonly node: NodeId; readonly message: MergeMessage }[] = [];
   inFlight = 0;
   inFlightMax = 0;

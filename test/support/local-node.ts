@@ -85,6 +85,8 @@ function emptyStore(): Store {
   };
   const store = {
     refusal: "",
+    onRollback: () => undefined,
+    commitAfter: () => undefined,
     get: () => undefined,
     snapshot: () => snapshot,
     apply: () => Promise.resolve(),

@@ -3,6 +3,7 @@
  * test's hand and links that lose, delay and garble what the test wants. Everything that nodes say to each other goes through the bytes of
  * `peer-protocol.ts`. What the nodes believe of each other is told by the test; there is no gossip.
  */
+import { promised, settle as tell } from "../../src/base/waiter.ts";
 import { LayoutState } from "../../src/ring/layout-state.ts";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { hex, utf8, utf8Text } from "../../src/base/bytes.ts";
@@ -557,7 +558,7 @@ export class ManyNode {
   /** Asks this node as `from` would. */
   async ask(request: PeerRequest, from: ManyNode): Promise<PeerReply> {
     try {
-      return overTheWire(await this.handler.handle(request, from.id, 1000));
+      return overTheWire(await handled(this.handler, request, from.id, 1000));
     } catch (thrown) {
       return failedReplyOf(thrown);
     }
@@ -580,6 +581,8 @@ function textsOf(record: Record): string[] {
 export const ALL3 = levelConsistency("ALL", 3, false);
 
 export class FakePeers implements Peers {
+  readonly send: Peers["send"] = (node, request, timeoutMs, priority, waiter) =>
+    tell(waiter, (this as Peers).call(node, request, timeoutMs, priority));
   private readonly self: ManyNode;
 
   constructor(self: ManyNode) {
@@ -641,7 +644,7 @@ export class FakePeers implements Peers {
     const request = frames.readRequest()!;
     let reply: PeerReply;
     try {
-      reply = overTheWire(await to.handler.handle(request, from.id, frames.budgetMs));
+      reply = overTheWire(await handled(to.handler, request, from.id, frames.budgetMs));
     } catch (thrown) {
       reply = overTheWire(failedReplyOf(thrown));
     }
@@ -690,4 +693,14 @@ function overTheWire(reply: PeerReply): PeerReply {
   const frames = new FrameReader(sealed(writer), VERSIONS.max);
   frames.next();
   return frames.readReply();
+}
+
+function handled(
+  handler: NodePeerHandler,
+  request: PeerRequest,
+  node: NodeId,
+  budgetMs: number,
+): Promise<PeerReply> {
+  const sender = { node, version: VERSIONS.max, certified: undefined };
+  return promised((waiter) => handler.handle(request, sender, budgetMs, waiter));
 }

@@ -1,5 +1,7 @@
 /** A client at node a and a server at node b, in one process, on a clock that the test moves. */
 import { utf8 } from "../../src/base/bytes.ts";
+import { Stages } from "../../src/base/stages.ts";
+import { settle as tell } from "../../src/base/waiter.ts";
 import { PeerClient } from "../../src/cluster/peers/peer-client.ts";
 import {
   PeerError,
@@ -77,7 +79,7 @@ export class PeerPair {
       logger: this.logger(),
       hello: () => this.clientHello,
       addressOf: (node) => this.addresses.get(node),
-      scheduleFlush: queueMicrotask,
+      stages: new Stages(this.clock, queueMicrotask),
     });
     this.server = this.serve();
   }
@@ -88,14 +90,17 @@ export class PeerPair {
       transport: this.network.transportAt(B_ADDRESS),
       clock: this.clock,
       logger: this.logger(),
-      handler: { handle: (request, from, budgetMs) => this.handle(request, from, budgetMs) },
+      handler: {
+        handle: (request, { node }, budgetMs, waiter) =>
+          tell(waiter, this.handle(request, node, budgetMs)),
+      },
       hello: () => this.serverHello,
       isDuplicate: () => this.isDuplicate,
       onInbound: () => {
         this.inbound++;
         this.onInbound();
       },
-      scheduleFlush: queueMicrotask,
+      stages: new Stages(this.clock, queueMicrotask),
     });
   }
 

@@ -2,6 +2,7 @@
  * Several nodes that can only be scanned: real stores on simulated disks, a layout at random, and peers that fail as a test says. Records are put
  * into the copies directly, so that a test decides who misses what.
  */
+import { settle } from "../../src/base/waiter.ts";
 import { LayoutState } from "../../src/ring/layout-state.ts";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { hex, utf8 } from "../../src/base/bytes.ts";
@@ -137,6 +138,8 @@ interface AskedScan {
 }
 
 export class ScanCluster implements Peers {
+  readonly send: Peers["send"] = (node, request, timeoutMs, priority, waiter) =>
+    settle(waiter, (this as Peers).call(node, request, timeoutMs, priority));
   readonly clock = new ManualClock();
   readonly layout: Layout;
   readonly stores = new Map<NodeId, OpenStore>();

@@ -52,7 +52,8 @@ export function createBunPorts(options: BunPortsOptions): NodePorts {
     meter,
     load: new BunLoadMeter(meter.eventLoopLag, memory),
     ...(tracer && { tracer }),
-    ...(peers && { peers, scheduleFlush: (run) => void setImmediate(run) }),
+    scheduleFlush: (run) => void setImmediate(run),
+    ...(peers && { peers }),
   };
 }
 

@@ -18,6 +18,8 @@ const TRIED_VERSIONS: readonly string[] = ["1.4.5", "1.5.0"];
 const SETTINGS: Settings = {
   // Freed memory goes back to the system after ten seconds, not at once to be fetched again for the next request.
   MIMALLOC_PURGE_DELAY: "10000",
+  // So do the free parts of pages that are in use.
+  MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000",
   // A thread that prepares memory ahead takes 8 % of two cores.
   BUN_JSC_useWarmUpMarkedBlocks: "false",
   // The two cheap tiers of the compilers begin sooner, because a node under load leaves the interpreter anyway.

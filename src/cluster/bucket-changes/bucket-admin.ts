@@ -97,13 +97,12 @@ export class BucketAdmin {
 
   /** The properties as users see them. */
   shownOf(name: string): BucketProperties {
-    const { properties, shown } = this.node.bucket(name);
-    return properties.cache === null ? this.propertiesOf(name) : shown;
+    const bucket = this.node.bucket(name);
+    return bucket.properties.cache === null ? this.propertiesOf(name, bucket) : bucket.shown;
   }
 
   /** The properties with the target n, even while a change of n is still running. */
-  private propertiesOf(name: string): BucketProperties {
-    const bucket = this.node.bucket(name);
+  private propertiesOf(name: string, bucket = this.node.bucket(name)): BucketProperties {
     const n = this.node.view.wantedN(bucket);
     return n === bucket.properties.n ? bucket.properties : { ...bucket.properties, n };
   }

@@ -9,6 +9,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
+import { type Waiter, promised, settle } from "../../base/waiter.ts";
 import { type Dotted, type Record, decodeSingle } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
@@ -24,7 +25,7 @@ import { preconditionFailed } from "../../quorum/failed-condition.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
 import { ExactWrites } from "../request/exact-write.ts";
 import { type Heard, explainHeard, hearPeer } from "../request/explain.ts";
-import { WriteForwarding } from "../request/forward-write.ts";
+import { ForwardedWrite } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
@@ -56,14 +57,12 @@ export class CacheKeys implements KeyProtocol {
   readonly reports: CacheReports;
   private readonly node: LocalNode;
   private readonly exact: ExactWrites;
-  private readonly forwarding: WriteForwarding;
 
   constructor(node: LocalNode) {
     this.node = node;
     this.caches = new Caches(node);
     this.reports = new CacheReports(node, this.caches);
     this.exact = new ExactWrites(node);
-    this.forwarding = new WriteForwarding(node);
   }
 
   defineMetrics(metrics: Metrics): void {
@@ -105,14 +104,20 @@ export class CacheKeys implements KeyProtocol {
     });
   }
 
-  async write(write: PendingWrite): Promise<CoordinatedWrite> {
+  write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    settle(waiter, this.writeAtFirst(write));
+  }
+
+  private async writeAtFirst(write: PendingWrite): Promise<CoordinatedWrite> {
     const { request, place, deadlineMonoMs } = write;
     const forwarded = { ...write, request: { ...request, consistency: CACHES_ONLY } };
     let doubt: HutchError | undefined;
     const ask = async (first: NodeId, leftMs: number): Promise<CoordinatedWrite> => {
-      if (first === this.node.id) return this.writeForwarded(write);
+      if (first === this.node.id) return this.writeHere(write);
       try {
-        return await this.forwarding.forward(forwarded, first, leftMs, false);
+        return await promised((waiter) =>
+          new ForwardedWrite(this.node, forwarded, first, waiter).begin(leftMs, false),
+        );
       } catch (thrown) {
         if (thrown instanceof PeerError && thrown.outcome === "unknown") {
           doubt = this.inDoubt(first);
@@ -134,7 +139,7 @@ export class CacheKeys implements KeyProtocol {
     const saved = importedWrite(record, CACHES_ONLY, this.node.nowMs());
     const isEndless = saved.expiry.kind === "at" && saved.expiry.wallMs === 0;
     const request = isEndless ? { ...saved, expiry: DEFAULT_EXPIRY } : saved;
-    await this.write(pendingWrite(this.node.clock, place, key, request, IMPORT_MS_MAX));
+    await this.writeAtFirst(pendingWrite(this.node.clock, place, key, request, IMPORT_MS_MAX));
     return true;
   }
 
@@ -204,8 +209,12 @@ export class CacheKeys implements KeyProtocol {
     throw new HutchError("unavailable", "Cannot serve the cache key: another node holds it");
   }
 
-  /** Decides and applies the write in one turn. Writes that this node received itself take this path too. */
-  writeForwarded(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite> {
+  writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    settle(waiter, this.writeHere(write));
+  }
+
+  /** Decides and applies the write in one turn. */
+  private writeHere(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite> {
     return this.node.mustYield(write.request) ? this.writeLater(write) : this.writeNow(write);
   }
 

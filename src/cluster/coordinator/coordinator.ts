@@ -44,6 +44,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { recordIn } from "../node/take-state.ts";
 import type { Replica } from "../replica/replica.ts";
 import { CacheKeys } from "../cache/cache-keys.ts";
+import { expectSessions } from "../request/sessions.ts";
 import { StrongKeys } from "../strong/strong-keys.ts";
 import { ChangeFeed } from "../watching/change-feed.ts";
 import { Watching } from "../watching/watching.ts";
@@ -52,29 +53,28 @@ import { ChunkSweep } from "../large/chunk-sweep.ts";
 import { ChunkWrites } from "../large/chunk-writes.ts";
 import { gatherState } from "../replicated/coordinate-get.ts";
 import { Coordination } from "../replicated/coordination.ts";
-import { MINT_MARGIN_MS } from "../request/forward-write.ts";
 import { importState } from "../replicated/import-state.ts";
 import { KeyImport } from "../imports/key-import.ts";
 import { KindVoter } from "../bucket-changes/kind-voter.ts";
 import { KeyRestore } from "../imports/key-restore.ts";
 import { CHUNK_BYTES, LargeUpload } from "../large/large-values.ts";
-import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import type { ReadRepair } from "../replicated/read-repair.ts";
 import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import { ReplicatedKeys } from "../replicated/replicated-keys.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import { RequestGate } from "../request/request-gate.ts";
-import { writeAboveQuota } from "../sizes/above-quota.ts";
 import { BucketSizes } from "../sizes/bucket-sizes.ts";
 import { Quota } from "../sizes/quota.ts";
 import { BoundedReads } from "./bounded-reads.ts";
 import { STEP_VERSION } from "../peers/peer-protocol.ts";
+import { WriteEntry } from "./write-entry.ts";
 
 export class Coordinator implements Mechanism {
   /** The node's name, as users see it. */
   readonly nodeId: string;
   readonly repairs: ReadRepair;
   readonly topics: Topics;
+  readonly writes: WriteEntry;
   readonly strong: StrongKeys;
   readonly backups: KeyRestore;
   readonly replicated: ReplicatedKeys;
@@ -149,6 +149,7 @@ export class Coordinator implements Mechanism {
     );
     const { shared, protocols, gate, chunkWrites, bucketAdmin, quota } = this;
     const parts = { shared, protocols, gate, chunkWrites, bucketAdmin, quota };
+    this.writes = new WriteEntry({ ...parts, bounded: this.bounded, keys: this });
     this.backups = new KeyRestore(parts);
     this.imports = new KeyImport(parts, this.backups, this);
     this.deletions = new PrefixDeletions(node, this);
@@ -215,28 +216,10 @@ export class Coordinator implements Mechanism {
     return stamps.isFresh(freshness) && isOpen;
   }
 
-  async write(bucketName: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult> {
-    const estimate = this.whenQuotaKnown(bucketName);
-    if (estimate !== undefined) await estimate;
-    const epoch = this.gate.enter();
-    let write: PendingWrite | undefined;
-    try {
-      write = this.pending(bucketName, key, request);
-      const { bucket } = write.place;
-      if (request.session !== "") {
-        expectSessions(bucket);
-        this.checkSession(request.session);
-      }
-      return await this.protocols[bucket.kind.name].write(write);
-    } catch (thrown) {
-      if (!(thrown instanceof HutchError) || thrown.code !== "quota-exceeded") throw thrown;
-      const result = await writeAboveQuota(this, bucketName, key, request);
-      if (result === undefined) throw thrown;
-      return result;
-    } finally {
-      if (write !== undefined) this.bounded.written(write.place);
-      this.gate.leave(epoch);
-    }
+  write(bucketName: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult> {
+    return new Promise((resolve, reject) =>
+      this.writes.write(bucketName, key, request, { resolve, reject }),
+    );
   }
 
   /**
@@ -266,38 +249,6 @@ export class Coordinator implements Mechanism {
     end: number,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     return this.chunks.bytes(bucketName, large, start, end);
-  }
-
-  /** Coordinates a write that another node has received and forwarded here. */
-  async coordinate(
-    bucketName: string,
-    key: Uint8Array,
-    request: WriteRequest,
-    budgetMs: number,
-    isLastResort = false,
-  ): Promise<CoordinatedWrite> {
-    const epoch = this.gate.enter();
-    try {
-      const mintWithinMs = Math.max(0, budgetMs - MINT_MARGIN_MS);
-      const write = this.gate.pending(bucketName, key, request, mintWithinMs);
-      const protocol = this.protocols[write.place.bucket.kind.name];
-      return await protocol.writeForwarded(isLastResort ? { ...write, isLastResort } : write);
-    } finally {
-      this.gate.leave(epoch);
-    }
-  }
-
-  /** An unlisted bucket has no quota. `pending` reports a bucket that cannot be served. */
-  private whenQuotaKnown(bucketName: string): Promise<void> | undefined {
-    const { buckets } = this.node;
-    if (!buckets.entryOf(bucketName)?.explicit.quotaBytes) return undefined;
-    return this.quota.whenKnown(buckets.get(bucketName));
-  }
-
-  private pending(bucketName: string, key: Uint8Array, request: WriteRequest): PendingWrite {
-    const write = this.gate.pending(bucketName, key, request, request.timeoutMs);
-    const admitted = this.quota.admitted(write.place.bucket, request);
-    return admitted === request ? write : { ...write, request: admitted };
   }
 
   /** Another node reads a key of a cache. */
@@ -448,6 +399,7 @@ export class Coordinator implements Mechanism {
 
   /** Refuses new requests, and resolves when the writes in flight have ended. */
   async stop(): Promise<void> {
+    this.writes.admitListed();
     this.gate.isClosed = true;
     const stopping = Promise.all([this.deletions.stop(), this.kinds.stop()]);
     this.voter.stop();
@@ -461,13 +413,4 @@ export class Coordinator implements Mechanism {
   private placeOf(bucketName: string, key: Uint8Array): KeyPlace {
     return this.node.placeOf(this.node.bucket(bucketName), key);
   }
-}
-
-function expectSessions({ name, kind }: Bucket): void {
-  if (kind.hasSessions) return;
-  throw new HutchError(
-    "bad-session",
-    `Cannot use a session with bucket "${name}": it is a ${kind.name}, where every read returns the last write; ` +
-      "omit X-Session",
-  );
 }

@@ -3,6 +3,7 @@
  * itself.
  */
 import { Semaphore } from "../../base/semaphore.ts";
+import { promised } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { takeState } from "../node/take-state.ts";
@@ -55,7 +56,7 @@ export class Deliveries {
   /** Sends to any node, including this one. */
   async send(to: NodeId, message: MergeMessage): Promise<PeerReply> {
     const { node } = this;
-    if (to === node.id) return takeState(node, message, node.id);
+    if (to === node.id) return promised((waiter) => takeState(node, message, node.id, waiter));
     const transferMs = timeoutForBytes(node.config.replicaTimeoutMs, message.record.length);
     return node.peers.call(to, message, Math.max(CALL_TIMEOUT_MS, transferMs), "repair");
   }

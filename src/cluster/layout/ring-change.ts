@@ -1,4 +1,5 @@
 /** Wires up this node's part in layout changes: the layout state, votes, joins and handovers. */
+import type { Waiter } from "../../base/waiter.ts";
 import type { Mechanism } from "../node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
 import type { Metrics } from "../../base/metrics.ts";
@@ -71,16 +72,26 @@ export class RingChange implements Mechanism {
   }
 
   /** A request may be stored only after its sender was passed over and this node has handed over. */
-  fenced(
+  fenced(request: PeerRequest, from: NodeId, waiter: Waiter<PeerReply>): Waiter<PeerReply> {
+    return this.node.view.isChanging ? this.fencedAgain(request, from, waiter) : waiter;
+  }
+
+  private fencedAgain(
     request: PeerRequest,
     from: NodeId,
-    reply: PeerReply | Promise<PeerReply>,
-  ): PeerReply | Promise<PeerReply> {
-    if (!this.node.view.isChanging || !(reply instanceof Promise)) return reply;
-    return reply.then((settled) => {
-      this.fence(request, from);
-      return settled;
-    });
+    waiter: Waiter<PeerReply>,
+  ): Waiter<PeerReply> {
+    return {
+      resolve: (reply) => {
+        try {
+          this.fence(request, from);
+        } catch (thrown) {
+          return waiter.reject(thrown);
+        }
+        waiter.resolve(reply);
+      },
+      reject: (thrown) => waiter.reject(thrown),
+    };
   }
 
   /** A member that was passed over gets no quorum under its old layouts (passed over). Throws `unavailable`. */

@@ -134,6 +134,7 @@ export class NodeMembership implements Mechanism {
     this.node.logger.warn("paused", { ms: Math.round(gapMs) });
     this.gossip.notePause();
     this.syncing.enter("paused");
+    this.node.pauseCount++;
     this.peers.dropAllLinks();
     this.node.events.paused.tell(gapMs);
   }

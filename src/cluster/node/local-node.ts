@@ -5,10 +5,14 @@
  * All members are initialized when the constructor ends. The node does not know its mechanisms. They notify each other
  * through `events`, and hook into writes through `replica.gate`, `replica.isLost` and `replica.writer.observers`.
  */
+import { pooledCopy } from "../../base/byte-pool.ts";
 import { hex } from "../../base/bytes.ts";
 import { defineCounters } from "../../base/counters.ts";
 import { CorruptionError, HutchError } from "../../base/errors.ts";
+import { JointWait } from "../../base/joint-wait.ts";
 import type { Metrics } from "../../base/metrics.ts";
+import { Stages, type Stage } from "../../base/stages.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import { type Actor, makeActor } from "../../causality/actor.ts";
 import { ContextTokens } from "../../causality/context-token.ts";
 import { type NodeId, generationOf } from "../../gossip/member.ts";
@@ -30,10 +34,11 @@ import { MARKS } from "../hints/hint-needs-repair.ts";
 import { HintStore } from "../hints/hint-store.ts";
 import { KeyCount } from "../keyspace/key-count.ts";
 import { type Store, originIdOf } from "../../storage/store.ts";
+import { type Decision, decideTogether } from "../replica/shared-batch.ts";
 import { awaitsQuorum } from "../view/missing-quorum.ts";
 import { BackgroundPace } from "../pacing/background-pace.ts";
 import { Deadlines, readTimeout } from "../pacing/deadlines.ts";
-import type { Peers, StatusReply } from "../peers/peer-messages.ts";
+import type { Peers, StatusReply, StoredReply } from "../peers/peer-messages.ts";
 import { CEILING } from "../replica/clock-ceiling.ts";
 import { encodeState } from "../replica/join-states.ts";
 import { KeyAnswers } from "../replica/key-state.ts";
@@ -48,6 +53,7 @@ import { Terms } from "../replica/terms.ts";
 import { NO_PEERS } from "../view/alone.ts";
 import { BucketCopies } from "../view/bucket-copies.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
+import { ReplicaSets } from "../view/replica-sets.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { AnnouncedVersions } from "./announced-versions.ts";
 import { HORIZON, Horizon } from "./horizon.ts";
@@ -63,7 +69,11 @@ import { StandAside } from "../peers/stand-aside.ts";
 export type LocalNodeParts = Pick<
   LocalNode,
   "config" | "directory" | "store" | "clock" | "random" | "logger" | "views" | "peers"
-> & { readonly outbound?: Outbound | undefined };
+> & {
+  readonly outbound?: Outbound | undefined;
+  /** If omitted, the stages run in a microtask. */
+  readonly stages?: Stages | undefined;
+};
 
 /**
  * The local state of a key. The receiver owns the bytes, and may return them to a client once `durable` has settled.
@@ -83,6 +93,9 @@ export class LocalNode {
   /** Open, with the retention of `causality/retention.ts`. */
   readonly store: Store;
   readonly clock: Clock;
+  readonly stages: Stages;
+  /** The writes and merges of this turn. */
+  readonly deciding: Stage<Decision>;
   readonly turnWork: TurnWork;
   readonly random: Random;
   readonly logger: Logger;
@@ -107,7 +120,15 @@ export class LocalNode {
   readonly floors: BucketFloors;
   readonly horizon: Horizon;
   readonly copies: BucketCopies;
+  readonly replicaSets: ReplicaSets;
   readonly replica: Replica;
+  /** This node's acknowledgement of a write. */
+  readonly storedReply: StoredReply;
+  /** The writes that wait for the local disk. One sync acknowledges many of them. */
+  readonly storing = new JointWait<Waiter<StoredReply>>(
+    (waiter) => waiter.resolve(this.storedReply),
+    (waiter, thrown) => waiter.reject(thrown),
+  );
   /** The writes that are stored here for replicas that are down. */
   readonly hints: HintStore;
   /** The promises that this node has made as a replica of strong keys. */
@@ -122,6 +143,8 @@ export class LocalNode {
   readonly deadlines: Deadlines;
   /** The client writes in flight, by the view with which they began. */
   readonly writes = new OperationEpochs();
+  /** The pauses of this process that have been detected. */
+  pauseCount = 0;
   private readonly partitionBits: number;
 
   /** Reads the node's own entries from the store; throws `CorruptionError` where they cannot be read. */
@@ -140,6 +163,9 @@ export class LocalNode {
     this.logger = logger;
     this.views = views;
     this.peers = peers;
+    this.stages = parts.stages ?? new Stages(clock, (run) => void Promise.resolve().then(run));
+    this.replicaSets = new ReplicaSets(views, peers);
+    this.storedReply = { kind: "stored", isDurable: config.isDurable };
     this.versions = new AnnouncedVersions(this);
     this.outbound = parts.outbound;
     this.partitionBits = partitionBitsOf(q);
@@ -157,6 +183,13 @@ export class LocalNode {
     this.horizon = new Horizon(this);
     this.copies = new BucketCopies(this.buckets, views);
     const writer = new RecordWriter(store, this.buckets, views, this.stamps, logger);
+    this.deciding = this.stages.define("decide", (all) => decideTogether(writer, this.stages, all));
+    const commits = this.stages.define<() => void>("flush", (all) =>
+      all.forEach((commit) => commit()),
+    );
+    store.commitAfter(() =>
+      this.stages.mayWrite ? new Promise((commit) => commits.add(commit)) : undefined,
+    );
     // A standalone node need not change its incarnation, because no other node knows it.
     const nextActor = peers === NO_PEERS ? undefined : () => this.nextActor();
     const name = new ReplicaName(makeActor(nodeId, incarnation), nextActor, logger);
@@ -233,8 +266,7 @@ export class LocalNode {
 
   /** True if this node is a replica of the key in any active layout, and may store the key now. */
   isOwner(place: KeyPlace): boolean {
-    const { view } = this.views;
-    if (!view.holdersOf(place).includes(view.self)) return false;
+    if (!this.replicaSets.of(place).hasSelf) return false;
     return this.leftOver.mayStore(place.partition, place.bucket.name);
   }
 
@@ -260,7 +292,7 @@ export class LocalNode {
     const { store, hints, replica } = this;
     const held = isFallback ? hints.read(place.internalKey) : replica.read(place);
     if (held === undefined) return { value: undefined, durable: undefined };
-    const value = "record" in held ? encodeState(held.record) : held.value.slice();
+    const value = "record" in held ? encodeState(held.record) : pooledCopy(held.value);
     return { value, durable: store.whenDurable(held.sequence) };
   }
 
@@ -302,7 +334,7 @@ export class LocalNode {
     const { state, hints, replica } = this;
     const { needsRepair } = hints;
     needsRepair.onUnsaved = () => state.save(needsRepair);
-    replica.onRollback = () => state.lost("rolled-back-write");
+    replica.writer.onOwnDotLost = () => state.lost("rolled-back-write");
     state.afterDamage(FLOORS, () => this.floors.rewrite());
     state.afterDamage(CEILING, () => replica.writer.rewriteCeiling());
     state.afterDamage(HORIZON, () => this.horizon.save());

@@ -1,22 +1,20 @@
 /** Merges a state from another node into the local replica of the key. */
 import { readSent } from "../../base/byte-reader.ts";
+import { HutchError } from "../../base/errors.ts";
+import { type Waiter, detour } from "../../base/waiter.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { MergeMessage, PeerReply } from "../peers/peer-messages.ts";
 import { notOwner } from "../replica/replica-rules.ts";
 import type { Store } from "../../storage/store.ts";
+import type { Decision, SharedBatches } from "../replica/shared-batch.ts";
 import type { LocalNode } from "./local-node.ts";
 
 /** The maximum number of back-pressure waits of a write. Each wait is short, or ends with a flush. */
 const ADMISSION_WAITS_MAX = 3;
 
-const ON_DISK: PeerReply = { kind: "stored", isDurable: true };
-const ACCEPTED: PeerReply = { kind: "stored", isDurable: false };
-const onDisk = (): PeerReply => ON_DISK;
-const accepted = (): PeerReply => ACCEPTED;
-
 /**
- * Returns the reply of a peer, and throws if it rejects the state.
+ * Tells the waiter the reply of a peer when the state is durable, or the reason why it was rejected.
  *
  * @param from the sender, which is this node itself when it delivers a hint to its own replica
  */
@@ -24,33 +22,71 @@ export function takeState(
   node: LocalNode,
   message: MergeMessage,
   from: NodeId,
-): PeerReply | Promise<PeerReply> {
+  waiter: Waiter<PeerReply>,
+): void {
   if (message.purpose === "write") node.foreground.operations++;
-  const { store } = node;
-  const waiting =
-    store.whenCached(message.internalKey)?.then(() => admitted(store)) ?? admitted(store);
-  // The bucket's properties and the key's replicas may change during the wait.
-  return waiting === undefined
-    ? merge(node, message, from)
-    : waiting.then(() => merge(node, message, from));
+  node.deciding.add(new Merge(node, message, from, waiter));
 }
 
-/** There is no `await` between this point and the merge. */
-function merge(
-  node: LocalNode,
-  { internalKey, record, purpose, isConditional, side }: MergeMessage,
-  from: NodeId,
-): PeerReply | Promise<PeerReply> {
-  const place = node.locate(internalKey);
-  if (!node.isOwner(place)) throw notOwner(node.view, place);
-  const incoming = recordIn(record);
-  const source = { node: from, purpose, ownedSince: 0 };
-  // A state from a linked cluster may be older than unrelated local tombstones, so the floor does not apply.
-  const isVerified = purpose === "link";
-  const options = { encoded: record, isConditional, side, isFromPeer: true, isVerified, source };
-  const durable = node.replica.merge(place, incoming, options);
-  const reply = node.config.isDurable ? onDisk : accepted;
-  return durable === undefined ? reply() : durable.then(reply);
+class Merge implements Decision {
+  readonly #node: LocalNode;
+  readonly #message: MergeMessage;
+  readonly #from: NodeId;
+  readonly #waiter: Waiter<PeerReply>;
+  readonly #pausesBefore: number;
+  #hasWaited = false;
+
+  constructor(node: LocalNode, message: MergeMessage, from: NodeId, waiter: Waiter<PeerReply>) {
+    this.#node = node;
+    this.#message = message;
+    this.#from = from;
+    this.#pausesBefore = node.pauseCount;
+    this.#waiter = waiter;
+  }
+
+  decide(batches: SharedBatches): void {
+    let durable: Promise<void> | undefined;
+    try {
+      const wait = this.#hasWaited ? undefined : this.#whenReady();
+      if (wait !== undefined) return this.#resumeAfter(wait);
+      durable = this.#merge(batches);
+    } catch (thrown) {
+      return this.#waiter.reject(thrown);
+    }
+    if (durable === undefined) this.#waiter.resolve(this.#node.storedReply);
+    else this.#node.storing.add(durable, this.#waiter);
+  }
+
+  #whenReady(): Promise<void> | undefined {
+    const { store } = this.#node;
+    const fetching = store.whenCached(this.#message.internalKey);
+    return fetching?.then(() => admitted(store)) ?? admitted(store);
+  }
+
+  #resumeAfter(wait: Promise<void>): void {
+    this.#hasWaited = true;
+    detour(wait, this.#waiter, () => this.#node.deciding.runNow(this));
+  }
+
+  /** A merge holds no epoch, so the bucket's properties and the key's replicas are looked up only now. */
+  #merge(batches: SharedBatches): Promise<void> | undefined {
+    const node = this.#node;
+    const { internalKey, record, purpose, isConditional, side } = this.#message;
+    // The state is as stale as the messages that are dropped with their links.
+    if (node.pauseCount !== this.#pausesBefore)
+      throw new HutchError(
+        "unavailable",
+        "Cannot merge the state: the node was paused since it arrived",
+      );
+    const place = node.locate(internalKey);
+    if (!node.isOwner(place)) throw notOwner(node.view, place);
+    const incoming = recordIn(record);
+    const source = { node: this.#from, purpose, ownedSince: 0 };
+    // A state from a linked cluster may be older than unrelated local tombstones, so the floor does not apply.
+    const isVerified = purpose === "link";
+    const options = { encoded: record, isConditional, side, isFromPeer: true, isVerified, source };
+    return node.replica.merge(place, incoming, options, batches.before(place, record.length));
+  }
 }
 
 /** The back-pressure of the local storage; `undefined` if there is none. Throws `overloaded` and `disk-full`. */

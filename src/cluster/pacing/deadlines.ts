@@ -68,7 +68,7 @@ export class Deadlines {
       this.waiting.delete(waiting);
       waiting.expire();
     }
-    if (this.waiting.size > 0) this.timer = this.clock.after(LOOK_EVERY_MS, () => this.look());
+    if (this.waiting.size > 0) this.timer ??= this.clock.after(LOOK_EVERY_MS, () => this.look());
   }
 
   /** Nothing more will expire. */

@@ -10,6 +10,8 @@
  * recently used. The peer sees an ordinary end of the link, and what this node has learned about the peer is kept.
  */
 import { defineCounters } from "../../base/counters.ts";
+import type { Stages } from "../../base/stages.ts";
+import { type Waiter, promised, rejectLater } from "../../base/waiter.ts";
 import { definePeerTimes } from "./peer-times.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
@@ -30,7 +32,7 @@ import {
   type Peers,
 } from "./peer-messages.ts";
 import type { VersionRange } from "./peer-protocol.ts";
-import { callTraced, isTraceable } from "./peer-trace.ts";
+import { traceCall } from "./peer-trace.ts";
 
 const EXPIRE_EVERY_MS = 10;
 /**
@@ -47,8 +49,7 @@ const CLOSED_AT_ONCE_MAX = 32;
 const CLOSE_PAUSE_MS = 10;
 
 export interface PeerClientOptions extends ConnectionPorts {
-  /** See `FlushTurn`. */
-  readonly scheduleFlush?: (run: () => void) => void;
+  readonly stages: Stages;
   /** Without a tracer, nothing is traced. */
   readonly tracer?: Tracer;
 }
@@ -77,7 +78,7 @@ export class PeerClient implements Peers {
       counters,
       times,
       onLate: (node) => this.onLate(node),
-      turn: new FlushTurn(options.clock, options.scheduleFlush),
+      turn: new FlushTurn(options.clock, options.stages),
     };
   }
 
@@ -87,30 +88,36 @@ export class PeerClient implements Peers {
     timeoutMs: number,
     priority: PeerPriority,
   ): Promise<PeerReply> {
-    const { tracer } = this.options;
-    if (tracer === undefined || !isTraceable(request) || request.trace === undefined)
-      return this.send(node, request, timeoutMs, priority);
-    return callTraced(tracer, request, request.trace, node, (traced) =>
-      this.send(node, traced, timeoutMs, priority),
-    );
+    return promised((waiter) => this.send(node, request, timeoutMs, priority, waiter));
   }
 
-  private send(
+  send(
     node: NodeId,
     request: PeerRequest,
     timeoutMs: number,
     priority: PeerPriority,
-  ): Promise<PeerReply> {
-    if (this.isClosed) return Promise.reject(new PeerError("not-sent", "closed", node));
+    waiter: Waiter<PeerReply>,
+  ): void {
+    const traced = traceCall(this.options.tracer, request, node, waiter);
+    try {
+      this.busyLinkTo(node).send(traced?.request ?? request, timeoutMs, priority, traced ?? waiter);
+    } catch (thrown) {
+      rejectLater(traced ?? waiter, thrown);
+    }
+  }
+
+  /** The link for a call, whose deadlines are watched from now on. Throws `PeerError`. */
+  private busyLinkTo(node: NodeId): PeerLink {
+    if (this.isClosed) throw new PeerError("not-sent", "closed", node);
     const link = this.links.get(node) ?? this.addLink(node);
     if (link === undefined) {
       this.counters.unreachable++;
-      return Promise.reject(new PeerError("not-sent", "unreachable", node));
+      throw new PeerError("not-sent", "unreachable", node);
     }
     this.timer ??= this.options.clock.after(EXPIRE_EVERY_MS, () => this.expire());
-    this.busy.add(link);
+    if (!link.isBusy) this.busy.add(link);
     if (this.links.size > LINKS_KEPT) this.watchIdle();
-    return link.call(request, timeoutMs, priority);
+    return link;
   }
 
   private addLink(node: NodeId): PeerLink | undefined {
@@ -158,7 +165,7 @@ export class PeerClient implements Peers {
   isReachable(node: NodeId): boolean {
     const link = this.links.get(node);
     if (link === undefined) return this.options.addressOf(node) !== undefined;
-    return link.isReachable(this.options.clock.monoMs());
+    return link.isReachable;
   }
 
   /** True if the last attempt to open a link has failed. Calling it keeps the attempts going. */
@@ -202,8 +209,8 @@ export class PeerClient implements Peers {
     return this.links.get(node)?.latency.p95Ms(this.options.clock.monoMs());
   }
 
-  latencyMeanMs(node: NodeId): number {
-    return this.links.get(node)?.latency.meanMs(this.options.clock.monoMs()) ?? 0;
+  latencyMeanMs(node: NodeId, nowMs = this.options.clock.monoMs()): number {
+    return this.links.get(node)?.latency.meanMs(nowMs) ?? 0;
   }
 
   /**

@@ -4,8 +4,8 @@
  *
  *   record        flags u8: bit 0 serving, bits 1-2 absent, same, present | record, only where present
  *   stored        flags u8: bit 0 durable
- *   coordinated   flags u8: bit 0 replay, bit 1 result | context text | record | nowMs, dropped varints | acks: n ok
- *                 primary hinted durable varints | session text | result, where the flag says so
+ *   coordinated   flags u8: bit 0 replay, bit 1 result, bit 2 value omitted | context text | record | nowMs, dropped
+ *                 varints | acks: n ok primary hinted durable varints | session text | result, where the flag says so
  *   scan          flags u8: bit 0 more, bit 1 incomplete | count varint | key, record ...
  *   failed        retry u8 | code text | message text | data text (JSON)
  *
@@ -81,7 +81,8 @@ const IS_PRESENT = 2; // the place of "present" in STATES
 
 const IS_REPLAY = 1;
 const HAS_RESULT = 1 << 1;
-const COORDINATED_FLAGS = 0b11;
+const IS_VALUE_OMITTED = 1 << 2;
+const COORDINATED_FLAGS = 0b111;
 
 const HAS_MORE = 1;
 const IS_INCOMPLETE = 1 << 1;
@@ -114,7 +115,11 @@ function encodeRecord(writer: ByteWriter, reply: RecordReply): void {
 function encodeCoordinated(writer: ByteWriter, reply: CoordinatedReply): void {
   const { acks } = reply;
   const hasResult = reply.result.length > 0;
-  writer.u8((reply.isReplay ? IS_REPLAY : 0) | (hasResult ? HAS_RESULT : 0));
+  writer.u8(
+    (reply.isReplay ? IS_REPLAY : 0) |
+      (hasResult ? HAS_RESULT : 0) |
+      (reply.isValueOmitted ? IS_VALUE_OMITTED : 0),
+  );
   writeText(writer, reply.context);
   writer.bytes(reply.record);
   writeWhole(writer, reply.nowMs);
@@ -170,6 +175,7 @@ function decodeCoordinated(reader: ByteReader): CoordinatedReply {
   return {
     kind: "coordinated",
     isReplay: (flags & IS_REPLAY) !== 0,
+    isValueOmitted: (flags & IS_VALUE_OMITTED) !== 0,
     context: readText(reader),
     record: reader.view(),
     nowMs: reader.varint(),

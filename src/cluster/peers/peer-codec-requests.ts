@@ -19,9 +19,9 @@ import {
   choiceAt,
   readFixedOrEmpty,
   readFlags,
-  readText,
   writeNodeId,
   writeText,
+  RepeatedText,
 } from "../../base/message-fields.ts";
 import { decodeWriteRequest, encodeWriteRequest } from "./peer-codec-write.ts";
 import {
@@ -79,6 +79,7 @@ const IS_CONDITIONAL = 1 << 2;
 const HAS_SIDE = 1 << 3;
 const MERGE_FLAGS = PURPOSE_MASK | IS_CONDITIONAL | HAS_SIDE;
 
+const BUCKET = new RepeatedText();
 const RARE = kinds(REQUEST_CODES, RARE_REQUESTS);
 
 export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
@@ -191,7 +192,7 @@ function decodeHint(reader: ByteReader): HintMessage {
 function decodeCoordinate(kind: CoordinateMessage["kind"], reader: ByteReader): CoordinateMessage {
   return {
     kind,
-    bucket: readText(reader),
+    bucket: BUCKET.read(reader),
     key: reader.view(),
     request: decodeWriteRequest(reader),
   };

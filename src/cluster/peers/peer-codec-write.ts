@@ -20,6 +20,7 @@ import {
   type Expiry,
   NO_CONDITION,
   type WriteRequest,
+  emptyWrite,
 } from "../../quorum/operation.ts";
 import {
   choiceAt,
@@ -30,6 +31,7 @@ import {
   writeChoice,
   writeText,
   writeWhole,
+  RepeatedText,
 } from "../../base/message-fields.ts";
 
 /** The limit for one condition. The REST API's limit of 16 KiB of headers applies long before it. */
@@ -47,6 +49,8 @@ const CONDITION_SHIFT = 4;
 const IS_ANY_ETAG = 1 << 6;
 const IS_PATCH = 1 << 7;
 const KNOWN_FLAGS = 0b1111_1111;
+
+const CONTENT_TYPE = new RepeatedText();
 
 export function encodeWriteRequest(writer: ByteWriter, request: WriteRequest): void {
   writer.u8(flagsOf(request));
@@ -99,20 +103,18 @@ function writeEtags(writer: ByteWriter, condition: Condition): void {
 
 export function decodeWriteRequest(reader: ByteReader): WriteRequest {
   const flags = readFlags(reader, KNOWN_FLAGS);
-  return {
-    kind: kindOf(flags),
-    consistency: readConsistency(reader, (flags & IS_SLOPPY) !== 0),
-    timeoutMs: reader.varint(),
-    expiry: readExpiry(reader, (flags >>> EXPIRY_SHIFT) & 0b11),
-    value: reader.view(),
-    contentType: readText(reader),
-    contentEncoding: readText(reader),
-    context: readText(reader),
-    idempotencyKey: readText(reader),
-    session: readText(reader),
-    meta: readMetadata(reader),
-    condition: readCondition(reader, flags),
-  };
+  const consistency = readConsistency(reader, (flags & IS_SLOPPY) !== 0);
+  const request = emptyWrite(kindOf(flags), consistency, reader.varint());
+  request.expiry = readExpiry(reader, (flags >>> EXPIRY_SHIFT) & 0b11);
+  request.value = reader.view();
+  request.contentType = CONTENT_TYPE.read(reader);
+  request.contentEncoding = readText(reader);
+  request.context = readText(reader);
+  request.idempotencyKey = readText(reader);
+  request.session = readText(reader);
+  request.meta = readMetadata(reader);
+  request.condition = readCondition(reader, flags);
+  return request;
 }
 
 function kindOf(flags: number): WriteRequest["kind"] {
@@ -131,7 +133,7 @@ function readConsistency(reader: ByteReader, isSloppy: boolean): Consistency {
   const dw = reader.varint();
   if (r < 1 || r > n || w < 1 || w > n || pr > r || pw > w || dw > w)
     throw new DecodeError(`Cannot read consistency: its counts contradict each other`);
-  return { level, n, r, w, pr, pw, dw, isSloppy };
+  return { n, r, w, pr, pw, dw, isSloppy, level };
 }
 
 function readExpiry(reader: ByteReader, code: number): Expiry {

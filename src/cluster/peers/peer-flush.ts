@@ -2,6 +2,7 @@
  * Schedules the sending on links. All frames of one event loop turn are sent together at its end. A link that is backed
  * up is checked again a little later, by which time more frames have joined the batch.
  */
+import type { Stage, Stages } from "../../base/stages.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
 /** The interval at which a backed-up link is checked. */
@@ -19,43 +20,26 @@ export interface Flushable {
 
 export class FlushTurn {
   private readonly clock: Clock;
-  private readonly schedule: (run: () => void) => void;
-  private dirty: Flushable[] = [];
-  private isScheduled = false;
+  private readonly dirty: Stage<Flushable>;
   private backedUp = new Set<Flushable>();
   private timer: Timer | undefined;
-  private readonly run = (): void => this.flushAll();
 
-  /** @param schedule calls back once, later in this turn or at the start of the next; later means larger batches */
-  constructor(clock: Clock, schedule?: (run: () => void) => void) {
+  constructor(clock: Clock, stages: Stages) {
     this.clock = clock;
-    this.schedule = schedule ?? ((run) => void clock.after(0, run));
+    this.dirty = stages.define("flush", flushAll);
   }
 
   /** Flushes `flushable` at the end of this turn. */
   add(flushable: Flushable): void {
     if (flushable.isDirty) return;
     flushable.isDirty = true;
-    this.dirty.push(flushable);
-    if (this.isScheduled) return;
-    this.isScheduled = true;
-    this.schedule(this.run);
+    this.dirty.add(flushable);
   }
 
   /** Flushes it when its link has had time to drain. */
   addLater(flushable: Flushable): void {
     this.backedUp.add(flushable);
     this.timer ??= this.clock.after(BACKED_UP_LOOK_MS, () => this.lookAgain());
-  }
-
-  private flushAll(): void {
-    this.isScheduled = false;
-    const { dirty } = this;
-    this.dirty = [];
-    for (const flushable of dirty) {
-      flushable.isDirty = false;
-      flushable.flush();
-    }
   }
 
   private lookAgain(): void {
@@ -69,6 +53,12 @@ export class FlushTurn {
     this.timer?.cancel();
     this.timer = undefined;
     this.backedUp = new Set();
-    this.dirty = [];
+  }
+}
+
+function flushAll(dirty: readonly Flushable[]): void {
+  for (const flushable of dirty) {
+    flushable.isDirty = false;
+    flushable.flush();
   }
 }

@@ -17,8 +17,8 @@ const BUFFER_BYTES_KEPT = 256 * 1024;
 export class FrameQueue<Owner> {
   /** The next frame is appended to this writer. */
   writer = new ByteWriter(BUFFER_BYTES_START);
-  private readonly owners: Owner[] = [];
-  private readonly starts: number[] = [];
+  private owners: Owner[] = [];
+  private starts: number[] = [];
   private head = 0;
 
   get count(): number {
@@ -89,8 +89,6 @@ export class FrameQueue<Owner> {
     if (this.count > 0 && gone * 2 < this.writer.length) return;
     if (this.count === 0) this.emptyBuffer();
     else this.shiftBuffer(gone);
-    this.owners.splice(0, this.head);
-    this.starts.splice(0, this.head);
     this.head = 0;
   }
 
@@ -98,6 +96,8 @@ export class FrameQueue<Owner> {
     if (this.writer.buffer.length > BUFFER_BYTES_KEPT)
       this.writer = new ByteWriter(BUFFER_BYTES_START);
     this.writer.reset();
+    this.owners = [];
+    this.starts = [];
   }
 
   private shiftBuffer(gone: number): void {
@@ -105,5 +105,7 @@ export class FrameQueue<Owner> {
     writer.buffer.copyWithin(0, gone, writer.length);
     writer.length -= gone;
     for (let i = this.head; i < starts.length; i++) starts[i]! -= gone;
+    this.owners.splice(0, this.head);
+    starts.splice(0, this.head);
   }
 }

@@ -9,12 +9,14 @@
  * requests and `WAITING_BYTES_MAX` bytes, and `IN_FLIGHT_MAX` requests are in flight. Lower priorities may use only a
  * part of the queues, so that quorums can always finish. At a bound, calls fail as `overloaded`.
  *
- * Invariant: a call that is neither settled nor in a queue is in `inFlight`.
+ * Invariant: `calls` has exactly the unsettled calls. A waiter is never told while the link is changing, so it may call
+ * again at once.
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { Histogram } from "../../base/metrics.ts";
-import { SlotMap } from "../../base/slots.ts";
+import { type Waiter, rejectLater } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
+import { CallTable } from "./call-table.ts";
 import { Breaker } from "./peer-breaker.ts";
 import { type ConnectionEvents, type ConnectionPorts, PeerConnection } from "./peer-connection.ts";
 import { BACKED_UP_BYTES, BATCH_BYTES_MAX, type Flushable, type FlushTurn } from "./peer-flush.ts";
@@ -108,9 +110,10 @@ interface Call {
   readonly deadlineMs: number;
   readonly isProbe: boolean;
   readonly times: Histogram;
+  readonly waiter: Waiter<PeerReply>;
+  isSent: boolean;
   isSettled: boolean;
-  readonly resolve: (reply: PeerReply) => void;
-  readonly reject: (error: unknown) => void;
+  reply: PeerReply | undefined;
 }
 
 export class PeerLink implements ConnectionEvents, Flushable {
@@ -127,10 +130,10 @@ export class PeerLink implements ConnectionEvents, Flushable {
   private readonly repair = new FrameQueue<Call>();
   /** In order of priority. */
   private readonly queues = [this.replica, this.client, this.repair] as const;
-  private readonly inFlight = new SlotMap<number, Call>();
+  private readonly calls = new CallTable<Call>();
+  private inFlightCount = 0;
   /** A call with more than `BYTES_PER_TIMEOUT`; the next one replaces it once it is settled. */
   private largeCall: Call | undefined;
-  private lastId = 0;
   /** This link's part of `counters.waitingBytes`. */
   private accountedBytes = 0;
   private lastHeardMs = -1;
@@ -143,53 +146,57 @@ export class PeerLink implements ConnectionEvents, Flushable {
 
   /** True if any call is queued or in flight. */
   get isBusy(): boolean {
-    return this.inFlight.size > 0 || this.waitingCount > 0;
+    return this.inFlightCount > 0 || this.waitingCount > 0;
   }
 
   /** False if no request should wait for this peer now. Calling it keeps the connection attempts going. */
-  isReachable(nowMs: number): boolean {
-    if (this.connection.hasFailed) {
-      this.connection.poke(nowMs);
-      return false;
-    }
-    return this.breaker.allows(nowMs);
+  get isReachable(): boolean {
+    const { connection, breaker, context } = this;
+    if (!connection.hasFailed) return breaker.isClosed || breaker.allows(context.clock.monoMs());
+    connection.poke(context.clock.monoMs());
+    return false;
   }
 
-  call(request: PeerRequest, timeoutMs: number, priority: PeerPriority): Promise<PeerReply> {
+  /** Throws if the request is not queued. */
+  send(
+    request: PeerRequest,
+    timeoutMs: number,
+    priority: PeerPriority,
+    waiter: Waiter<PeerReply>,
+  ): void {
     const nowMs = this.context.clock.monoMs();
     this.lastCallMs = nowMs;
-    if (timeoutMs <= 0) return Promise.reject(this.notSent("timeout"));
-    if (this.isFull(SHARES[priority])) return this.refuse("overloaded");
+    if (timeoutMs <= 0) throw this.notSent("timeout");
+    if (this.isFull(SHARES[priority])) throw this.refusal("overloaded");
     if (!this.breaker.allows(nowMs) || !this.connection.poke(nowMs))
-      return this.refuse("unreachable");
-    return new Promise<PeerReply>((resolve, reject) => {
-      const call: Call = {
-        id: this.lastId + 1,
-        wanted: isTraceable(request) ? REPLY_TO[request.kind] : request.kind,
-        startMs: nowMs,
-        deadlineMs: nowMs + timeoutMs,
-        isProbe: !this.breaker.isClosed,
-        times: this.context.times[request.kind],
-        isSettled: false,
-        resolve,
-        reject,
-      };
-      this.enqueue(call, request, this[priority]);
-    });
+      throw this.refusal("unreachable");
+    const call: Call = {
+      id: this.calls.nextId(),
+      wanted: isTraceable(request) ? REPLY_TO[request.kind] : request.kind,
+      startMs: nowMs,
+      deadlineMs: nowMs + timeoutMs,
+      isProbe: !this.breaker.isClosed,
+      times: this.context.times[request.kind],
+      waiter,
+      isSent: false,
+      isSettled: false,
+      reply: undefined,
+    };
+    this.enqueue(call, request, this[priority]);
   }
 
   /** @param share the part of the bounds that may be used */
   private isFull(share: number): boolean {
     return (
       this.waitingCount >= WAITING_COUNT_MAX * share ||
-      this.waitingBytes >= WAITING_BYTES_MAX * share ||
+      this.accountedBytes >= WAITING_BYTES_MAX * share ||
       this.context.counters.waitingBytes >= NODE_WAITING_BYTES_MAX
     );
   }
 
-  private refuse(reason: "overloaded" | "unreachable"): Promise<never> {
+  private refusal(reason: "overloaded" | "unreachable"): PeerError {
     this.context.counters[reason]++;
-    return Promise.reject(this.notSent(reason));
+    return this.notSent(reason);
   }
 
   private notSent(reason: PeerError["reason"]): PeerError {
@@ -201,21 +208,17 @@ export class PeerLink implements ConnectionEvents, Flushable {
     const start = writer.length;
     try {
       writeRequestFrame(writer, call.id, request);
+      if (!this.fits(writer.length - start)) throw this.refusal("overloaded");
     } catch (error) {
       writer.length = start;
-      return call.reject(error);
+      throw error;
     }
-    if (!this.fits(writer.length - start)) {
-      writer.length = start;
-      this.context.counters.overloaded++;
-      return call.reject(this.notSent("overloaded"));
-    }
-    this.lastId = call.id;
+    this.calls.add(call);
     if (writer.length - start > BYTES_PER_TIMEOUT && this.largeCall?.isSettled !== false)
       this.largeCall = call;
     queue.push(call, start);
     this.breaker.begin();
-    this.account();
+    this.account(this.accountedBytes + writer.length - start);
     this.context.counters.requests++;
     this.context.turn.add(this);
   }
@@ -238,8 +241,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     return this.replica.bytes + this.client.bytes + this.repair.bytes;
   }
 
-  private account(): void {
-    const bytes = this.waitingBytes;
+  private account(bytes = this.waitingBytes): void {
     this.context.counters.waitingBytes += bytes - this.accountedBytes;
     this.accountedBytes = bytes;
   }
@@ -248,8 +250,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
   flush(): void {
     const nowMs = this.context.clock.monoMs();
     // The waiting requests go out on the new link, once it is open.
-    if (this.inFlight.size === 0 && this.connection.isWorn) this.connection.renew();
-    while (this.connection.isOpen && this.waitingCount > 0 && this.inFlight.size < IN_FLIGHT_MAX) {
+    if (this.inFlightCount === 0 && this.connection.isWorn) this.connection.renew();
+    while (this.connection.isOpen && this.waitingCount > 0 && this.inFlightCount < IN_FLIGHT_MAX) {
       if (this.connection.bufferedBytes > BACKED_UP_BYTES) {
         this.context.turn.addLater(this);
         break;
@@ -264,11 +266,13 @@ export class PeerLink implements ConnectionEvents, Flushable {
     const { version } = this.connection;
     const batch = beginBatch(Math.min(this.waitingBytes, BATCH_BYTES_MAX), version);
     for (const queue of this.queues) {
-      const room = IN_FLIGHT_MAX - this.inFlight.size;
+      if (queue.count === 0) continue;
+      const room = IN_FLIGHT_MAX - this.inFlightCount;
       queue.moveInto(batch, BATCH_BYTES_MAX, room, (call, writer, start) => {
         if (call.isSettled) return false;
         setBudget(writer, start, call.deadlineMs - nowMs);
-        this.inFlight.set(call.id, call);
+        call.isSent = true;
+        this.inFlightCount++;
         return true;
       });
     }
@@ -282,32 +286,40 @@ export class PeerLink implements ConnectionEvents, Flushable {
     const nowMs = this.context.clock.monoMs();
     this.lastHeardMs = nowMs;
     this.context.counters.bytesIn += bytes.length;
+    const replied: Call[] = [];
     try {
       const frames = new FrameReader(bytes, this.connection.version);
-      while (frames.next()) this.match(frames, nowMs);
+      while (frames.next()) this.match(frames, nowMs, replied);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.garbled(error);
     }
     if (this.waitingCount > 0) this.context.turn.add(this);
+    for (const { waiter, reply } of replied) waiter.resolve(reply!);
   }
 
   /** A reply to a call that has timed out is ignored. A reply to an id that was never used is a protocol error. */
-  private match(frames: FrameReader, nowMs: number): void {
-    if (!frames.isReply || frames.id > this.lastId)
+  private match(frames: FrameReader, nowMs: number, replied: Call[]): void {
+    if (!frames.isReply || frames.id > this.calls.lastId)
       throw new DecodeError("Cannot take message: it is a response to no pending request");
-    const call = this.inFlight.get(frames.id);
-    if (call === undefined) return;
+    const call = this.calls.get(frames.id);
+    if (call === undefined || !call.isSent) return;
     const reply = frames.readReply();
     if (reply.kind !== call.wanted && reply.kind !== "failed")
       throw new DecodeError(`Cannot take reply: want ${call.wanted}, got ${reply.kind}`);
-    this.inFlight.delete(call.id);
+    this.remove(call);
     this.breaker.succeeded();
     call.times.record(nowMs - call.startMs);
     this.noteIfLate(call, nowMs);
     if (reply.kind === "record") this.latency.record(nowMs - call.startMs, nowMs);
+    call.reply = reply;
+    replied.push(call);
+  }
+
+  private remove(call: Call): void {
     call.isSettled = true;
-    call.resolve(reply);
+    this.calls.delete(call);
+    if (call.isSent) this.inFlightCount--;
   }
 
   /** A peer that violates the protocol counts as failed, and none of its frames counts as a reply. */
@@ -320,23 +332,18 @@ export class PeerLink implements ConnectionEvents, Flushable {
   /** Fails the calls whose deadline has passed. */
   expire(nowMs: number): void {
     let isSilent = false;
-    for (const call of this.inFlight.values()) {
-      if (call.deadlineMs > nowMs) continue;
-      this.inFlight.delete(call.id);
-      if (call.wanted === "record") this.latency.record(nowMs - call.startMs, nowMs);
-      this.timedOut(call, "unknown", nowMs);
-      isSilent ||= this.lastHeardMs < call.startMs;
+    for (const call of this.calls.where(({ deadlineMs }) => deadlineMs <= nowMs)) {
+      if (call.isSettled) continue;
+      if (call.isSent && call.wanted === "record") this.latency.record(nowMs - call.startMs, nowMs);
+      this.timedOut(call, nowMs);
+      isSilent ||= call.isSent && this.lastHeardMs < call.startMs;
     }
-    for (const queue of this.queues)
-      queue.forEach((call) => {
-        if (!call.isSettled && call.deadlineMs <= nowMs) this.timedOut(call, "not-sent", nowMs);
-      });
     // A link that was silent for a whole call may be dead while TCP still waits, so the probe gets a new link.
     if (isSilent && !this.breaker.isClosed) this.connection.drop("silent");
     if (this.waitingCount > 0) this.context.turn.add(this);
   }
 
-  private timedOut(call: Call, outcome: PeerError["outcome"], nowMs: number): void {
+  private timedOut(call: Call, nowMs: number): void {
     const isTelling =
       call.deadlineMs - call.startMs >= TELLING_TIMEOUT_MS &&
       this.connection.isOpen &&
@@ -346,7 +353,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.context.counters.timeouts++;
     this.noteIfLate(call, nowMs);
     call.times.record(nowMs - call.startMs);
-    this.settleWith(call, new PeerError(outcome, "timeout", this.node));
+    this.fail(call, "timeout");
   }
 
   /**
@@ -364,9 +371,12 @@ export class PeerLink implements ConnectionEvents, Flushable {
       this.context.onLate?.(this.node);
   }
 
-  private settleWith(call: Call, error: PeerError): void {
-    call.isSettled = true;
-    call.reject(error);
+  private fail(call: Call, reason: PeerError["reason"]): void {
+    this.remove(call);
+    rejectLater(
+      call.waiter,
+      new PeerError(call.isSent ? "unknown" : "not-sent", reason, this.node),
+    );
   }
 
   opened(): void {
@@ -379,27 +389,19 @@ export class PeerLink implements ConnectionEvents, Flushable {
 
   /** A lost link counts as one failure, however many calls were on it. */
   ended(): void {
-    if (this.inFlight.size > 0) this.breaker.failed(this.context.clock.monoMs());
+    if (this.inFlightCount > 0) this.breaker.failed(this.context.clock.monoMs());
     this.rejectAll("unreachable");
   }
 
   /** @param reason the reason for the calls that were not sent */
   private rejectAll(reason: "unreachable" | "closed"): void {
-    const lost = [...this.inFlight.values()];
-    this.inFlight.clear();
-    for (const queue of this.queues) {
-      queue.forEach((call) => this.abandon(call, "not-sent", reason));
-      queue.clear();
-    }
+    this.context.counters.lost += this.inFlightCount;
+    for (const queue of this.queues) queue.clear();
     this.account();
-    this.context.counters.lost += lost.length;
-    for (const call of lost) this.abandon(call, "unknown", reason === "closed" ? "closed" : "lost");
-  }
-
-  private abandon(call: Call, outcome: PeerError["outcome"], reason: PeerError["reason"]): void {
-    if (call.isSettled) return;
-    if (call.isProbe) this.breaker.probeAbandoned();
-    this.settleWith(call, new PeerError(outcome, reason, this.node));
+    for (const call of this.calls.where(() => true)) {
+      if (call.isProbe) this.breaker.probeAbandoned();
+      this.fail(call, call.isSent && reason !== "closed" ? "lost" : reason);
+    }
   }
 
   /** Clears all failures, because the node has come up. */

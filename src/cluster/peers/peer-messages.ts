@@ -21,6 +21,7 @@ import {
   varint,
   whole,
 } from "../../base/message-table.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { WriteResult, WriteRequest } from "../../quorum/operation.ts";
 
@@ -219,6 +220,8 @@ export interface CoordinatedReply extends Omit<WriteResult, "state"> {
   readonly kind: "coordinated";
   /** The coordinator's state after the write. */
   readonly record: Uint8Array;
+  /** The only value of `record` is left empty, because it is the value of the request. Since version 8. */
+  readonly isValueOmitted: boolean;
   /** The Unix ms at which the coordinator evaluated expiry. */
   readonly nowMs: number;
   readonly conflictDropped: number;
@@ -282,18 +285,19 @@ export type KnockReply = ReplyOf<"knock">;
 /** The order in which requests are served under load. Replica work comes first, because it lets quorums finish. */
 export type PeerPriority = "replica" | "client" | "repair";
 
-/** Handles the requests of peers. A thrown `HutchError` becomes a `failed` reply. */
+/** The node at the other end of a link. It has presented the cluster's id. */
+export interface Sender {
+  readonly node: NodeId;
+  /** The protocol version of the link. */
+  readonly version: number;
+  /** The names in its verified certificate; `undefined` without TLS. */
+  readonly certified: readonly string[] | undefined;
+}
+
+/** Handles the requests of peers. A `HutchError`, thrown or told to the waiter, becomes a `failed` reply. */
 export interface PeerHandler {
-  /**
-   * `from` has presented the cluster's id. After `budgetMs`, the requester no longer waits. `certified` has the names
-   * in the other side's verified certificate, and is undefined without TLS.
-   */
-  handle(
-    request: PeerRequest,
-    from: NodeId,
-    budgetMs: number,
-    certified?: readonly string[],
-  ): PeerReply | Promise<PeerReply>;
+  /** After `budgetMs`, the sender no longer waits. */
+  handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void;
 }
 
 /**
@@ -313,7 +317,18 @@ export class PeerError extends Error {
 
 /** Sends requests to other nodes. */
 export interface Peers {
-  /** Rejects with `PeerError` where there is no reply; a `failed` reply is a reply. */
+  /**
+   * Tells the waiter of the reply, which may be `failed`, or of a `PeerError` if there is none. It does not throw, and
+   * tells the waiter only after it has returned.
+   */
+  send(
+    node: NodeId,
+    request: PeerRequest,
+    timeoutMs: number,
+    priority: PeerPriority,
+    waiter: Waiter<PeerReply>,
+  ): void;
+  /** `send` with a promise, for the rare messages. */
   call(
     node: NodeId,
     request: PeerRequest,
@@ -332,5 +347,5 @@ export interface Peers {
   /** 95th percentile of its recent read replies, ms; `undefined` with too few. */
   latencyP95Ms(node: NodeId): number | undefined;
   /** Exponentially weighted mean of its replies, ms; for the order of reads. */
-  latencyMeanMs(node: NodeId): number;
+  latencyMeanMs(node: NodeId, nowMs?: number): number;
 }

@@ -20,6 +20,7 @@
  * trailing bytes, is a `DecodeError` and ends the link.
  */
 import { assert } from "../../base/assert.ts";
+import { pooledBytes } from "../../base/byte-pool.ts";
 import { ByteReader, DecodeError, readU32 } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
 import {
@@ -45,7 +46,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 1, max: 7 };
+export const VERSIONS: VersionRange = { min: 1, max: 8 };
 /** The first protocol version with CRDTs. The batch format is unchanged. */
 export const MERGING_VERSION = 2;
 /** The first protocol version that runs Redis commands at the key's coordinator. The batch format is unchanged. */
@@ -76,6 +77,8 @@ export const TIMELINE_VERSION = 7;
 export const LOSSES_VERSION = 7;
 /** The first protocol version that tells abstaining voters of a removal. The batch format is unchanged. */
 export const REMOVAL_NOTICE_VERSION = 7;
+/** The first protocol version whose reply to a forwarded write may omit the value. The batch format is unchanged. */
+export const SHORT_REPLY_VERSION = 8;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;
@@ -168,7 +171,7 @@ function endFrame(writer: ByteWriter, start: number): void {
 
 /** An empty batch with capacity for `frameBytes`. */
 export function beginBatch(frameBytes: number, version: number): ByteWriter {
-  const batch = new ByteWriter(BATCH_HEAD_BYTES + frameBytes);
+  const batch = new ByteWriter(pooledBytes(BATCH_HEAD_BYTES + frameBytes));
   batch.u8(version);
   batch.u32(0);
   batch.u32(0);

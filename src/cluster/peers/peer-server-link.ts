@@ -1,6 +1,6 @@
 /**
- * The server side of one link: it passes a peer's requests to the handler, and sends the replies. Replies that are
- * ready in the same turn are sent in one batch.
+ * The server side of one link: it passes a peer's requests to the handler, and sends the replies. Messages are
+ * served at the end of the turn in which they arrive, and replies that are ready by then are sent in one batch.
  *
  * A request whose budget has expired is dropped before its handler runs, and so is an expired reply. Bounds: at most
  * `LINK_WORK_MAX` requests of one link and `NODE_WORK_MAX` in total are in progress. At most `LINK_REPLY_BYTES_MAX` and
@@ -9,6 +9,8 @@
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
+import type { Stage } from "../../base/stages.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
@@ -18,7 +20,7 @@ import { failedReply, failedReplyOf } from "./peer-failure.ts";
 import { BACKED_UP_BYTES, BATCH_BYTES_MAX, type Flushable, type FlushTurn } from "./peer-flush.ts";
 import { FrameQueue } from "./peer-frames.ts";
 import type { PeerTimes } from "./peer-link.ts";
-import type { PeerHandler, PeerReply, PeerRequest } from "./peer-messages.ts";
+import type { PeerHandler, PeerReply, PeerRequest, Sender } from "./peer-messages.ts";
 import {
   BATCH_HEAD_BYTES,
   beginBatch,
@@ -77,21 +79,55 @@ export interface ServerLinkContext {
   /** The time from a request to its reply. */
   readonly times: PeerTimes;
   readonly turn: FlushTurn;
+  readonly receiving: Stage<ServerLink>;
   /** Called before each incoming message, so that the node can first detect a pause of its process. */
   onInbound?(): void;
   onEnded(link: ServerLink): void;
 }
 
-export class ServerLink implements LinkEvents, Flushable {
+/** A request that its handler has not finished. */
+class ServedRequest implements Waiter<PeerReply> {
+  readonly kind: PeerRequest["kind"];
+  readonly id: number;
+  readonly startMs: number;
+  readonly deadlineMs: number;
+  readonly #link: ServerLink;
+
+  constructor(
+    link: ServerLink,
+    kind: PeerRequest["kind"],
+    id: number,
+    startMs: number,
+    deadlineMs: number,
+  ) {
+    this.kind = kind;
+    this.id = id;
+    this.startMs = startMs;
+    this.deadlineMs = deadlineMs;
+    this.#link = link;
+  }
+
+  resolve(reply: PeerReply): void {
+    this.#link.finish(this, reply);
+  }
+
+  reject(thrown: unknown): void {
+    this.#link.fail(this, thrown);
+  }
+}
+
+export class ServerLink implements LinkEvents, Flushable, Sender {
   readonly node: NodeId;
+  readonly version: number;
   isDirty = false;
   private readonly link: Link;
   private readonly mayOnlyKnock: boolean;
-  private readonly version: number;
   private readonly context: ServerLinkContext;
   private readonly age: LinkAge;
   /** The owner of each reply in the queue is its deadline. */
   private readonly replies = new FrameQueue<number>();
+  /** The messages of this turn, which flow control bounds. */
+  private inbox: Uint8Array[] = [];
   private inWork = 0;
   /** This link's part of `counters.replyBytes`. */
   private accountedBytes = 0;
@@ -106,7 +142,22 @@ export class ServerLink implements LinkEvents, Flushable {
     this.age = new LinkAge(context.clock.monoMs());
   }
 
+  get certified(): readonly string[] | undefined {
+    return this.link.certified;
+  }
+
   message(bytes: Uint8Array): void {
+    if (this.inbox.push(bytes) === 1) this.context.receiving.add(this);
+  }
+
+  /** Serves the messages that have arrived. Those of a link that this node has closed meanwhile are dropped. */
+  receive(): void {
+    const { inbox } = this;
+    this.inbox = [];
+    for (const bytes of inbox) if (!this.isEnded) this.takeBatch(bytes);
+  }
+
+  private takeBatch(bytes: Uint8Array): void {
     const { counters, clock } = this.context;
     this.context.onInbound?.();
     counters.bytesIn += bytes.length;
@@ -136,12 +187,12 @@ export class ServerLink implements LinkEvents, Flushable {
     const { counters, clock } = this.context;
     counters.requests++;
     const deadlineMs = sentMs + budgetMs;
-    const leftMs = deadlineMs - clock.monoMs();
-    if (leftMs <= 0) counters.expired++;
+    const nowMs = clock.monoMs();
+    if (nowMs >= deadlineMs) counters.expired++;
     else if (request === undefined) this.reply(id, deadlineMs, NOT_IMPLEMENTED);
     else if (this.mayOnlyKnock && request.kind !== "knock") this.reply(id, deadlineMs, ONLY_KNOCKS);
     else if (this.isFull()) this.refuse(id, deadlineMs);
-    else this.serve(request, id, deadlineMs, leftMs);
+    else this.serve(request, new ServedRequest(this, request.kind, id, nowMs, deadlineMs));
   }
 
   private isFull(): boolean {
@@ -161,34 +212,25 @@ export class ServerLink implements LinkEvents, Flushable {
     if (this.replies.bytes > LINK_REPLY_BYTES_MAX + EXCESS_BYTES_MAX) this.close();
   }
 
-  private serve(request: PeerRequest, id: number, deadlineMs: number, leftMs: number): void {
+  private serve(request: PeerRequest, served: ServedRequest): void {
     this.inWork++;
     this.context.counters.inWork++;
-    let reply: PeerReply | Promise<PeerReply>;
     try {
-      reply = this.context.handler.handle(request, this.node, leftMs, this.link.certified);
+      this.context.handler.handle(request, this, served.deadlineMs - served.startMs, served);
     } catch (error) {
-      reply = this.failed(request, error);
+      this.fail(served, error);
     }
-    const { times, clock } = this.context;
-    if (!(reply instanceof Promise)) {
-      times[request.kind].record(clock.monoMs() - (deadlineMs - leftMs));
-      return this.finish(id, deadlineMs, reply);
-    }
-    const finish = (settled: PeerReply): void => {
-      times[request.kind].record(clock.monoMs() - (deadlineMs - leftMs));
-      this.finish(id, deadlineMs, settled);
-    };
-    reply.then(finish, (error: unknown) => finish(this.failed(request, error)));
   }
 
-  private failed({ kind }: PeerRequest, error: unknown): PeerReply {
+  fail(served: ServedRequest, error: unknown): void {
+    const { kind } = served;
     if (!(error instanceof HutchError))
       this.context.logger.error("peer_request_failed", { kind, reason: messageOf(error) });
-    return failedReplyOf(error);
+    this.finish(served, failedReplyOf(error));
   }
 
-  private finish(id: number, deadlineMs: number, reply: PeerReply): void {
+  finish({ kind, id, startMs, deadlineMs }: ServedRequest, reply: PeerReply): void {
+    this.context.times[kind].record(this.context.clock.monoMs() - startMs);
     this.inWork--;
     this.context.counters.inWork--;
     if (this.isEnded) return;
@@ -250,7 +292,9 @@ export class ServerLink implements LinkEvents, Flushable {
     this.link.send(sealBatch(batch));
   }
 
+  /** The last messages of a peer that has closed the link are still served. */
   ended(): void {
+    this.receive();
     if (this.isEnded) return;
     this.isEnded = true;
     this.replies.clear();
@@ -259,6 +303,7 @@ export class ServerLink implements LinkEvents, Flushable {
   }
 
   close(): void {
+    this.inbox = [];
     this.link.close();
     this.ended();
   }

@@ -7,6 +7,7 @@
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { attempt } from "../../base/errors.ts";
+import type { Stages } from "../../base/stages.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { MinuteLog } from "../../ports/minute-log.ts";
 import type {
@@ -47,8 +48,7 @@ export interface PeerServerOptions extends Pick<
   isDuplicate?(node: NodeId, incarnation: number): boolean;
   /** While this is true every link is refused with 503, so that no other node sees our hello. */
   isHidden?(): boolean;
-  /** See `FlushTurn`. */
-  readonly scheduleFlush?: (run: () => void) => void;
+  readonly stages: Stages;
 }
 
 export class PeerServer {
@@ -62,14 +62,17 @@ export class PeerServer {
 
   /** Starts to accept links. */
   constructor(options: PeerServerOptions) {
-    const { clock, logger, transport, scheduleFlush } = options;
+    const { clock, logger, transport, stages } = options;
     this.options = options;
     this.refusals = new MinuteLog(logger, "peer_refused");
     this.context = {
       ...options,
       counters: this.counters,
       times: this.times,
-      turn: new FlushTurn(clock, scheduleFlush),
+      turn: new FlushTurn(clock, stages),
+      receiving: stages.define("receive", (links) => {
+        for (const link of links) link.receive();
+      }),
       onEnded: (link) => void this.links.delete(link),
     };
     transport.onConnect((hello, from, certified) => this.accept(hello, from, certified));

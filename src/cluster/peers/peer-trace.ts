@@ -15,8 +15,9 @@ import {
   TRACE_STATE_LENGTH_MAX,
   type TraceContext,
 } from "../../base/trace-context.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
-import type { Tracer } from "../../ports/tracer.ts";
+import type { Tracer, Span } from "../../ports/tracer.ts";
 import { readText, writeText } from "../../base/message-fields.ts";
 import {
   type FrequentRequest,
@@ -61,52 +62,56 @@ export function readTrace(reader: ByteReader): TraceContext {
   return { traceId, spanId, state };
 }
 
-/** Sends a request in a child span of the requester. `call` gets the request with the context of that span. */
-export function callTraced(
-  tracer: Tracer,
-  request: FrequentRequest,
-  trace: TraceContext,
+/** The span of an outgoing request; `undefined` if the request is not traced. */
+export function traceCall(
+  tracer: Tracer | undefined,
+  request: PeerRequest,
   node: NodeId,
-  call: (request: PeerRequest) => Promise<PeerReply>,
-): Promise<PeerReply> {
-  const span = tracer.child(trace, `peer ${request.kind}`, "client");
-  span.set("rpc.system", "hutch");
-  span.set("rpc.method", request.kind);
-  span.set("hutch.peer.id", node);
-  const replied = call({ ...request, trace: span.context });
-  replied.then(
-    (reply) => span.end(faultIn(reply)),
-    (thrown: unknown) => span.end(thrown instanceof PeerError ? thrown.reason : "failed"),
-  );
-  return replied;
+  waiter: Waiter<PeerReply>,
+): TracedRequest | undefined {
+  if (tracer === undefined || !isTraceable(request) || request.trace === undefined)
+    return undefined;
+  const span = tracer.child(request.trace, `peer ${request.kind}`, "client");
+  return new TracedRequest(span, request, node, waiter);
 }
 
-/** Handles a peer's request, in a child span of its call if it is traced. */
-export function answerTraced(
+/** The span in which a peer's request is handled; `undefined` if the request is not traced. */
+export function traceAnswer(
   tracer: Tracer | undefined,
   request: PeerRequest,
   from: NodeId,
-  answer: (request: PeerRequest) => PeerReply | Promise<PeerReply>,
-): PeerReply | Promise<PeerReply> {
-  const trace = tracer === undefined ? undefined : traceOf(request);
-  if (tracer === undefined || trace === undefined) return answer(request);
-  const span = tracer.child(trace, `answer ${request.kind}`, "server");
-  span.set("rpc.system", "hutch");
-  span.set("rpc.method", request.kind);
-  span.set("hutch.peer.id", from);
-  const within = { ...request, trace: span.context } as PeerRequest;
-  try {
-    const reply = answer(within);
-    if (reply instanceof Promise)
-      reply.then(
-        (settled) => span.end(faultIn(settled)),
-        (thrown: unknown) => span.end(faultOf(thrown)),
-      );
-    else span.end(faultIn(reply));
-    return reply;
-  } catch (thrown) {
-    span.end(faultOf(thrown));
-    throw thrown;
+  waiter: Waiter<PeerReply>,
+): TracedRequest | undefined {
+  if (tracer === undefined || !isTraceable(request) || request.trace === undefined)
+    return undefined;
+  const span = tracer.child(request.trace, `answer ${request.kind}`, "server");
+  return new TracedRequest(span, request, from, waiter);
+}
+
+/** Ends a span with the outcome of its request, and passes the outcome on. */
+export class TracedRequest implements Waiter<PeerReply> {
+  /** The request with the context of the span. */
+  readonly request: FrequentRequest;
+  readonly #span: Span;
+  readonly #waiter: Waiter<PeerReply>;
+
+  constructor(span: Span, request: FrequentRequest, peer: NodeId, waiter: Waiter<PeerReply>) {
+    span.set("rpc.system", "hutch");
+    span.set("rpc.method", request.kind);
+    span.set("hutch.peer.id", peer);
+    this.request = { ...request, trace: span.context };
+    this.#span = span;
+    this.#waiter = waiter;
+  }
+
+  resolve(reply: PeerReply): void {
+    this.#span.end(faultIn(reply));
+    this.#waiter.resolve(reply);
+  }
+
+  reject(thrown: unknown): void {
+    this.#span.end(faultOf(thrown));
+    this.#waiter.reject(thrown);
   }
 }
 
@@ -128,6 +133,7 @@ function faultIn(reply: PeerReply): string | undefined {
 }
 
 function faultOf(thrown: unknown): string | undefined {
+  if (thrown instanceof PeerError) return thrown.reason;
   if (!(thrown instanceof HutchError)) return "failed";
   return REFUSALS.has(thrown.code) ? undefined : thrown.code;
 }

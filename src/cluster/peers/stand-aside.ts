@@ -85,17 +85,15 @@ export class StandAside {
     this.#lastDoubtMs = this.#clock.monoMs();
   }
 
-  /** Waits for the replication of such a write. If that fails, its retry has to ask this node, however slow it is. */
-  async notingDoubt(replicated: Promise<void>): Promise<void> {
+  /** The replication of such a write has begun. */
+  beginReplicating(): void {
     this.#unsettledCount++;
-    try {
-      await replicated;
-    } catch (thrown) {
-      this.noteDoubt();
-      throw thrown;
-    } finally {
-      this.#unsettledCount--;
-    }
+  }
+
+  /** The retry of a write that was not acknowledged has to ask this node, however slow it is. */
+  endReplicating(isAcknowledged: boolean): void {
+    this.#unsettledCount--;
+    if (!isAcknowledged) this.noteDoubt();
   }
 
   hasDoubtsWithin(windowMs: number): boolean {

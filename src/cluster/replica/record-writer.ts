@@ -49,8 +49,7 @@ export interface WritePlan {
   /** The base state, if it is not the replica's. The result is then stored as a hint, not under its key. */
   readonly before?: Record | undefined;
   /**
-   * Adds to the write's own batch, so that all of it becomes durable together. The bytes are valid only during the
-   * call.
+   * Adds to the write's own batch, so that all of it becomes durable together. The plan may keep the bytes.
    */
   addTo?(batch: WriteBatch, encoded: Uint8Array, side: SideEntry | undefined): void;
 }
@@ -62,6 +61,12 @@ export class RecordWriter {
   /** The node's hybrid logical clock. Its ceiling on disk never falls behind it. */
   readonly clock: HybridClock;
   readonly views: ViewHolder;
+  /** The number of times that the store has rolled back. */
+  rollbackCount = 0;
+  /** Called as soon as a write under the replica's own actor is rolled back, so before the next dot is assigned. */
+  onOwnDotLost: () => void = () => undefined;
+  /** The sequence number of the last such write. */
+  private ownDotSequence = 0;
   private readonly buckets: Buckets;
   private readonly stamps: WriteStamps;
   private readonly ceiling: ClockCeiling;
@@ -84,9 +89,18 @@ export class RecordWriter {
     this.stamps = stamps;
     this.ceiling = new ClockCeiling(store, logger);
     this.clock = new HybridClock(this.ceiling.stored);
+    store.onRollback(() => this.rolledBack());
   }
 
-  /** Replaces the stored record `before` with `after`. Resolves when it is durable. */
+  private rolledBack(): void {
+    this.rollbackCount++;
+    this.ceiling.takenBack(0);
+    if (this.ownDotSequence <= this.store.lastSequence) return;
+    this.ownDotSequence = 0;
+    this.onOwnDotLost();
+  }
+
+  /** Replaces the stored record `before` with `after`. Resolves when it is durable. A merge has no plan. */
   write(
     place: KeyPlace,
     before: Uint8Array | undefined,
@@ -99,7 +113,7 @@ export class RecordWriter {
     else this.list(batch, place.bucket);
     if (side !== undefined) batch.put(side.key, side.value);
     plan?.addTo?.(batch, after, side);
-    return this.apply(batch, [place]);
+    return this.apply(batch, [place], plan !== undefined && plan.actor === undefined);
   }
 
   /** Adds one record to a batch for `apply`. */
@@ -132,8 +146,8 @@ export class RecordWriter {
   }
 
   /** Applies a batch from `put` and `drop`. There must be no `await` between reading the old records and this call. */
-  apply(batch: WriteBatch, changed: readonly KeyPlace[]): Promise<void> {
-    const { ceiling, stamps } = this;
+  apply(batch: WriteBatch, changed: readonly KeyPlace[], hasOwnDot = false): Promise<void> {
+    const { ceiling, stamps, rollbackCount } = this;
     const ceilingBefore = ceiling.stored;
     ceiling.raiseIn(batch, this.clock.last);
     let durable: Promise<void>;
@@ -145,6 +159,9 @@ export class RecordWriter {
       this.takenBack(changed);
       throw thrown;
     }
+    // The store may roll a batch back before `apply` returns, when it starts the next log segment.
+    if (hasOwnDot && this.rollbackCount !== rollbackCount) this.onOwnDotLost();
+    else if (hasOwnDot) this.ownDotSequence = this.store.lastSequence;
     for (const { fingerprint } of changed) stamps.written(fingerprint);
     if (ceiling.stored !== ceilingBefore) durable.catch(() => ceiling.takenBack(ceilingBefore));
     this.unsettled.add(durable, changed);

@@ -61,9 +61,9 @@ export function recallStored(
 
 /** Copies a record so that none of its values points into storage. `own` needs no copy. */
 export function ownedRecord(record: Record, own: Uint8Array): Record {
-  const isOwned = record.every(({ values }) =>
-    values.every(({ payload }) => payload.value === own),
-  );
+  let isOwned = true;
+  for (const { values } of record)
+    for (const { payload } of values) isOwned &&= payload.value === own;
   return isOwned
     ? record
     : record.map((entry) => ({

@@ -20,7 +20,7 @@ import type { DecodedContext } from "../../causality/context-token.ts";
 import { type HybridClock, type Observation, hlcOfWallMs } from "../../causality/hlc.ts";
 import { collapse } from "../../causality/lww.ts";
 import { siblingCount } from "../../causality/pieces.ts";
-import { type Record, encodeRecord } from "../../causality/record.ts";
+import { type Record, encodeRecord, supersedes, onlyPayloadOf } from "../../causality/record.ts";
 import { entryOf, knowsAll, merge, valueCount } from "../../causality/siblings.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
@@ -56,6 +56,7 @@ import {
   notHealedYet,
 } from "./replica-rules.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
+import type { SharedBatch } from "./shared-batch.ts";
 import { type WriteDecision, type WriteSetting, decideWrite } from "./write-decision.ts";
 
 /** A scratch buffer above this size is released after use. */
@@ -63,22 +64,21 @@ const SCRATCH_BYTES_MAX = 1024 * 1024;
 /** The number of siblings of one key at which a warning is logged. */
 const SIBLINGS_WARN = 10;
 
-/** Retains the bytes passed to `WritePlan.addTo`. An oversized scratch buffer is never reused, so it needs no copy. */
-export function keptState(encoded: Uint8Array): Uint8Array {
-  return encoded.length > SCRATCH_BYTES_MAX ? encoded : encoded.slice();
+/** A `WritePlan` with the choice of a batch. */
+export interface MintPlan extends WritePlan {
+  /** The batch that the write shares with others. The plan then adds nothing to it. */
+  readonly shared?: SharedBatch | undefined;
 }
 
 /** The result of a merge. */
 export interface JoinedState {
   readonly stored: StoreRead | undefined;
-  /**
-   * `undefined` if the stored state already covers the incoming one. Otherwise a view that the next call overwrites,
-   * unless it is `MergeOptions.encoded`.
-   */
+  /** `undefined` if the stored state already covers the incoming one. It may be `MergeOptions.encoded`. */
   readonly after: Uint8Array | undefined;
 }
 
 const ALONE: WritePlan = { actor: undefined, before: undefined };
+const NO_STATE: Record = [];
 const PLAIN_MERGE: MergeOptions = {};
 
 /** The outcome of `mint`. It may be retained, because nothing in it points into storage. */
@@ -90,6 +90,8 @@ export type MintOutcome =
       /** The causal context of the versions that the writer has seen. */
       readonly context: string;
       readonly record: Record;
+      /** The stored form of a new record; empty otherwise. */
+      readonly encoded: Uint8Array;
       /** The record of the request's `Idempotency-Key`, for the other replicas. */
       readonly side: SideEntry | undefined;
       /** Resolves when the write, or the state on which the result is based, is durable. */
@@ -131,16 +133,12 @@ export class Replica {
   gate: MergeGate | undefined = undefined;
   /** Is the key in a range that was lost to corruption and is not healed yet? Its local record is then ignored. */
   isLost: ((internalKey: Uint8Array) => boolean) | undefined = undefined;
-  /** Called when the disk has rolled back a write under the replica's own actor. */
-  onRollback = (): void => this.name.taint();
   private readonly store: Store;
   private readonly answers: KeyAnswers;
   private readonly limits: ReplicaLimits;
   private readonly logger: Logger;
   private readonly turnWork: TurnWork;
   private scratch = new ByteWriter(4096);
-  /** Resolves when the latest writes under the replica's own actor are durable. */
-  private minting: Promise<void> | undefined = undefined;
 
   constructor(
     writer: RecordWriter,
@@ -154,6 +152,7 @@ export class Replica {
     this.store = writer.store;
     this.clock = writer.clock;
     this.name = name;
+    writer.onOwnDotLost = () => name.taint();
     this.answers = answers;
     this.limits = limits;
     this.logger = logger;
@@ -168,12 +167,7 @@ export class Replica {
   /**
    * Throws `bad-context`, `context-mismatch`, `data-corrupt`, `disk-full` and other errors that prevent the attempt.
    */
-  mint(
-    place: KeyPlace,
-    request: WriteRequest,
-    nowMs: number,
-    plan: WritePlan = ALONE,
-  ): MintOutcome {
+  mint(place: KeyPlace, request: WriteRequest, nowMs: number, plan: MintPlan = ALONE): MintOutcome {
     const { tokens } = this.answers;
     const context =
       request.context === "" ? undefined : tokens.decode(place.fingerprint, request.context);
@@ -212,7 +206,7 @@ export class Replica {
     place: KeyPlace,
     request: WriteRequest,
     nowMs: number,
-    plan: WritePlan,
+    plan: MintPlan,
     before: Record,
     stored: StoreRead | undefined,
   ): MintOutcome {
@@ -230,7 +224,16 @@ export class Replica {
       const durable = stored && this.store.whenDurable(stored.sequence);
       const { context } = answer;
       const side = undefined;
-      return { kind: "unchanged", answer, context, record: [], side, result, durable };
+      return {
+        kind: "unchanged",
+        answer,
+        context,
+        record: [],
+        encoded: EMPTY_BYTES,
+        side,
+        result,
+        durable,
+      };
     }
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
     const decision = decideWrite(before, change, setting);
@@ -261,7 +264,7 @@ export class Replica {
     { after, seen, seenHlc, conflictDropped, isUnread, counter }: WriteDecision,
     { actor, nowMs }: WriteSetting,
     retryKey: Uint8Array | undefined,
-    plan: WritePlan,
+    plan: MintPlan,
     stored: StoreRead | undefined,
   ): MintOutcome {
     // A write may have taken several dots.
@@ -278,21 +281,16 @@ export class Replica {
       const first = { expiresAtMs, actor, counter, conflictDropped, context, record };
       side = { key: retryKey, value: encodeRemembered(request, first) };
     }
-    const bytes = this.encode(after);
-    refuseOversized(bytes.length, side?.value.length ?? 0, siblingCount(after));
-    const durable = this.writer.write(place, stored?.value, bytes, side, plan);
-    if (plan.actor === undefined) this.taintOnRollback(durable);
-    this.counters.minted++;
-    this.counters.conflictsDropped += conflictDropped;
-    if (isUnread) this.counters.replacedUnread++;
-    return { kind: "minted", answer, context, record, side, durable, result: EMPTY_BYTES };
-  }
-
-  /** A rolled-back write taints the actor. All writes of one group commit share a handler. */
-  private taintOnRollback(durable: Promise<void>): void {
-    if (durable === this.minting) return;
-    this.minting = durable;
-    durable.catch(this.onRollback);
+    const encoded = this.encode(after);
+    refuseOversized(encoded.length, side?.value.length ?? 0, siblingCount(after));
+    const durable =
+      plan.shared?.add(place, stored?.value, encoded, side, true) ??
+      this.writer.write(place, stored?.value, encoded, side, plan);
+    const counts = plan.shared?.countsFor(this.counters) ?? this.counters;
+    counts.minted++;
+    counts.conflictsDropped += conflictDropped;
+    if (isUnread) counts.replacedUnread++;
+    return { kind: "minted", answer, context, record, encoded, side, durable, result: EMPTY_BYTES };
   }
 
   private replay(
@@ -300,7 +298,7 @@ export class Replica {
     request: WriteRequest,
     key: Uint8Array,
     nowMs: number,
-    plan: WritePlan,
+    plan: MintPlan,
   ): MintOutcome | undefined {
     const stored = this.store.get(key);
     if (stored === undefined) return undefined;
@@ -315,7 +313,16 @@ export class Replica {
     this.counters.replayed++;
     const durable = this.store.whenDurable(stored.sequence);
     const { context } = first;
-    return { kind: "replayed", answer, context, record, side, durable, result: EMPTY_BYTES };
+    return {
+      kind: "replayed",
+      answer,
+      context,
+      record,
+      encoded: EMPTY_BYTES,
+      side,
+      durable,
+      result: EMPTY_BYTES,
+    };
   }
 
   /** The response is the current value, which must already include the update. */
@@ -335,7 +342,16 @@ export class Replica {
     const answer = this.answers.record(place, record, nowMs);
     const durable = stored && this.store.whenDurable(stored.sequence);
     const { context } = answer;
-    return { kind: "replayed", answer, context, record, side, durable, result: EMPTY_BYTES };
+    return {
+      kind: "replayed",
+      answer,
+      context,
+      record,
+      encoded: EMPTY_BYTES,
+      side,
+      durable,
+      result: EMPTY_BYTES,
+    };
   }
 
   private refuse(error: HutchError, stored: StoreRead | undefined): MintOutcome {
@@ -363,19 +379,25 @@ export class Replica {
     place: KeyPlace,
     incoming: Record,
     options: MergeOptions = PLAIN_MERGE,
+    shared?: SharedBatch,
   ): Promise<void> | undefined {
     const preparing = untilStorable(this.store, incoming);
-    if (preparing !== undefined)
-      return preparing.then(() => this.mergeLate(place, incoming, options));
+    if (preparing !== undefined) return this.mergeLate(preparing, place, incoming, options);
     try {
-      return this.mergeUnverified(place, incoming, options);
+      return this.mergeUnverified(place, incoming, options, shared);
     } catch (thrown) {
       return this.consider(thrown, place, incoming, options);
     }
   }
 
   /** While the format was being raised, the key may have moved to other nodes and been dropped here. */
-  private async mergeLate(place: KeyPlace, incoming: Record, options: MergeOptions): Promise<void> {
+  private async mergeLate(
+    preparing: Promise<void>,
+    place: KeyPlace,
+    incoming: Record,
+    options: MergeOptions,
+  ): Promise<void> {
+    await preparing;
     const { view } = this.writer.views;
     if (!view.holdersOf(place).includes(view.self)) throw notOwner(view, place);
     await this.merge(place, incoming, options);
@@ -406,10 +428,14 @@ export class Replica {
     place: KeyPlace,
     incoming: Record,
     options: MergeOptions,
+    shared?: SharedBatch,
   ): Promise<void> | undefined {
     const { stored, after } = this.join(place, incoming, options);
     if (after === undefined) return this.store.whenDurable(stored!.sequence); // an equal record is stored
-    return this.writer.write(place, stored?.value, after, options.side);
+    return (
+      shared?.add(place, stored?.value, after, options.side, false) ??
+      this.writer.write(place, stored?.value, after, options.side)
+    );
   }
 
   private consider(
@@ -430,12 +456,29 @@ export class Replica {
     expectStorable(this.store, incoming);
     this.witness(incoming, options.isFromPeer === true);
     const stored = this.storedFor(place, options);
+    const { encoded, side } = options;
+    // In the common case the incoming bytes replace the stored ones. No stored state makes a harmless state suspect.
+    const isNewer =
+      stored !== undefined && encoded !== undefined && supersedes(encoded, stored.value);
+    if (!isNewer || this.gate?.isSuspect(place.partition, NO_STATE, incoming) === true)
+      return this.joinDecoded(place, stored, incoming, options);
+    this.counters.merged++;
+    refuseOversized(encoded.length, side?.value.length ?? 0, 1);
+    return { stored, after: encoded };
+  }
+
+  private joinDecoded(
+    place: KeyPlace,
+    stored: StoreRead | undefined,
+    incoming: Record,
+    options: MergeOptions,
+  ): JoinedState {
     const before = stored === undefined ? [] : decodeStored(stored.value);
     if (options.isVerified !== true) this.checkNotSuspect(place, before, incoming);
     const joined = merge(before, incoming);
     const after = place.bucket.properties.conflicts === "lww" ? collapse(joined) : joined;
-    const isKnown = stored === undefined && after === joined ? options.encoded : undefined;
-    const bytes = isKnown ?? this.encode(after);
+    const isIncoming = stored === undefined ? after === joined : isSameValue(after, incoming);
+    const bytes = (isIncoming ? options.encoded : undefined) ?? this.encode(after);
     if (stored !== undefined && options.side === undefined && equalBytes(bytes, stored.value))
       return { stored, after: undefined };
     if (options.isConditional === true && !knowsAll(incoming, before)) throw notAsExpected();
@@ -514,12 +557,12 @@ export class Replica {
     );
   }
 
-  /** Encodes into a scratch buffer that the next call overwrites. The store reads it before `apply` returns. */
+  /** The caller owns the bytes. An oversized scratch buffer is never reused, so it needs no copy. */
   private encode(record: Record): Uint8Array {
     if (this.scratch.buffer.length > SCRATCH_BYTES_MAX) this.scratch = new ByteWriter(4096);
     this.scratch.reset();
     encodeRecord(this.scratch, record);
-    return this.scratch.view();
+    return this.scratch.length > SCRATCH_BYTES_MAX ? this.scratch.view() : this.scratch.finish();
   }
 }
 
@@ -529,4 +572,10 @@ export class Replica {
  */
 function writtenOn({ kind }: WriteRequest, { value }: StoreRead): Record {
   return decodeStored(kind === "patch" ? value.slice() : value);
+}
+
+/** True if the result of a merge is the incoming state, and that has one value. */
+function isSameValue(after: Record, incoming: Record): boolean {
+  const only = onlyPayloadOf(incoming);
+  return only !== undefined && only === onlyPayloadOf(after) && knowsAll(incoming, after);
 }

@@ -14,7 +14,7 @@
  * `change-decision.ts`.
  */
 import type { Actor } from "../../causality/actor.ts";
-import { boundEntries } from "../../causality/bound-entries.ts";
+import { boundEntries, RECORD_ENTRIES_MAX } from "../../causality/bound-entries.ts";
 import {
   type CausalContext,
   counterOf,
@@ -31,7 +31,7 @@ import { memoOfReplaced } from "../../causality/memos.ts";
 import { type Memo, encodeMemo } from "../../causality/parts.ts";
 import { type Payload, tombstone } from "../../causality/payload.ts";
 import { siblingCount } from "../../causality/pieces.ts";
-import type { Record } from "../../causality/record.ts";
+import { type Record, onlyPayloadOf } from "../../causality/record.ts";
 import { append, clampContext, contextOf, entryOf, supersede } from "../../causality/siblings.ts";
 import type { BucketProperties, WriteRequest } from "../../quorum/operation.ts";
 
@@ -71,19 +71,19 @@ export function decideWrite(
 }
 
 /**
- * The common case: a write without a context, either to an absent key or over one plain value of the same actor. The
- * result is the new value alone.
+ * The common case: a write without a context, either to an absent key or over one plain value of a key that this
+ * actor has written before. The result is the new value alone.
  */
 function isOnlyOwn(
   before: Record,
   { kind, expiry }: WriteRequest,
   { properties, context, actor }: WriteSetting,
 ): boolean {
-  if (context !== undefined || before.length > 1) return false;
-  const own = before[0];
-  if (own === undefined) return true;
-  if (own.actor !== actor || own.values.length > 1 || expiry.kind === "keep") return false;
-  if (own.values[0]?.payload.piece !== undefined) return false;
+  if (context !== undefined || before.length > RECORD_ENTRIES_MAX) return false;
+  if (before.length === 0) return true;
+  const only = onlyPayloadOf(before);
+  if (only === undefined || only.piece !== undefined || expiry.kind === "keep") return false;
+  if (entryOf(before, actor) === undefined) return false;
   return kind === "delete" || properties.conflicts === "lww" || properties.blindPut === "supersede";
 }
 
@@ -92,14 +92,23 @@ function replaceOwn(before: Record, request: WriteRequest, setting: WriteSetting
   const { actor, counter, nowMs } = setting;
   const hlc = Math.max(counter, maxHlc(before) + 1);
   const payload = payloadOf(before, EMPTY_CONTEXT, request, setting, hlc);
+  const own = { actor, counterMax: counter, values: [{ counter, payload }] };
+  const after = before.length <= 1 ? [own] : withOnly(own, before);
   return {
-    after: [{ actor, counterMax: counter, values: [{ counter, payload }] }],
+    after,
     counter,
-    seen: { entries: [{ actor, counter }], dots: EMPTY_CONTEXT.dots },
+    seen: contextOf(after),
     seenHlc: hlc,
     conflictDropped: 0,
     isUnread: isBlindPut(request, setting) && hasValue(before, nowMs),
   };
+}
+
+/** The version vector of `before`, with the entry `own` and no other value. */
+function withOnly(own: Record[number], before: Record): Record {
+  return before.map(({ actor, counterMax }) =>
+    actor === own.actor ? own : { actor, counterMax, values: [] },
+  );
 }
 
 /** The general case. */

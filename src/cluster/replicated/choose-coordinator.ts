@@ -22,6 +22,7 @@
  * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
  */
 import { HutchError } from "../../base/errors.ts";
+import { type Waiter, detour } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
 import { neededOf, quorumOf } from "../../quorum/parse-consistency.ts";
@@ -33,146 +34,189 @@ import { type StandAside, isPassedOn, standingAside } from "../peers/stand-aside
 import { MERGING_FORMAT } from "../replica/merging-format.ts";
 import { isRefusal } from "../replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";
-import { WriteForwarding, lateForward } from "../request/forward-write.ts";
+import { lateForward, ForwardedWrite } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
   mayBeMintedTwice,
+  inTime,
 } from "../request/pending-write.ts";
-import { ReplicaSet } from "../view/replica-set.ts";
+import type { ReplicaSet } from "../view/replica-set.ts";
 import type { WriteCoordination } from "./coordinate-put.ts";
 import { asRetry } from "./recall-attempt.ts";
 
 /** A write is offered to at most this many coordinators. */
 const MINTERS_MAX = 3;
+const NO_NODES: readonly NodeId[] = [];
 
-export class CoordinatorChoice {
-  private readonly node: LocalNode;
-  private readonly here: WriteCoordination;
-  private readonly forwarding: WriteForwarding;
+/** A write that this node has received from a client. It waits for one coordinator after the other. */
+export class WriteRoute implements Waiter<CoordinatedWrite> {
+  readonly #here: WriteCoordination;
+  readonly #node: LocalNode;
+  readonly #waiter: Waiter<CoordinatedWrite>;
+  #write: PendingWrite;
+  #set: ReplicaSet;
+  #minters: readonly NodeId[] = NO_NODES;
+  /** The index of the coordinator that has the write. */
+  #attempt = 0;
+  #refusal: HutchError | undefined = undefined;
+  /** Set once a node may have stored the write. A refusal by another node then does not make the outcome certain. */
+  #doubt: HutchError | undefined = undefined;
+  /** The replicas that stand aside, and have passed the write on. */
+  #passing: readonly NodeId[] = NO_NODES;
 
-  constructor(node: LocalNode, here: WriteCoordination) {
-    this.node = node;
-    this.here = here;
-    this.forwarding = new WriteForwarding(node);
+  constructor(here: WriteCoordination, write: PendingWrite, waiter: Waiter<CoordinatedWrite>) {
+    this.#here = here;
+    this.#node = here.shared.node;
+    this.#waiter = waiter;
+    this.#write = withQuorumOfOwners(write);
+    this.#set = this.#node.replicaSets.of(write.place);
   }
 
-  /** Handles a write that this node has received from a client. */
-  async write(client: PendingWrite): Promise<CoordinatedWrite> {
-    let write = withQuorumOfOwners(client);
-    const { aside } = this.node;
-    if (aside.draining !== undefined && dependsOnStored(write.request))
-      await this.here.inTime(aside.draining, write);
-    const set = new ReplicaSet(this.node.view, this.node.peers, write.place);
-    this.refuseHopeless(set, write.request);
-    const { request } = write;
+  begin(): void {
+    const drained = whenDrained(this.#node, this.#write);
+    if (drained === undefined) return this.#check();
+    detour(drained, this.#waiter, () => {
+      this.#set = this.#node.replicaSets.of(this.#write.place);
+      this.#check();
+    });
+  }
+
+  #check(): void {
+    const node = this.#node;
+    const { request } = this.#write;
+    refuseHopeless(this.#set, request);
+    if (request.kind !== "patch" || node.store.format >= MERGING_FORMAT) return this.#choose();
     // From the first CRDT value on, nodes of older versions are not admitted.
-    if (request.kind === "patch" && this.node.store.format < MERGING_FORMAT)
-      await expectMembers(this.node, MERGING_VERSION, "change the key");
-    const isCommand = request.condition.kind === "command";
-    const minters = isCommand ? commandMinters(set, aside) : this.mintersOf(set, request);
-    const attempts = Math.min(minters.length, MINTERS_MAX);
-    let refusal: HutchError | undefined;
-    let doubt: HutchError | undefined;
-    let passing: NodeId[] | undefined;
-    for (let attempt = 0; attempt < attempts; attempt++) {
-      const node = minters[attempt]!;
-      const isLast = attempt + 1 === attempts;
-      const leftMs = write.deadlineMonoMs - this.node.clock.monoMs();
-      if (leftMs <= 0) break;
-      try {
-        if (node !== set.view.self)
-          return await this.forwarding.forward(write, node, leftMs, isLast);
-        return await (this.isPassingOn(set)
-          ? this.passOn(write)
-          : this.here.coordinate(write, set));
-      } catch (thrown) {
-        if (thrown instanceof PeerError) {
-          if (thrown.outcome === "not-sent") {
-            if (isCommand && set.isAliveForOthers(node)) throw minterUnreachable(set, node);
-            continue;
-          }
-          doubt ??= lateForward(set, node, request);
-        } else if (isPassedOn(thrown)) (passing ??= []).push(node);
-        else if (isRefusal(thrown)) refusal = isHealing(thrown, set) ? refusal : thrown;
-        else if (doubt === undefined || !isSiblingLimit(thrown)) throw thrown;
-        if (doubt !== undefined && !mayBeMintedTwice(request)) break;
-        write = asRetry(write);
-      }
+    const upgraded = expectMembers(node, MERGING_VERSION, "change the key");
+    detour(upgraded, this.#waiter, () => this.#choose());
+  }
+
+  #choose(): void {
+    this.#minters = mintersOf(this.#set, this.#node.aside, this.#write.request);
+    this.#offer();
+  }
+
+  get #leftMs(): number {
+    return this.#write.deadlineMonoMs - this.#node.clock.monoMs();
+  }
+
+  #offer(): void {
+    const attemptsLeft = Math.min(this.#minters.length, MINTERS_MAX) - this.#attempt;
+    const leftMs = this.#leftMs;
+    if (attemptsLeft === 0 || leftMs <= 0) return this.#giveUp();
+    const node = this.#node;
+    const minter = this.#minters[this.#attempt]!;
+    if (minter !== node.id)
+      new ForwardedWrite(node, this.#write, minter, this).begin(leftMs, attemptsLeft === 1);
+    else if (isPassingOn(node, this.#set)) passOn(node, this.#write, this);
+    else this.#here.coordinate(this.#write, this.#set, this);
+  }
+
+  resolve(written: CoordinatedWrite): void {
+    this.#waiter.resolve(written);
+  }
+
+  reject(thrown: unknown): void {
+    const set = this.#set;
+    const { request } = this.#write;
+    const minter = this.#minters[this.#attempt++]!;
+    if (thrown instanceof PeerError && thrown.outcome === "not-sent") {
+      const isStuck = request.condition.kind === "command" && set.isAliveForOthers(minter);
+      return isStuck ? this.#waiter.reject(minterUnreachable(set, minter)) : this.#offer();
     }
-    const lastResort = set.owners.find((node) => passing?.includes(node));
-    // Once a node may have stored the write, a refusal by another node does not make the outcome certain.
-    if (lastResort !== undefined && (doubt === undefined || mayBeMintedTwice(request)))
-      return this.insist(write, set, lastResort).catch((thrown) => Promise.reject(doubt ?? thrown));
-    throw doubt ?? refusal ?? unavailable("write", 0, request.consistency.w);
+    if (thrown instanceof PeerError) this.#doubt ??= lateForward(set, minter, request);
+    else if (isPassedOn(thrown)) this.#passing = [...this.#passing, minter];
+    else if (isRefusal(thrown)) this.#refusal = isHealing(thrown, set) ? this.#refusal : thrown;
+    else if (this.#doubt === undefined || !isSiblingLimit(thrown))
+      return this.#waiter.reject(thrown);
+    if (this.#doubt !== undefined && !mayBeMintedTwice(request))
+      return this.#waiter.reject(this.#doubt);
+    this.#write = asRetry(this.#write);
+    this.#offer();
   }
 
-  private async insist(
-    write: PendingWrite,
-    set: ReplicaSet,
-    node: NodeId,
-  ): Promise<CoordinatedWrite> {
-    const { request } = write;
-    const leftMs = write.deadlineMonoMs - this.node.clock.monoMs();
-    if (leftMs <= 0) throw unavailable("write", 0, request.consistency.w);
-    if (node === set.view.self) return this.here.coordinate(write, set);
-    try {
-      return await this.forwarding.forward({ ...write, isLastResort: true }, node, leftMs, true);
-    } catch (thrown) {
-      if (!(thrown instanceof PeerError)) throw thrown;
-      throw thrown.outcome === "not-sent"
-        ? unavailable("write", 0, request.consistency.w)
-        : lateForward(set, node, request);
-    }
+  #giveUp(): void {
+    const lastResort = this.#set.owners.find((node) => this.#passing.includes(node));
+    if (lastResort === undefined) this.#fail(this.#refusal);
+    else this.#insist(lastResort);
   }
 
-  /** Coordinates a write that another node has forwarded. Throws if this node must not coordinate it. */
-  coordinate(forwarded: PendingWrite): Promise<CoordinatedWrite> {
-    const write = withQuorumOfOwners(forwarded);
-    const set = new ReplicaSet(this.node.view, this.node.peers, write.place);
-    const { self } = set.view;
-    const isMinter = set.isOwner(self)
-      ? set.view.isServing(self)
-      : write.request.consistency.isSloppy && set.minters().length === 0;
-    if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
-    if (write.isLastResort !== true && this.isPassingOn(set)) return this.passOn(write);
-    this.refuseHopeless(set, write.request);
-    return this.here.coordinate(write, set);
+  #insist(minter: NodeId): void {
+    const leftMs = this.#leftMs;
+    if (leftMs <= 0) return this.#fail();
+    const write = { ...this.#write, isLastResort: true };
+    const last: Waiter<CoordinatedWrite> = {
+      resolve: (written) => this.resolve(written),
+      reject: (thrown) => {
+        if (!(thrown instanceof PeerError)) this.#fail(thrown);
+        else if (thrown.outcome === "not-sent") this.#fail();
+        else this.#fail(lateForward(this.#set, minter, write.request));
+      },
+    };
+    if (minter === this.#node.id) this.#here.coordinate(write, this.#set, last);
+    else new ForwardedWrite(this.#node, write, minter, last).begin(leftMs, true);
   }
 
-  private isPassingOn(set: ReplicaSet): boolean {
-    const { aside, id } = this.node;
-    return aside.has(id) && (set.minters(aside)[0] ?? id) !== id;
+  #fail(cause?: unknown): void {
+    const { w } = this.#write.request.consistency;
+    this.#waiter.reject(this.#doubt ?? cause ?? unavailable("write", 0, w));
   }
+}
 
-  /**
-   * The sender goes to the next replica, which must not assign a version before this node's earlier writes have ended.
-   */
-  private async passOn(write: PendingWrite): Promise<never> {
-    const { draining } = this.node.aside;
-    if (draining !== undefined && dependsOnStored(write.request))
-      await this.here.inTime(draining, write);
-    throw standingAside();
-  }
+/** Coordinates a write that another node has forwarded. Throws if this node must not coordinate it. */
+export function coordinateForwarded(
+  here: WriteCoordination,
+  forwarded: PendingWrite,
+  waiter: Waiter<CoordinatedWrite>,
+): void {
+  const { node } = here.shared;
+  const write = withQuorumOfOwners(forwarded);
+  const set = node.replicaSets.of(write.place);
+  const isMinter = set.hasSelf
+    ? set.view.isServing(set.view.self)
+    : write.request.consistency.isSloppy && set.minters().length === 0;
+  if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
+  if (write.isLastResort !== true && isPassingOn(node, set)) return passOn(node, write, waiter);
+  refuseHopeless(set, write.request);
+  here.coordinate(write, set, waiter);
+}
 
-  private refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
-    for (let at = 0; at < set.ownerSets.length; at++) {
-      const owners = set.ownerSets[at]!;
-      const { all, primary } = set.countPossible(consistency.isSloppy, owners);
-      const { w, pw } = neededOf(consistency, owners.length, at === 0);
-      if (all < w || primary < pw) throw unavailable("write", all, w);
-    }
-  }
+function isPassingOn({ aside, id }: LocalNode, set: ReplicaSet): boolean {
+  return aside.has(id) && (set.minters(aside)[0] ?? id) !== id;
+}
 
-  private mintersOf(set: ReplicaSet, request: WriteRequest): NodeId[] {
-    const { self } = set.view;
-    const { aside } = this.node;
-    let minters = set.minters(aside);
-    if (request.context !== "" && minters.includes(self) && !aside.has(self))
-      minters = [self, ...minters.filter((node) => node !== self)];
-    if (minters.length === 0 && request.consistency.isSloppy) minters.push(...set.fallbacks());
-    return minters;
+/** Sends the waiter to the next replica. */
+function passOn(node: LocalNode, write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+  const drained = whenDrained(node, write);
+  if (drained === undefined) waiter.reject(standingAside());
+  else detour(drained, waiter, () => waiter.reject(standingAside()));
+}
+
+/** The next replica must not decide on a stored value before the earlier writes of this node have ended. */
+function whenDrained(node: LocalNode, write: PendingWrite): Promise<void> | undefined {
+  const { draining } = node.aside;
+  return draining !== undefined && dependsOnStored(write.request)
+    ? inTime(node, draining, write)
+    : undefined;
+}
+
+function refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
+  for (let at = 0; at < set.ownerSets.length; at++) {
+    const owners = set.ownerSets[at]!;
+    const { all, primary } = set.countPossible(consistency.isSloppy, owners);
+    const { w, pw } = neededOf(consistency, owners.length, at === 0);
+    if (all < w || primary < pw) throw unavailable("write", all, w);
   }
+}
+
+function mintersOf(set: ReplicaSet, aside: StandAside, request: WriteRequest): readonly NodeId[] {
+  if (request.condition.kind === "command") return commandMinters(set, aside);
+  const { self } = set.view;
+  const minters = set.minters(aside);
+  if (request.context !== "" && minters.includes(self) && !aside.has(self))
+    return [self, ...minters.toSpliced(minters.indexOf(self), 1)];
+  return minters.length === 0 && request.consistency.isSloppy ? set.fallbacks() : minters;
 }
 
 /** The coordinators as for other writes, except that a replica which only this node cannot reach keeps its position. */

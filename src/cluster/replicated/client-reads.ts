@@ -1,10 +1,12 @@
 /**
  * A client's read of an ordinary bucket. It is served synchronously from the local replica if that is enough, and
- * otherwise by a quorum read (`coordinate-get.ts`).
+ * otherwise by a quorum read (`coordinate-get.ts`) that begins at the end of the turn.
  *
  * A response is sent only when its state is durable, so no client sees a value that a power loss could undo.
  */
 import { CorruptionError, HutchError } from "../../base/errors.ts";
+import type { Stage } from "../../base/stages.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import type { ReadRequest } from "../../quorum/operation.ts";
 import { ReadQuorum } from "../../quorum/read-quorum.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
@@ -14,7 +16,7 @@ import { readTimeout } from "../pacing/deadlines.ts";
 import { unavailable } from "../request/errors.ts";
 import { ReadOperation, type ReadOptions, type ReadOutcome } from "./coordinate-get.ts";
 import type { Coordination } from "./coordination.ts";
-import { SharedReads } from "./shared-reads.ts";
+import { SharedReads, type Reader } from "./shared-reads.ts";
 
 /** The pause before a read is retried. */
 const AGAIN_MS = 100;
@@ -22,12 +24,15 @@ const AGAIN_MS = 100;
 export class ClientReads {
   private readonly shared: Coordination;
   private readonly node: LocalNode;
-  private readonly hot: SharedReads;
+  private readonly reading: Stage<ClientRead>;
 
   constructor(shared: Coordination) {
     this.shared = shared;
     this.node = shared.node;
-    this.hot = new SharedReads(shared.node.clock);
+    const hot = new SharedReads(shared.node.clock);
+    this.reading = shared.node.stages.define("read", (reads) => {
+      for (const read of reads) hot.run(read);
+    });
   }
 
   read(place: KeyPlace, request: ReadRequest): KeyAnswer | Promise<KeyAnswer> {
@@ -129,34 +134,89 @@ export class ClientReads {
     return answer;
   }
 
-  private async readSeveral(place: KeyPlace, request: ReadRequest): Promise<KeyAnswer> {
-    const { sessions } = this.shared;
-    const { timeoutMs, session, trace, waits } = request;
-    const deadlineMonoMs = this.node.clock.monoMs() + timeoutMs;
-    const options = { deadlineMonoMs, timeoutMs, trace, waits, ...sessions.needs(place, request) };
-    const outcome = await this.hot.run(place, options, () => this.outcomeOf(place, options));
-    const answer = this.node.answers.stored(place, outcome.value);
-    answer.replies = outcome.replies;
-    answer.readRepair = outcome.readRepair;
-    answer.session = sessions.afterRead(session, place, outcome.value);
-    return answer;
+  private readSeveral(place: KeyPlace, request: ReadRequest): Promise<KeyAnswer> {
+    return new Promise((resolve, reject) =>
+      this.reading.add(new ClientRead(this.shared, place, request, { resolve, reject })),
+    );
+  }
+}
+
+/** A request that waits for a quorum read. */
+class ClientRead implements Reader {
+  readonly place: KeyPlace;
+  readonly options: ReadOptions;
+  readonly #shared: Coordination;
+  readonly #session: string;
+  readonly #waiter: Waiter<KeyAnswer>;
+
+  constructor(
+    shared: Coordination,
+    place: KeyPlace,
+    request: ReadRequest,
+    waiter: Waiter<KeyAnswer>,
+  ) {
+    const { timeoutMs, trace, waits } = request;
+    const { consistency, isSatisfied } = shared.sessions.needs(place, request);
+    const deadlineMonoMs = shared.node.clock.monoMs() + timeoutMs;
+    this.place = place;
+    this.options = { consistency, deadlineMonoMs, timeoutMs, isSatisfied, trace, waits };
+    this.#shared = shared;
+    this.#session = request.session;
+    this.#waiter = waiter;
   }
 
-  /**
-   * Retries a read that got too few responses while time is left. By then, a silent node may be known to be down, so
-   * that a fallback node replaces it.
-   */
-  private async outcomeOf(place: KeyPlace, options: ReadOptions): Promise<ReadOutcome> {
-    const { clock } = this.node;
-    for (;;) {
-      try {
-        return await new ReadOperation(this.shared, place, options).run();
-      } catch (thrown) {
-        const isTimeout = thrown instanceof HutchError && thrown.code === "read-timeout";
-        if (!isTimeout || clock.monoMs() + AGAIN_MS >= options.deadlineMonoMs) throw thrown;
-        await clock.sleep(AGAIN_MS);
-      }
+  read(waiter: Waiter<ReadOutcome>): void {
+    new RetriedRead(this.#shared, this, waiter).begin();
+  }
+
+  resolve({ value, replies, readRepair }: ReadOutcome): void {
+    const { node, sessions } = this.#shared;
+    let answer: KeyAnswer;
+    try {
+      answer = node.answers.stored(this.place, value);
+      answer.session = sessions.afterRead(this.#session, this.place, value);
+    } catch (thrown) {
+      return this.reject(thrown);
     }
+    answer.replies = replies;
+    answer.readRepair = readRepair;
+    this.#waiter.resolve(answer);
+  }
+
+  reject(thrown: unknown): void {
+    this.#waiter.reject(thrown);
+  }
+}
+
+/**
+ * Retries a read that got too few responses while time is left. By then, a silent node may be known to be down, so that
+ * a fallback node replaces it.
+ */
+class RetriedRead implements Waiter<ReadOutcome> {
+  readonly #shared: Coordination;
+  readonly #read: ClientRead;
+  readonly #waiter: Waiter<ReadOutcome>;
+
+  constructor(shared: Coordination, read: ClientRead, waiter: Waiter<ReadOutcome>) {
+    this.#shared = shared;
+    this.#read = read;
+    this.#waiter = waiter;
+  }
+
+  begin(): void {
+    new ReadOperation(this.#shared, this.#read.place, this.#read.options, this).begin();
+  }
+
+  resolve(outcome: ReadOutcome): void {
+    this.#waiter.resolve(outcome);
+  }
+
+  reject(thrown: unknown): void {
+    const { clock } = this.#shared.node;
+    const isTimeout = thrown instanceof HutchError && thrown.code === "read-timeout";
+    if (isTimeout && clock.monoMs() + AGAIN_MS < this.#read.options.deadlineMonoMs)
+      clock.after(AGAIN_MS, () => this.begin());
+    else this.#waiter.reject(thrown);
   }
 }
 

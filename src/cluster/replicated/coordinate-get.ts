@@ -16,13 +16,14 @@ import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { attempt, HutchError } from "../../base/errors.ts";
 import type { TraceContext } from "../../base/trace-context.ts";
+import { type Waiter, promised } from "../../base/waiter.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import type { WaitObserver } from "../../quorum/operation.ts";
 import { levelConsistency, neededOf, quorumOf } from "../../quorum/parse-consistency.ts";
 import { ReadQuorum } from "../../quorum/read-quorum.ts";
-import { readTimeout } from "../pacing/deadlines.ts";
+import { readTimeout, type Expiring } from "../pacing/deadlines.ts";
 import { sessionUnsatisfied, unavailable } from "../request/errors.ts";
 import { timeoutForReading } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -30,16 +31,17 @@ import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Coordination } from "./coordination.ts";
 import { errorOfReply } from "../peers/peer-failure.ts";
 import { PeerError, type PeerReply, type RecordReply } from "../peers/peer-messages.ts";
-import { type ActingReplica, ReplicaSet } from "../view/replica-set.ts";
+import type { ActingReplica, ReplicaSet } from "../view/replica-set.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import { joinStates } from "../replica/join-states.ts";
 import { notOwner } from "../replica/replica-rules.ts";
-import type { ClusterView } from "../view/cluster-view.ts";
 
 /** No hedged request is sent earlier, because smaller differences in latency are noise. */
 const HEDGE_MS_MIN = 5;
 /** The fraction of all reads that may send a hedged request. */
 const HEDGE_SHARE = 0.05;
+/** A shorter record is fetched and compared, which costs less than its digest on two nodes. */
+export const DIGESTED_BYTES_MIN = 256;
 
 export interface ReadOutcome {
   /** The encoded merged state, which the receiver may keep; `undefined` if no replica has one. */
@@ -53,7 +55,7 @@ export interface ReadOptions {
   readonly deadlineMonoMs: number;
   readonly timeoutMs: number;
   /** Replies are gathered until their merge satisfies it. */
-  readonly isSatisfied?: (record: Record) => boolean;
+  readonly isSatisfied?: ((record: Record) => boolean) | undefined;
   readonly trace?: TraceContext | undefined;
   readonly waits?: WaitObserver | undefined;
 }
@@ -64,7 +66,35 @@ interface Reply {
   readonly value: Uint8Array | undefined;
 }
 
-export class ReadOperation {
+/** The request to one other replica. */
+class RemoteRead implements Waiter<PeerReply> {
+  readonly replica: ActingReplica;
+  /** The state that the read had merged when it asked. */
+  readonly known: Uint8Array | undefined;
+  cancelAlarm: (() => void) | undefined = undefined;
+  readonly #read: ReadOperation;
+
+  constructor(read: ReadOperation, replica: ActingReplica, known: Uint8Array | undefined) {
+    this.replica = replica;
+    this.known = known;
+    this.#read = read;
+  }
+
+  resolve(reply: PeerReply): void {
+    this.cancelAlarm?.();
+    this.#read.answered(this.replica, reply, this.known);
+  }
+
+  reject(thrown: unknown): void {
+    this.cancelAlarm?.();
+    this.#read.failed(this.replica, thrown);
+  }
+}
+
+export class ReadOperation implements Expiring {
+  slot = -1;
+  /** The time of the next alarm: first for a hedge, if a replica is left to ask, and then for the deadline. */
+  deadlineMonoMs: number;
   private readonly shared: Coordination;
   private readonly node: LocalNode;
   private readonly place: KeyPlace;
@@ -73,7 +103,8 @@ export class ReadOperation {
   private readonly candidates: readonly ActingReplica[];
   private readonly quorum: ReadQuorum;
   private readonly replies: Reply[] = [];
-  private readonly result = Promise.withResolvers<ReadOutcome>();
+  private readonly waiter: Waiter<ReadOutcome>;
+  private readonly startedMs: number;
   private nextCandidate = 0;
   private outstanding = 0;
   private merged: Uint8Array | undefined;
@@ -84,18 +115,25 @@ export class ReadOperation {
   private isDone = false;
   /** The node whose reply came last, and for which the read waited. */
   private lastHeard = "";
-  private cancelAlarm: (() => void) | undefined;
 
-  constructor(shared: Coordination, place: KeyPlace, options: ReadOptions) {
+  constructor(
+    shared: Coordination,
+    place: KeyPlace,
+    options: ReadOptions,
+    waiter: Waiter<ReadOutcome>,
+  ) {
     this.shared = shared;
     this.node = shared.node;
     this.place = place;
-    const { view, peers } = shared.node;
-    this.set = new ReplicaSet(view, peers, place);
+    this.waiter = waiter;
+    this.startedMs = shared.node.clock.monoMs();
+    this.deadlineMonoMs = options.deadlineMonoMs;
+    this.set = shared.node.replicaSets.of(place);
     const consistency = neededOf(options.consistency, this.set.owners.length, true);
     this.options = consistency === options.consistency ? options : { ...options, consistency };
     this.candidates = this.inOrder(this.set.acting(consistency.isSloppy));
-    const primaries = this.candidates.filter(({ role }) => role === "primary").length;
+    let primaries = 0;
+    for (const { role } of this.candidates) if (role === "primary") primaries++;
     const fallbacks = this.candidates.length - primaries;
     this.quorum = new ReadQuorum(consistency, primaries, fallbacks);
   }
@@ -105,38 +143,52 @@ export class ReadOperation {
    * or count.
    */
   private inOrder(acting: ActingReplica[]): ActingReplica[] {
-    if (acting.length < 2) return acting;
-    const costs = new Map(acting.map((replica) => [replica, this.costOf(replica)]));
-    return acting.sort((a, b) => costs.get(a)! - costs.get(b)!);
+    // An insertion sort, because there are only a few.
+    const costs: number[] = [];
+    for (let next = 0; next < acting.length; next++) {
+      const replica = acting[next]!;
+      const cost = this.costOf(replica);
+      let at = costs.push(cost) - 1;
+      for (; at > 0 && costs[at - 1]! > cost; at--) {
+        costs[at] = costs[at - 1]!;
+        acting[at] = acting[at - 1]!;
+      }
+      costs[at] = cost;
+      acting[at] = replica;
+    }
+    return acting;
   }
 
-  private costOf({ node, role }: ActingReplica): number {
-    const { view } = this.set;
-    if (!view.isServing(node)) return 3_000_000;
-    if (node === view.self) return role === "primary" ? -1 : 1_000_000;
-    if (!this.set.isReachable(node)) return 2_000_000;
+  private costOf({ node, role, isSelf, isServing }: ActingReplica): number {
+    if (!isServing) return 3_000_000;
+    if (isSelf) return role === "primary" ? -1 : 1_000_000;
+    if (!this.node.peers.isReachable(node)) return 2_000_000;
     const rank = role === "fallback" ? 1_000_000 : this.node.aside.has(node) ? 500_000 : 0;
-    return this.node.peers.latencyMeanMs(node) + rank;
+    return this.node.peers.latencyMeanMs(node, this.startedMs) + rank;
   }
 
-  /** Rejects with `unavailable`, `absence-unproven`, `session-unsatisfied`, `read-timeout`, `data-corrupt`. */
-  run(): Promise<ReadOutcome> {
+  /** Fails with `unavailable`, `absence-unproven`, `session-unsatisfied`, `read-timeout` or `data-corrupt`. */
+  begin(): void {
     const { r } = this.options.consistency;
     if (this.quorum.state === "unreachable")
-      return Promise.reject(unavailable("read", this.candidates.length, r));
+      return this.waiter.reject(unavailable("read", this.candidates.length, r));
     this.shared.hedges.earn(HEDGE_SHARE);
-    for (let asked = 0; asked < r; asked++) this.askNext();
+    try {
+      for (let asked = 0; asked < r; asked++) this.askNext(this.startedMs);
+    } catch (thrown) {
+      if (this.isDone) throw thrown;
+      this.reject(thrown);
+    }
     if (!this.isDone) this.arm();
-    return this.result.promise;
   }
 
-  private askNext(): boolean {
+  private askNext(nowMs = this.node.clock.monoMs()): boolean {
     const replica = this.candidates[this.nextCandidate];
     if (replica === undefined) return false;
     this.nextCandidate++;
     this.outstanding++;
-    if (replica.node === this.set.view.self) this.readHere(replica);
-    else this.readThere(replica);
+    if (replica.isSelf) this.readHere(replica);
+    else this.readThere(replica, nowMs);
     return true;
   }
 
@@ -144,16 +196,21 @@ export class ReadOperation {
   private readHere(replica: ActingReplica): void {
     const { node, place } = this;
     const fetching = node.whenCached(place.internalKey, replica.role === "fallback");
-    if (fetching === undefined) return this.readCached(replica, this.set.view);
+    if (fetching === undefined) this.readCached(replica, replica.isServing);
+    else this.readFetched(replica, fetching);
+  }
+
+  private readFetched(replica: ActingReplica, fetching: Promise<void>): void {
+    const { node, place } = this;
     void fetching.then(() => {
       // The key may have moved to other replicas meanwhile, and been dropped here.
       if (replica.role === "primary" && !node.isOwner(place))
         this.failed(replica, notOwner(node.view, place));
-      else this.readCached(replica, node.view);
+      else this.readCached(replica, node.view.isServing(replica.node));
     });
   }
 
-  private readCached(replica: ActingReplica, view: ClusterView): void {
+  private readCached(replica: ActingReplica, isServing: boolean): void {
     let durable: Promise<void> | undefined;
     let value: Uint8Array | undefined;
     try {
@@ -164,7 +221,6 @@ export class ReadOperation {
       this.failed(replica, thrown);
       return;
     }
-    const isServing = view.isServing(replica.node);
     if (durable === undefined) this.replied(replica, value, isServing);
     else
       durable.then(
@@ -173,14 +229,14 @@ export class ReadOperation {
       );
   }
 
-  private readThere(replica: ActingReplica): void {
+  private readThere(replica: ActingReplica, nowMs: number): void {
     const { node, options } = this;
-    const leftMs = Math.max(1, options.deadlineMonoMs - node.clock.monoMs());
+    const leftMs = Math.max(1, options.deadlineMonoMs - nowMs);
     const own = this.merged;
     const message = {
       kind: "read",
       internalKey: this.place.internalKey,
-      knownDigest: own === undefined ? EMPTY_BYTES : stateDigest(own),
+      knownDigest: isDigested(own) ? stateDigest(own) : EMPTY_BYTES,
       trace: options.trace,
     } as const;
     const { replicaTimeoutMs } = node.config;
@@ -188,28 +244,26 @@ export class ReadOperation {
       timeoutForReading(replicaTimeoutMs, this.place.bucket.properties),
       leftMs,
     );
-    const call = node.peers.call(replica.node, message, timeoutMs, "replica");
-    if (timeoutMs > replicaTimeoutMs) this.askNextUnless(call, replicaTimeoutMs);
-    call.then(
-      (reply) => this.answered(replica, reply, own),
-      (thrown: unknown) => this.failed(replica, thrown),
-    );
+    const remote = new RemoteRead(this, replica, own);
+    node.peers.send(replica.node, message, timeoutMs, "replica", remote);
+    if (timeoutMs > replicaTimeoutMs) this.askNextUnless(remote, nowMs + replicaTimeoutMs);
   }
 
   /** A replica that may be sending a large value keeps its time. It may also be dead, so the next one is asked too. */
-  private askNextUnless(call: Promise<PeerReply>, withinMs: number): void {
-    const { clock, deadlines } = this.node;
-    const cancel = deadlines.alarm(clock.monoMs() + withinMs, () => {
+  private askNextUnless(remote: RemoteRead, repliesByMs: number): void {
+    remote.cancelAlarm = this.node.deadlines.alarm(repliesByMs, () => {
       if (!this.isDone) this.askNext();
     });
-    call.then(cancel, cancel);
   }
 
-  private answered(replica: ActingReplica, reply: PeerReply, own: Uint8Array | undefined): void {
+  answered(replica: ActingReplica, reply: PeerReply, own: Uint8Array | undefined): void {
     if (reply.kind === "failed") this.failed(replica, errorOfReply(reply));
-    else if (reply.kind !== "record" || isGarbage(reply, own))
+    else if (reply.kind === "record" && isKnown(reply, own))
+      this.replied(replica, own, reply.isServing);
+    else if (reply.kind !== "record" || isGarbage(reply))
       this.failed(replica, new HutchError("internal", "Cannot use a reply that is no state"));
-    else this.replied(replica, valueOf(reply, own), reply.isServing);
+    else
+      this.replied(replica, reply.state === "absent" ? undefined : reply.record, reply.isServing);
   }
 
   /** `isServing` is the replica's own report, which is more current than gossip. */
@@ -257,7 +311,7 @@ export class ReadOperation {
     this.look();
   }
 
-  private failed(replica: ActingReplica, thrown: unknown): void {
+  failed(replica: ActingReplica, thrown: unknown): void {
     this.outstanding--;
     if (this.isDone) return;
     this.quorum.fail(replica.role);
@@ -361,7 +415,7 @@ export class ReadOperation {
       cancel();
       this.options.waits?.waited("repair", this.node.clock.monoMs() - startedMonoMs, "");
       if (isWritten) this.resolve("done", value);
-      else if (this.options.consistency.level !== "") this.result.reject(incomplete());
+      else if (this.options.consistency.level !== "") this.waiter.reject(incomplete());
       else this.resolve("incomplete", value);
     };
     const cancel = this.node.deadlines.alarm(deadlineMonoMs, () => answer(false));
@@ -379,17 +433,17 @@ export class ReadOperation {
   /** @param value the state that was written back, without later replies */
   private resolve(readRepair: "" | "done" | "incomplete", value = this.merged): void {
     assert(this.quorum.state === "reached", "a read responds only with its quorum");
-    this.result.resolve({ value, replies: this.quorum, readRepair });
+    this.waiter.resolve({ value, replies: this.quorum, readRepair });
   }
 
   private reject(thrown: unknown): void {
     this.stopWaiting();
-    this.result.reject(thrown);
+    this.waiter.reject(thrown);
   }
 
   private stopWaiting(): void {
     this.isDone = true;
-    this.cancelAlarm?.();
+    this.node.deadlines.remove(this);
     const { waits, timeoutMs, deadlineMonoMs } = this.options;
     const waitedMs = timeoutMs - (deadlineMonoMs - this.node.clock.monoMs());
     if (waits === undefined || waitedMs < waits.tellingMs) return;
@@ -403,38 +457,42 @@ export class ReadOperation {
     return this.candidates.find(({ node }) => !heard.includes(node))?.node ?? this.lastHeard;
   }
 
-  /** Only one alarm is set at a time: first for a hedge, if a replica is left to ask, and then for the deadline. */
   private arm(): void {
-    const { clock, deadlines } = this.node;
-    const isSomebodyLeft = this.nextCandidate < this.candidates.length && this.outstanding > 0;
-    const hedgeMs = isSomebodyLeft ? clock.monoMs() + this.hedgeAfterMs() : Infinity;
-    if (hedgeMs < this.options.deadlineMonoMs)
-      this.cancelAlarm = deadlines.alarm(hedgeMs, () => this.hedge());
-    else this.armDeadline();
-  }
-
-  private armDeadline(): void {
-    const { deadlineMonoMs, timeoutMs } = this.options;
-    this.cancelAlarm = this.node.deadlines.alarm(deadlineMonoMs, () =>
-      this.reject(readTimeout(timeoutMs)),
-    );
+    if (this.nextCandidate < this.candidates.length && this.outstanding > 0)
+      this.deadlineMonoMs = Math.min(this.deadlineMonoMs, this.startedMs + HEDGE_MS_MIN);
+    this.node.deadlines.add(this);
   }
 
   /** A hedge is due when the replicas that were asked have exceeded their p95 latency. */
   private hedgeAfterMs(): number {
     let slowestMs = HEDGE_MS_MIN;
     for (let i = 0; i < this.nextCandidate; i++) {
-      const { node } = this.candidates[i]!;
+      const { node, isSelf } = this.candidates[i]!;
+      if (isSelf) continue;
       slowestMs = Math.max(slowestMs, this.node.peers.latencyP95Ms(node) ?? 0);
     }
     return slowestMs;
   }
 
-  private hedge(): void {
-    if (this.isDone) return;
-    this.armDeadline();
-    if (this.shared.hedges.take()) this.askNext();
+  expire(): void {
+    const { deadlineMonoMs, timeoutMs } = this.options;
+    if (this.deadlineMonoMs === deadlineMonoMs) return this.reject(readTimeout(timeoutMs));
+    // Few reads last until the first alarm, so only they compute the time of their hedge.
+    const hedgeMs = this.startedMs + this.hedgeAfterMs();
+    const isDue = this.node.clock.monoMs() >= hedgeMs;
+    this.deadlineMonoMs = isDue ? deadlineMonoMs : Math.min(hedgeMs, deadlineMonoMs);
+    this.node.deadlines.add(this);
+    if (isDue && this.shared.hedges.take()) this.askNext();
   }
+}
+
+/** One `ReadOperation` that begins at once, for callers that use promises. */
+export function gatherQuorum(
+  shared: Coordination,
+  place: KeyPlace,
+  options: ReadOptions,
+): Promise<ReadOutcome> {
+  return promised((waiter) => new ReadOperation(shared, place, options, waiter).begin());
 }
 
 /**
@@ -451,20 +509,23 @@ export async function gatherState(
   const n = view.effectiveN(view.copiesOf(place.bucket));
   const consistency = levelConsistency(level, n, true);
   const options = { consistency, deadlineMonoMs: clock.monoMs() + timeoutMs, timeoutMs };
-  return (await new ReadOperation(shared, place, options).run()).value;
+  return (await gatherQuorum(shared, place, options)).value;
 }
 
-/** True for a reply that no correct replica sends. */
-function isGarbage({ state, record }: RecordReply, own: Uint8Array | undefined): boolean {
-  if (state === "same") return own === undefined;
-  if (state === "absent") return false;
+function isDigested(own: Uint8Array | undefined): own is Uint8Array {
+  return own !== undefined && own.length >= DIGESTED_BYTES_MIN;
+}
+
+/** True if the replica has the state that the read had when it asked. */
+function isKnown({ state, record }: RecordReply, own: Uint8Array | undefined): boolean {
+  return state === "same" ? isDigested(own) : state === "present" && isSame(record, own);
+}
+
+/** True for a reply with another state that no correct replica sends. */
+function isGarbage({ state, record }: RecordReply): boolean {
+  if (state !== "present") return state === "same";
   const read = attempt(DecodeError, () => decodeRecord(record));
   return read === undefined || read.length === 0;
-}
-
-function valueOf(reply: RecordReply, own: Uint8Array | undefined): Uint8Array | undefined {
-  if (reply.state === "absent") return undefined;
-  return reply.state === "same" ? own : reply.record;
 }
 
 function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {

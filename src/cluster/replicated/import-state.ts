@@ -12,7 +12,6 @@ import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Coordination } from "./coordination.ts";
 import { encodeState } from "../replica/join-states.ts";
 import { untilStorable } from "../replica/merging-format.ts";
-import { ReplicaSet } from "../view/replica-set.ts";
 import { admitted } from "../node/take-state.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { LINK_VERSION } from "../peers/peer-protocol.ts";
@@ -99,12 +98,12 @@ export async function spreadState(
 ): Promise<number> {
   const fetching = shared.node.store.whenCached(imported.place.internalKey);
   if (fetching !== undefined) await fetching;
-  const { clock, replica, trusted, peers, view } = shared.node;
+  const { clock, replica, trusted, view } = shared.node;
   const { place, record, linkedUntilMs = Infinity } = imported;
   const { isVerified = linkedUntilMs < Infinity } = imported;
   // A hint whose version precedes the horizon cannot be told from a hint with a deleted value.
   const { isStrict = isVerified || shared.node.horizon.mayHavePassed(record) } = imported;
-  const set = new ReplicaSet(view, peers, place);
+  const set = shared.node.replicaSets.of(place);
   const request = requestFor(set.owners.length, isStrict);
   // A local hint is not an acknowledgement here. Only hints on other nodes are.
   const standing = set.fallbacks(set.owners.length + 1).filter((node) => node !== view.self).length;
@@ -120,14 +119,16 @@ export async function spreadState(
   // clock is not trusted.
   if (isOwner) trusted.nowMsForWrite();
   const merged = isOwner ? await replica.mergeAhead(place, record, options) : undefined;
-  const replication = new Replication(shared, set, place, request, deadline, isOwner);
+  const replicated = Promise.withResolvers<void>();
+  const write = { place, request, deadlineMonoMs: deadline };
+  const replication = new Replication(shared.node, set, write, replicated, isOwner);
   if (merged !== undefined) replication.storing(merged.durable);
   replication.record = encoded;
   if (isVerified && knowLinks(shared.node, set.holders)) replication.purpose = "link";
   replication.start(undefined);
   void replication.keepOwnHints();
   replication.arm();
-  await replication.done;
+  await replicated.promise;
   if (imported.onReleased !== undefined) replication.whenAllReplied(imported.onReleased);
   return tally.conflictDropped;
 }

@@ -4,6 +4,7 @@
  */
 import { defineCounters } from "../../base/counters.ts";
 import type { Metrics } from "../../base/metrics.ts";
+import { type Waiter, promised, settle } from "../../base/waiter.ts";
 import type { Record } from "../../causality/record.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
 import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
@@ -12,7 +13,7 @@ import { explainKey } from "../request/explain.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import { ClientReads } from "./client-reads.ts";
-import { CoordinatorChoice } from "./choose-coordinator.ts";
+import { WriteRoute, coordinateForwarded } from "./choose-coordinator.ts";
 import { WriteCoordination } from "./coordinate-put.ts";
 import type { Coordination } from "./coordination.ts";
 import { FallbackActor, LEASE } from "./fallback-actor.ts";
@@ -25,7 +26,7 @@ export class ReplicatedKeys implements KeyProtocol {
   /** `undefined` if the node cannot link buckets. */
   linked: LinkedClusters | undefined = undefined;
   readonly #shared: Coordination;
-  readonly #writes: CoordinatorChoice;
+  readonly #here: WriteCoordination;
 
   constructor(shared: Coordination) {
     this.#shared = shared;
@@ -33,10 +34,7 @@ export class ReplicatedKeys implements KeyProtocol {
     this.fallbackActor = new FallbackActor(shared.node);
     shared.node.state.afterDamage(LEASE, () => this.fallbackActor.leaseAnew());
     shared.node.state.afterRestore(LEASE, () => this.fallbackActor.leaseAnew());
-    this.#writes = new CoordinatorChoice(
-      shared.node,
-      new WriteCoordination(shared, this.fallbackActor),
-    );
+    this.#here = new WriteCoordination(shared, this.fallbackActor);
   }
 
   defineMetrics(metrics: Metrics): void {
@@ -61,22 +59,24 @@ export class ReplicatedKeys implements KeyProtocol {
     return answer;
   }
 
-  write(write: PendingWrite): Promise<CoordinatedWrite> {
-    const isLinked = write.place.bucket.properties.links.length > 0;
-    return isLinked ? this.#writeLinked(write) : this.#writes.write(write);
+  write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    if (write.place.bucket.properties.links.length > 0) settle(waiter, this.#writeLinked(write));
+    else new WriteRoute(this.#here, write, waiter).begin();
   }
 
   async #writeLinked(write: PendingWrite): Promise<CoordinatedWrite> {
     if (write.request.consistency.level === "EACH_QUORUM")
       this.linked?.expectAll(write.place.bucket);
-    const written = await this.#writes.write(write);
+    const written = await promised<CoordinatedWrite>((waiter) =>
+      new WriteRoute(this.#here, write, waiter).begin(),
+    );
     // A write that only fallback nodes hold is sent to other clusters once a replica has it.
     if (written.acks.primary > 0) await this.linked?.tell(write, written);
     return written;
   }
 
-  writeForwarded(write: PendingWrite): Promise<CoordinatedWrite> {
-    return this.#writes.coordinate(write);
+  writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    coordinateForwarded(this.#here, write, waiter);
   }
 
   /** The record is merged, so a later write becomes its sibling or supersedes it. The caller has verified it. */

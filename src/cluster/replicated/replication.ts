@@ -5,7 +5,7 @@
  *            healthy fallback node gets a hint. If none is left, or the request is strict, the hint goes into the
  *            write's own local batch.
  *   start    All are sent at once, before the local sync has returned (unique dots).
- *   done     Settles at W, when W is no longer reachable, or at the deadline. Requests in flight continue.
+ *   count    The waiter is told at W, when W is no longer reachable, or at the deadline. Requests in flight continue.
  *
  * A replica that refuses the connection is down whatever gossip says, and a fallback node replaces it at once. A
  * replica that is only slow gets no hint. It is retried while its response is needed, and after that its key is noted
@@ -14,17 +14,18 @@
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import type { Actor } from "../../causality/actor.ts";
 import type { Record } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
-import type { ReplicaRole } from "../../quorum/read-quorum.ts";
 import { WriteQuorums } from "../../quorum/write-quorum.ts";
 import type { WriteBatch } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { isChunkKey } from "../buckets/chunk-bucket.ts";
+import type { SharedBatch } from "../replica/shared-batch.ts";
 import { unavailable, writeIndeterminate } from "../request/errors.ts";
-import type { Coordination, StoredHere } from "./coordination.ts";
+import type { PendingWrite } from "../request/pending-write.ts";
 import {
   type MergeMessage,
   PeerError,
@@ -35,39 +36,54 @@ import {
 import { timeoutForBytes } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Expiring } from "../pacing/deadlines.ts";
-import type { WritePlan } from "../replica/record-writer.ts";
-import { keptState } from "../replica/replica.ts";
+import type { MintPlan } from "../replica/replica.ts";
 import type { ActingReplica, ReplicaSet } from "../view/replica-set.ts";
 
-interface Share extends ActingReplica {
-  /** The configured name of the node. */
-  readonly name: string;
+/** One recipient of the write, which waits for its acknowledgement. The local disk is one too. */
+class Share implements Waiter<PeerReply> {
+  readonly replica: ActingReplica;
+  /** Doubles with each timeout: a late reply is discarded, so equal attempts would all fail alike. */
+  patience = 1;
+  readonly #replication: Replication;
+
+  constructor(replication: Replication, replica: ActingReplica) {
+    this.replica = replica;
+    this.#replication = replication;
+  }
+
+  resolve(reply: PeerReply): void {
+    if (this.replica.isSelf) this.#replication.storedHere(this.replica);
+    else this.#replication.answered(this.replica, reply);
+  }
+
+  reject(thrown: unknown): void {
+    if (this.replica.isSelf) this.#replication.failedHere(this.replica, thrown);
+    else this.#replication.unanswered(this, thrown);
+  }
 }
 
-export class Replication implements WritePlan, Expiring, StoredHere {
+export class Replication implements MintPlan, Expiring {
   readonly quorums: WriteQuorums;
-  readonly done: Promise<void>;
   readonly deadlineMonoMs: number;
   slot = -1;
   /** For a fallback node as coordinator: its actor, and the state on which it writes. */
   actor: Actor | undefined = undefined;
   before: Record | undefined = undefined;
+  shared: SharedBatch | undefined = undefined;
   /** The record that the other nodes get. This object owns it once it is set. */
   record: Uint8Array = EMPTY_BYTES;
   /** The purpose that the replicas are told. */
   purpose: MergeMessage["purpose"] = "write";
-  /** The replica for which this node's own copy counts. */
-  private actsFor: NodeId;
+  /** The role in which this node's own copy counts. */
+  private own: ActingReplica | undefined = undefined;
   /** The replicas for which this node stores hints itself. */
   readonly ownHints: NodeId[] = [];
-  private readonly shared: Coordination;
   private readonly node: LocalNode;
   private readonly set: ReplicaSet;
   private readonly place: KeyPlace;
   private readonly request: WriteRequest;
-  private readonly ownName: string;
   private readonly shares: Share[] = [];
-  private readonly settled = Promise.withResolvers<void>();
+  private readonly waiter: Waiter<void>;
   private side: SideEntry | undefined;
   private isConditional = false;
   /** The message that all replicas are sent. */
@@ -89,24 +105,20 @@ export class Replication implements WritePlan, Expiring, StoredHere {
   private lastHeard = "";
 
   constructor(
-    shared: Coordination,
+    node: LocalNode,
     set: ReplicaSet,
-    place: KeyPlace,
-    request: WriteRequest,
-    deadlineMonoMs: number,
+    { place, request, deadlineMonoMs }: Pick<PendingWrite, "place" | "request" | "deadlineMonoMs">,
+    waiter: Waiter<void>,
     isStoredHere = true,
   ) {
-    this.shared = shared;
-    this.node = shared.node;
+    this.node = node;
     this.set = set;
     this.place = place;
     this.request = request;
     this.deadlineMonoMs = deadlineMonoMs;
     this.keepsHints = !isChunkKey(place.internalKey);
     this.quorums = new WriteQuorums(request.consistency, set.ownerSets);
-    this.actsFor = set.view.self;
-    this.ownName = set.view.nameOf(set.view.self);
-    this.done = this.settled.promise;
+    this.waiter = waiter;
     this.plan(isStoredHere);
   }
 
@@ -116,46 +128,45 @@ export class Replication implements WritePlan, Expiring, StoredHere {
 
   private plan(isStoredHere: boolean): void {
     const { isSloppy } = this.request.consistency;
-    const { isOwner } = this;
-    if (isStoredHere && isOwner) this.quorums.send(this.ownName, "primary", this.self);
-    // A coordinating fallback node replaces the first replica that is down, and is not used as a fallback again.
-    let isStanding = isOwner || !isStoredHere;
-    for (const owner of this.set.holders) {
-      if (owner === this.self) continue;
-      if (!this.set.isDown(owner)) this.addShare(owner, owner, "primary");
+    const { set } = this;
+    for (const replica of set.primaries) if (replica.isSelf && isStoredHere) this.actAs(replica);
+    for (const replica of set.primaries) {
+      const { owner } = replica;
+      if (replica.isSelf) continue;
+      if (!set.isReplicaDown(replica)) this.addShare(replica);
       else if (!this.keepsHints) continue;
-      else if (!isStanding) {
-        isStanding = true;
-        this.actsFor = owner;
-        this.quorums.send(this.ownName, "fallback", owner);
+      else if (isStoredHere && this.own === undefined) {
+        // A coordinating fallback node replaces the first replica that is down, and is not used as a fallback again.
+        this.actAs(set.actingFor(owner, this.self));
         this.ownHints.push(owner);
       } else if (!isSloppy || !this.addFallback(owner)) this.ownHints.push(owner);
     }
   }
 
+  private actAs(replica: ActingReplica): void {
+    this.own = replica;
+    this.quorums.send(replica.name, replica.role, replica.owner);
+  }
+
   private addFallback(owner: NodeId): boolean {
-    let node = this.set.takeFallback();
-    if (node === this.self) node = this.set.takeFallback();
+    const node = this.set.nextFallback(this.shares.map(({ replica }) => replica.node));
     if (node === undefined) return false;
-    this.addShare(node, owner, "fallback");
+    this.addShare(this.set.actingFor(owner, node));
     return true;
   }
 
-  private addShare(node: NodeId, owner: NodeId, role: ReplicaRole): void {
-    const name = this.set.view.nameOf(node);
-    this.shares.push({ node, name, owner, role });
-    this.quorums.send(name, role, owner);
+  private addShare(replica: ActingReplica): void {
+    this.shares.push(new Share(this, replica));
+    this.quorums.send(replica.name, replica.role, replica.owner);
   }
 
-  /** Keeps the new state, and adds this node's own hints to the write's batch. */
+  /** Adds this node's own hints to the write's batch. */
   addTo(batch: WriteBatch, encoded: Uint8Array, side: SideEntry | undefined): void {
     const { hints } = this.node;
     const { internalKey } = this.place;
-    this.record = keptState(encoded);
     if (this.ownHints.length > 0) this.batch = batch;
     for (const owner of this.ownHints)
-      if (hints.addTo(batch, owner, internalKey, this.record, side) === "added")
-        this.hintsInBatch++;
+      if (hints.addTo(batch, owner, internalKey, encoded, side) === "added") this.hintsInBatch++;
     // A fallback node has no other copy, so without a hint its acknowledgement would be false.
     if (!this.isOwner && this.hintsInBatch === 0)
       throw unavailable("write", 0, this.request.consistency.w);
@@ -172,7 +183,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
 
   /** A fallback node's local hint is its acknowledgement. A replica's local hint is on a node that already counts. */
   get isOwner(): boolean {
-    return this.set.isOwner(this.self);
+    return this.set.hasSelf;
   }
 
   /**
@@ -184,27 +195,29 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.side = side;
     this.startedMonoMs = this.node.clock.monoMs();
     this.isConditional = dependsOnStored(this.request) && !isReplay;
-    for (const share of this.shares) this.send(share);
+    for (const share of this.shares) this.send(share, this.startedMonoMs);
   }
 
   /** The local disk has the write when `durable` settles, or already has it if that is `undefined`. */
   storing(durable: Promise<void> | undefined): void {
-    if (durable === undefined) this.storedHere();
-    else this.shared.syncing.add(durable, this);
+    // A fallback node that replaces no replica has no acknowledgement to give, and `durable` rejects.
+    const own = this.own ?? this.set.actingFor(this.self, this.self);
+    if (durable === undefined) this.storedHere(own);
+    else this.node.storing.add(durable, new Share(this, own));
   }
 
-  storedHere(): void {
+  storedHere({ name, owner }: ActingReplica): void {
     assert(this.isOwner || this.ownHints.length > 0, "a fallback node acknowledges only a hint");
     if (this.isOwner) this.quorums.keepHints(this.hintsInBatch);
     this.lastHeard = this.self;
-    this.quorums.acknowledge(this.ownName, this.actsFor, this.node.config.isDurable);
+    this.quorums.acknowledge(name, owner, this.node.config.isDurable);
     this.look();
   }
 
   /** The local disk has rejected the write, so this node does not acknowledge it. */
-  failedHere(thrown: unknown): void {
+  failedHere({ name, owner }: ActingReplica, thrown: unknown): void {
     this.takenBack();
-    this.quorums.fail(this.ownName, this.actsFor, "failed");
+    this.quorums.fail(name, owner, "failed");
     this.look(thrown);
   }
 
@@ -218,7 +231,7 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     if (!this.isSettled) this.node.deadlines.add(this);
   }
 
-  /** Calls `listener` when every message that was sent has its reply, which may be never. Call it after `done`. */
+  /** Calls `listener` when every message that was sent has its reply, which may be never. Call it after W. */
   whenAllReplied(listener: () => void): void {
     if (this.unrepliedCount === 0) listener();
     else this.onReplied = listener;
@@ -228,23 +241,20 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.giveUp(undefined);
   }
 
-  /** @param patience doubles with each timeout: a late reply is discarded, so equal attempts would all fail alike */
-  private send(share: Share, patience = 1): void {
-    const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
+  private send(share: Share, nowMs = this.node.clock.monoMs()): void {
+    const { replica, patience } = share;
+    const leftMs = this.deadlineMonoMs - nowMs;
     const attemptMs = timeoutForBytes(this.node.config.replicaTimeoutMs, this.record.length);
     const timeoutMs = Math.min(patience * attemptMs, Math.max(1, leftMs));
     this.unrepliedCount++;
-    this.node.peers.call(share.node, this.messageFor(share), timeoutMs, "replica").then(
-      (reply) => this.answered(share, reply),
-      (thrown: unknown) => this.unanswered(share, thrown, patience),
-    );
+    this.node.peers.send(replica.node, this.messageFor(replica), timeoutMs, "replica", share);
   }
 
-  private messageFor({ node, owner, role }: Share): PeerRequest {
+  private messageFor({ owner, role }: ActingReplica): PeerRequest {
     const { internalKey } = this.place;
     const { record, side, isConditional } = this;
     const { trace } = this.request;
-    if (role === "primary" || node === owner)
+    if (role === "primary")
       return (this.merging ??= {
         kind: "merge",
         internalKey,
@@ -258,33 +268,33 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     return { kind: "hint", target: owner, targetIncarnation, internalKey, record, side, trace };
   }
 
-  private answered(share: Share, reply: PeerReply): void {
+  answered(replica: ActingReplica, reply: PeerReply): void {
     if (--this.unrepliedCount === 0) this.onReplied?.();
     if (reply.kind === "stored") {
-      this.lastHeard = share.node;
-      this.quorums.acknowledge(share.name, share.owner, reply.isDurable);
+      this.lastHeard = replica.node;
+      this.quorums.acknowledge(replica.name, replica.owner, reply.isDurable);
       this.look();
       return;
     }
-    this.quorums.fail(share.name, share.owner, "failed");
+    this.quorums.fail(replica.name, replica.owner, "failed");
     const code = reply.kind === "failed" ? reply.code : "internal";
-    if (share.role === "fallback" || CANNOT_TAKE.has(code)) this.fallBackFor(share.owner);
-    else if (code !== "precondition-failed") this.noteLater(share.owner);
+    if (replica.role === "fallback" || CANNOT_TAKE.has(code)) this.fallBackFor(replica.owner);
+    else if (code !== "precondition-failed") this.noteLater(replica.owner);
     this.look();
   }
 
-  private unanswered(share: Share, thrown: unknown, patience: number): void {
+  unanswered(share: Share, thrown: unknown): void {
     const isTimeout = thrown instanceof PeerError && thrown.reason === "timeout";
     const isSilent = thrown instanceof PeerError && MAY_ANSWER_LATER.has(thrown.reason);
-    const nextPatience = isTimeout ? 2 * patience : patience;
-    if (share.role === "primary" && isSilent && this.tryAgainLater(share, nextPatience)) return;
-    this.missed(share, isTimeout ? "timeout" : "failed");
+    if (isTimeout) share.patience *= 2;
+    if (share.replica.role === "primary" && isSilent && this.tryAgainLater(share)) return;
+    this.missed(share.replica, isTimeout ? "timeout" : "failed");
   }
 
-  private missed(share: Share, result: "timeout" | "failed"): void {
-    this.quorums.fail(share.name, share.owner, result);
-    if (share.role === "fallback" || this.isDownNow(share.owner)) this.fallBackFor(share.owner);
-    else this.noteLater(share.owner);
+  private missed({ name, owner, role }: ActingReplica, result: "timeout" | "failed"): void {
+    this.quorums.fail(name, owner, result);
+    if (role === "fallback" || this.isDownNow(owner)) this.fallBackFor(owner);
+    else this.noteLater(owner);
     this.look();
   }
 
@@ -292,18 +302,18 @@ export class Replication implements WritePlan, Expiring, StoredHere {
    * Retries a silent replica that is not known to be down, for as long as its response is needed. By then it may
    * respond, or be declared down so that a fallback node can replace it. Returns false if it is no longer needed.
    */
-  private tryAgainLater(share: Share, patience: number): boolean {
+  private tryAgainLater(share: Share): boolean {
     const { clock, deadlines } = this.node;
     const nextMs = clock.monoMs() + AGAIN_MS;
-    if (this.isSettled || nextMs >= this.deadlineMonoMs || this.isDownNow(share.owner))
+    if (this.isSettled || nextMs >= this.deadlineMonoMs || this.isDownNow(share.replica.owner))
       return false;
-    deadlines.alarm(nextMs, () => this.tryAgain(share, patience));
+    deadlines.alarm(nextMs, () => this.tryAgain(share));
     return true;
   }
 
-  private tryAgain(share: Share, patience: number): void {
-    if (!this.isSettled && !this.isDownNow(share.owner)) this.send(share, patience);
-    else this.missed(share, "timeout");
+  private tryAgain(share: Share): void {
+    if (!this.isSettled && !this.isDownNow(share.replica.owner)) this.send(share);
+    else this.missed(share.replica, "timeout");
   }
 
   private isDownNow(owner: NodeId): boolean {
@@ -351,22 +361,24 @@ export class Replication implements WritePlan, Expiring, StoredHere {
     this.isSettled = true;
     this.node.deadlines.remove(this);
     const { waits } = this.request;
+    if (waits === undefined) return;
     const waitedMs = this.node.clock.monoMs() - this.startedMonoMs;
-    if (waits === undefined || waitedMs < waits.tellingMs) return;
+    if (waitedMs < waits.tellingMs) return;
     waits.waited(node === this.self ? "sync" : "replicas", waitedMs, this.set.view.nameOf(node));
   }
 
   private settle(): void {
     this.endWaiting(this.lastHeard);
-    this.settled.resolve();
+    this.waiter.resolve();
   }
 
   private giveUp(cause: unknown): void {
     if (this.isSettled) return;
-    this.endWaiting(this.shares.find(({ node }) => node !== this.lastHeard)?.node ?? this.self);
+    const silent = this.shares.find(({ replica }) => replica.node !== this.lastHeard);
+    this.endWaiting(silent?.replica.node ?? this.self);
     // If nothing was sent to other nodes, the result of the local disk is the certain outcome.
     const isCertain = this.shares.length === 0 && isDefinite(cause);
-    this.settled.reject(isCertain ? cause : this.outcomeUnknown(cause));
+    this.waiter.reject(isCertain ? cause : this.outcomeUnknown(cause));
   }
 
   private outcomeUnknown(cause: unknown): HutchError {

@@ -9,6 +9,7 @@
  * write is acknowledged there, so a request that joined it could get a stale value.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import type { KeyAddress } from "../../ring/partition.ts";
@@ -20,25 +21,12 @@ export const RUNNING_MAX = 4;
 /** The longest wait for a running read that hangs. */
 export const WAIT_MS_MAX = 20;
 
-type Read = () => Promise<ReadOutcome>;
-
-/** A read that has not begun yet. */
-interface NextRead {
-  readonly timeoutMs: number;
-  readonly read: Read;
-  readonly outcome: PromiseWithResolvers<ReadOutcome>;
-  readonly timer: Timer;
-}
-
-class Slot {
-  key: Uint8Array = EMPTY_BYTES;
-  level: Consistency | undefined = undefined;
-  running = 0;
-  next: NextRead | undefined = undefined;
-
-  isFor(key: Uint8Array, level: Consistency): boolean {
-    return this.level !== undefined && isSame(level, this.level) && equalBytes(key, this.key);
-  }
+/** A request that waits for its own read or for a shared one. */
+export interface Reader extends Waiter<ReadOutcome> {
+  readonly place: KeyAddress;
+  readonly options: ReadOptions;
+  /** Performs a read with these options. It does not throw. */
+  read(waiter: Waiter<ReadOutcome>): void;
 }
 
 export class SharedReads {
@@ -49,47 +37,87 @@ export class SharedReads {
     this.#clock = clock;
   }
 
-  /** @param read performs the read with these options */
-  run(
-    { internalKey, fingerprint }: KeyAddress,
-    options: ReadOptions,
-    read: Read,
-  ): Promise<ReadOutcome> {
+  run(reader: Reader): void {
+    const { place, options } = reader;
     // A session and a trace belong to one request, so such a read is not shared.
-    if (options.isSatisfied !== undefined || options.trace !== undefined) return read();
-    const slot = (this.#slots[fingerprint & (SLOTS - 1)] ??= new Slot());
-    if (slot.running === 0) {
-      slot.key = internalKey;
-      slot.level = options.consistency;
-    } else if (!slot.isFor(internalKey, options.consistency)) return read();
-    if (slot.running < RUNNING_MAX) return this.#begin(slot, read);
-    slot.next ??= this.#nextOf(slot, options, read);
-    return slot.next.timeoutMs === options.timeoutMs ? slot.next.outcome.promise : read();
+    if (options.isSatisfied !== undefined || options.trace !== undefined)
+      return reader.read(reader);
+    const slot = (this.#slots[place.fingerprint & (SLOTS - 1)] ??= new Slot(this.#clock));
+    if (!slot.take(reader)) reader.read(reader);
+  }
+}
+
+class Slot {
+  readonly #clock: Clock;
+  #key: Uint8Array = EMPTY_BYTES;
+  #level: Consistency | undefined = undefined;
+  #running = 0;
+  /** The requests that share the next read. */
+  #next: Reader[] | undefined = undefined;
+  #timer: Timer | undefined = undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
   }
 
-  #nextOf(slot: Slot, { timeoutMs }: ReadOptions, read: Read): NextRead {
-    const timer = this.#clock.after(WAIT_MS_MAX, () => this.#beginNext(slot));
-    return { timeoutMs, read, outcome: Promise.withResolvers(), timer };
+  /** Returns false for a request that cannot share the reads of this slot. */
+  take(reader: Reader): boolean {
+    const { internalKey } = reader.place;
+    const { consistency, timeoutMs } = reader.options;
+    if (this.#running === 0) {
+      this.#key = internalKey;
+      this.#level = consistency;
+    } else if (!isSame(consistency, this.#level!) || !equalBytes(internalKey, this.#key))
+      return false;
+    if (this.#running < RUNNING_MAX) this.#begin([reader]);
+    else if (this.#next === undefined) this.#wait(reader);
+    else if (this.#next[0]!.options.timeoutMs === timeoutMs) this.#next.push(reader);
+    else return false;
+    return true;
   }
 
-  #begin(slot: Slot, read: Read): Promise<ReadOutcome> {
-    slot.running++;
-    const outcome = read();
-    const ended = (): void => {
-      slot.running--;
-      this.#beginNext(slot);
-    };
-    outcome.then(ended, ended);
-    return outcome;
+  #wait(first: Reader): void {
+    this.#next = [first];
+    this.#timer = this.#clock.after(WAIT_MS_MAX, () => this.#beginNext());
   }
 
-  #beginNext(slot: Slot): void {
-    const { next } = slot;
+  #begin(readers: Reader[]): void {
+    this.#running++;
+    readers[0]!.read(new RunningRead(this, readers));
+  }
+
+  ended(): void {
+    this.#running--;
+    this.#beginNext();
+  }
+
+  #beginNext(): void {
+    const next = this.#next;
     if (next === undefined) return;
     // Cleared before the read begins, so that later requests wait for the following one.
-    slot.next = undefined;
-    next.timer.cancel();
-    this.#begin(slot, next.read).then(next.outcome.resolve, next.outcome.reject);
+    this.#next = undefined;
+    this.#timer?.cancel();
+    this.#begin(next);
+  }
+}
+
+class RunningRead implements Waiter<ReadOutcome> {
+  readonly #slot: Slot;
+  readonly #readers: readonly Reader[];
+
+  constructor(slot: Slot, readers: readonly Reader[]) {
+    this.#slot = slot;
+    this.#readers = readers;
+  }
+
+  resolve(outcome: ReadOutcome): void {
+    this.#slot.ended();
+    for (const reader of this.#readers) reader.resolve(outcome);
+  }
+
+  reject(thrown: unknown): void {
+    this.#slot.ended();
+    for (const reader of this.#readers) reader.reject(thrown);
   }
 }
 

@@ -7,7 +7,7 @@
  * (docs/decisions/forwarded-writes.md).
  */
 import { HutchError } from "../../base/errors.ts";
-import { decodeRecord } from "../../causality/record.ts";
+import { type Waiter, detour } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import { WriteQuorum } from "../../quorum/write-quorum.ts";
@@ -15,8 +15,8 @@ import { writeIndeterminate } from "./errors.ts";
 import { timeoutForBytes } from "../peers/transfer-time.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { COMMAND_VERSION, FIRST_ATTEMPT_VERSION } from "../peers/peer-protocol.ts";
-import { errorOfReply } from "../peers/peer-failure.ts";
 import { type CoordinateMessage, PeerError, type PeerReply } from "../peers/peer-messages.ts";
+import { writtenOf } from "./forwarded-reply.ts";
 import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
 import type { ReplicaSet } from "../view/replica-set.ts";
 
@@ -25,107 +25,133 @@ export const MINT_MARGIN_MS = 50;
 const LOOK_MS = 20;
 const GONE_TIMEOUT_MS = 100;
 
-export class WriteForwarding {
-  private readonly node: LocalNode;
+/**
+ * One offer of a write to one coordinator. The waiter gets a `PeerError` if there is no response, and the coordinator
+ * assigns no version to the write from that moment on.
+ */
+export class ForwardedWrite implements Waiter<PeerReply> {
+  readonly #node: LocalNode;
+  readonly #write: PendingWrite;
+  readonly #target: NodeId;
+  readonly #waiter: Waiter<CoordinatedWrite>;
+  #message: CoordinateMessage | undefined = undefined;
+  #startedMs = 0;
+  #untilMs = 0;
 
-  constructor(node: LocalNode) {
-    this.node = node;
-  }
-
-  /**
-   * Rejects with `PeerError` if there is no response. The node then assigns no version to the write from that moment
-   * on.
-   */
-  async forward(
+  constructor(
+    node: LocalNode,
     write: PendingWrite,
-    node: NodeId,
-    leftMs: number,
-    isLast: boolean,
-  ): Promise<CoordinatedWrite> {
-    const { request, place, key } = write;
-    const { config, clock, answers } = this.node;
-    if (request.condition.kind === "command") await this.expectCommands(node);
-    // No other node may be asked after this one, so it gets all the remaining time.
-    const isOnly = isLast || !mayBeMintedTwice(request);
-    const message = {
-      kind: this.kindFor(write, node),
-      bucket: place.bucket.name,
-      key,
-      request: { ...request, timeoutMs: Math.ceil(leftMs) },
-      trace: request.trace,
-    } as const;
-    const attemptMs = timeoutForBytes(config.replicaTimeoutMs, request.value.length);
-    const timeoutMs = isOnly ? leftMs : Math.min(attemptMs, leftMs);
-    const startedMs = clock.monoMs();
-    const reply = await this.ask(node, message, startedMs + timeoutMs);
-    const name = this.node.view.nameOf(node);
-    request.waits?.waited("forward", clock.monoMs() - startedMs, name);
-    if (reply.kind === "coordinated") {
-      const { record, nowMs, conflictDropped } = reply;
-      const minted = record.length === 0 ? [] : decodeRecord(record);
-      return {
-        ...reply,
-        state: answers.record(place, minted, nowMs, conflictDropped),
-      };
-    }
-    if (reply.kind === "failed") throw errorOfReply(reply);
-    throw new HutchError("internal", "Cannot use the peer's reply");
+    target: NodeId,
+    waiter: Waiter<CoordinatedWrite>,
+  ) {
+    this.#node = node;
+    this.#write = write;
+    this.#target = target;
+    this.#waiter = waiter;
   }
 
-  /** An older node gets a first attempt as any other write, and looks for an earlier one. */
-  private kindFor(write: PendingWrite, node: NodeId): CoordinateMessage["kind"] {
-    if (write.isLastResort === true) return "insist";
-    if (write.request.isFirstAttempt !== true) return "coordinate";
-    const version = this.node.versions.of(node) ?? 0;
-    return version >= FIRST_ATTEMPT_VERSION ? "first" : "coordinate";
+  /** @param isLast no other node will be offered the write */
+  begin(leftMs: number, isLast: boolean): void {
+    const isCommand = this.#write.request.condition.kind === "command";
+    if (!isCommand || this.#speaks(COMMAND_VERSION)) this.#forward(leftMs, isLast);
+    else detour(this.#expectCommands(), this.#waiter, () => this.#forward(leftMs, isLast));
+  }
+
+  #speaks(version: number): boolean {
+    return (this.#node.versions.of(this.#target) ?? 0) >= version;
   }
 
   /** An old release announces its versions in the handshake, before any response. */
-  private async expectCommands(node: NodeId): Promise<void> {
-    const { peers, config, view, versions } = this.node;
-    if (versions.of(node) === undefined)
-      await peers.call(node, { kind: "status" }, config.replicaTimeoutMs, "client");
-    if ((versions.of(node) ?? 0) >= COMMAND_VERSION) return;
+  async #expectCommands(): Promise<void> {
+    const { peers, config, view, versions } = this.#node;
+    const target = this.#target;
+    if (versions.of(target) === undefined)
+      await peers.call(target, { kind: "status" }, config.replicaTimeoutMs, "client");
+    if (this.#speaks(COMMAND_VERSION)) return;
     throw new HutchError(
       "not-implemented",
-      `Cannot run the command yet: node "${view.nameOf(node)}" runs an older version; upgrade it first`,
+      `Cannot run the command yet: node "${view.nameOf(target)}" runs an older version; upgrade it first`,
     );
   }
 
-  /** Waits for space in the queue, and then makes one attempt. */
-  private async ask(node: NodeId, message: CoordinateMessage, untilMs: number): Promise<PeerReply> {
-    const { peers, clock } = this.node;
-    for (;;) {
-      const leftMs = untilMs - clock.monoMs();
-      try {
-        return await peers.call(node, message, Math.max(1, leftMs), "client");
-      } catch (thrown) {
-        if (!(thrown instanceof PeerError)) throw thrown;
-        if (thrown.outcome === "unknown") await this.untilTooLate(node, untilMs);
-        if (thrown.reason !== "overloaded" || leftMs <= LOOK_MS) throw thrown;
-      }
-      await clock.sleep(LOOK_MS);
+  #forward(leftMs: number, isLast: boolean): void {
+    const { request, place, key } = this.#write;
+    const { config, clock } = this.#node;
+    const timeoutMs = Math.ceil(leftMs);
+    this.#message = {
+      kind: this.#kind(),
+      bucket: place.bucket.name,
+      key,
+      request: timeoutMs === request.timeoutMs ? request : { ...request, timeoutMs },
+      trace: request.trace,
+    };
+    // If no other node may be asked after this one, it gets all the remaining time.
+    const isOnly = isLast || !mayBeMintedTwice(request);
+    const attemptMs = timeoutForBytes(config.replicaTimeoutMs, request.value.length);
+    this.#startedMs = clock.monoMs();
+    this.#untilMs = this.#startedMs + (isOnly ? leftMs : Math.min(attemptMs, leftMs));
+    this.#send(this.#startedMs);
+  }
+
+  /** An older node gets a first attempt as any other write, and looks for an earlier one. */
+  #kind(): CoordinateMessage["kind"] {
+    const { isLastResort, request } = this.#write;
+    if (isLastResort === true) return "insist";
+    return request.isFirstAttempt === true && this.#speaks(FIRST_ATTEMPT_VERSION)
+      ? "first"
+      : "coordinate";
+  }
+
+  #send(nowMs: number): void {
+    const timeoutMs = Math.max(1, this.#untilMs - nowMs);
+    this.#node.peers.send(this.#target, this.#message!, timeoutMs, "client", this);
+  }
+
+  resolve(reply: PeerReply): void {
+    const { clock, view, answers } = this.#node;
+    const { waits } = this.#write.request;
+    const waitedMs = clock.monoMs() - this.#startedMs;
+    if (waits !== undefined && waitedMs >= waits.tellingMs)
+      waits.waited("forward", waitedMs, view.nameOf(this.#target));
+    let written: CoordinatedWrite;
+    try {
+      written = writtenOf(reply, this.#write, answers);
+    } catch (thrown) {
+      return this.#waiter.reject(thrown);
     }
+    this.#waiter.resolve(written);
+  }
+
+  /** A full queue is waited out. Otherwise there is only one attempt. */
+  reject(thrown: unknown): void {
+    const { clock } = this.#node;
+    const waiter = this.#waiter;
+    if (!(thrown instanceof PeerError)) waiter.reject(thrown);
+    else if (thrown.outcome === "unknown")
+      detour(this.#untilTooLate(), waiter, () => waiter.reject(thrown));
+    else if (thrown.reason === "overloaded" && this.#untilMs - clock.monoMs() > LOOK_MS)
+      clock.after(LOOK_MS, () => this.#send(clock.monoMs()));
+    else waiter.reject(thrown);
   }
 
   /** Settles when the budget has expired, or the process that had it is gone. */
-  private async untilTooLate(node: NodeId, tooLateMs: number): Promise<void> {
-    const { clock } = this.node;
-    while (clock.monoMs() < tooLateMs) {
-      if (await this.isGone(node)) return;
+  async #untilTooLate(): Promise<void> {
+    const { clock } = this.#node;
+    while (clock.monoMs() < this.#untilMs) {
+      if (await this.#isGone()) return;
       await clock.sleep(LOOK_MS);
     }
   }
 
   /** Only a refused new connection proves that the process is gone. */
-  private async isGone(node: NodeId): Promise<boolean> {
-    const { peers } = this.node;
+  async #isGone(): Promise<boolean> {
+    const { peers } = this.#node;
     try {
-      await peers.call(node, { kind: "status" }, GONE_TIMEOUT_MS, "client");
+      await peers.call(this.#target, { kind: "status" }, GONE_TIMEOUT_MS, "client");
       return false;
     } catch (thrown) {
       if (!(thrown instanceof PeerError)) throw thrown;
-      return peers.isConnectionRefused(node);
+      return peers.isConnectionRefused(this.#target);
     }
   }
 }

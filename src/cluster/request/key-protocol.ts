@@ -1,4 +1,5 @@
 /** How the keys of one kind of bucket (`quorum/bucket-kind.ts`) are read and written. */
+import type { Waiter } from "../../base/waiter.ts";
 import type { Record } from "../../causality/record.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
 import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
@@ -10,9 +11,9 @@ import type { CoordinatedWrite, PendingWrite } from "./pending-write.ts";
 export interface KeyProtocol extends Mechanism {
   /** Returns no promise if this node can respond at once. */
   read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
-  write(write: PendingWrite): Promise<CoordinatedWrite>;
+  write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void;
   /** A write that another node has forwarded to this one. */
-  writeForwarded(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite>;
+  writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void;
   /** Stores a record from a backup or an export. Returns false where a later write has come first. */
   import(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean>;
   explain(place: KeyPlace): Promise<ExplainAnswer>;

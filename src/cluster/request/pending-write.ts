@@ -2,8 +2,10 @@
 import type { Clock } from "../../ports/clock.ts";
 import { type WriteRequest, type WriteResult, dependsOnStored } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import type { LocalNode } from "../node/local-node.ts";
 import type { CoordinatedReply } from "../peers/peer-messages.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
+import { unavailable } from "./errors.ts";
 
 /** A write in flight: the client's request, the location of its key, and its deadlines. */
 export interface PendingWrite {
@@ -36,6 +38,17 @@ export function pendingWrite(
   return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
 }
 
+/** Bounds a wait before anything is written, so that a slow disk does not hold the client past its deadline. */
+export function inTime<T>(
+  { deadlines }: LocalNode,
+  wait: Promise<T>,
+  { request, deadlineMonoMs }: PendingWrite,
+): Promise<T> {
+  return deadlines.within(wait, deadlineMonoMs, () =>
+    unavailable("write", 0, request.consistency.w),
+  );
+}
+
 /** The result for the client, with the additional fields of `CoordinatedReply`. */
 export interface CoordinatedWrite extends WriteResult {
   readonly state: KeyAnswer;
@@ -45,7 +58,18 @@ export interface CoordinatedWrite extends WriteResult {
 
 /** The result as a reply to the forwarding node. */
 export function coordinatedReply(write: CoordinatedWrite): CoordinatedReply {
-  return { ...write, kind: "coordinated", conflictDropped: write.state.conflictDropped };
+  return {
+    kind: "coordinated",
+    isReplay: write.isReplay,
+    isValueOmitted: false,
+    context: write.context,
+    record: write.record,
+    nowMs: write.nowMs,
+    conflictDropped: write.state.conflictDropped,
+    acks: write.acks,
+    session: write.session,
+    result: write.result,
+  };
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Read-your-writes and monotonic reads for clients (session guarantees). A token of "" means no session. */
+import { HutchError } from "../../base/errors.ts";
 import type { Record } from "../../causality/record.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
 import {
@@ -11,7 +12,7 @@ import {
 import type { Consistency } from "../../quorum/consistency.ts";
 import type { ReadRequest } from "../../quorum/operation.ts";
 import { quorumOf } from "../../quorum/parse-consistency.ts";
-import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import type { KeyPlace, Bucket } from "../buckets/bucket-properties.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { sessionUnsatisfied } from "./errors.ts";
@@ -75,6 +76,16 @@ export class Sessions {
   afterWrite(token: string, place: KeyPlace, record: Record): string {
     return token === "" ? "" : this.tokens.encode(remember(this.decode(token), place, record));
   }
+}
+
+/** Throws for a kind of bucket that has no sessions. */
+export function expectSessions({ name, kind }: Bucket): void {
+  if (kind.hasSessions) return;
+  throw new HutchError(
+    "bad-session",
+    `Cannot use a session with bucket "${name}": it is a ${kind.name}, where every read returns the last write; ` +
+      "omit X-Session",
+  );
 }
 
 function atQuorum(consistency: Consistency): Consistency {

@@ -12,7 +12,6 @@ import type { LocalNode } from "../node/local-node.ts";
 import { PeerError } from "../peers/peer-messages.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import { isRefusal } from "../replica/replica-rules.ts";
-import { ReplicaSet } from "../view/replica-set.ts";
 import type { StrongCopy } from "./strong-copy.ts";
 
 /** The maximum number of nodes to which a request is offered. */
@@ -48,10 +47,7 @@ export class LeaderRoute {
         ? timeoutForReading(replicaTimeoutMs, place.bucket.properties)
         : timeoutForBytes(replicaTimeoutMs, request.value.length);
     const promised = source === "owner" ? undefined : copies.leaderElsewhere(place);
-    const others =
-      source === "client"
-        ? new ReplicaSet(node.view, node.peers, place).minters(node.aside)
-        : [node.id];
+    const others = source === "client" ? node.replicaSets.of(place).minters(node.aside) : [node.id];
     const known = promised === undefined ? [] : [promised];
     this.candidates = [...new Set([...known, ...others])].slice(0, LEADERS_MAX);
   }

@@ -96,6 +96,8 @@ export class Leader {
     this.node = copies.node;
     this.copies = copies;
     this.owners = owners;
+    // A majority may hold a version that is rolled back here, so the next decision needs a new term.
+    this.node.store.onRollback(() => this.leads.clear());
   }
 
   /**
@@ -271,14 +273,7 @@ export class Leader {
     assert(counter > held.counter, "a leader's version is later than its own copy");
     const durable = this.copies.store(place, held, record, undefined);
     lead.count++;
-    // If the local write is rolled back after it was sent, the term ends, so that no counter is assigned twice.
-    const own = durable.then(
-      () => YES,
-      (thrown: unknown) => {
-        if (this.leads.get(group) === lead) this.leads.delete(group);
-        throw thrown;
-      },
-    );
+    const own = durable.then(() => YES);
     const question = { kind: "accept", internalKey, record } as const;
     const hasIt = (heard: Heard) => (owner: NodeId) => heard.get(owner)?.isYes === true;
     const isEnough = (heard: Heard): boolean => isMajority(sets, hasIt(heard));

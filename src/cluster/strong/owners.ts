@@ -1,6 +1,5 @@
 /** Sends a request to the replicas of a strong key, and waits until enough have responded. */
 import type { NodeId } from "../../gossip/member.ts";
-import type { Timer } from "../../ports/clock.ts";
 import type { OwnerSets } from "../../quorum/agreement.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { timeoutForBytes, timeoutForReading } from "../peers/transfer-time.ts";
@@ -53,7 +52,7 @@ export class StrongOwners {
     own?: Promise<ReplicaReply>,
     missed?: (owner: NodeId) => void,
   ): Promise<Heard> {
-    const { clock, id } = this.node;
+    const { clock, deadlines, id } = this.node;
     own?.catch(() => undefined); // it may fail after the round has ended
     const startedMs = clock.monoMs();
     const leftMs = Math.min(ROUND_MS_MAX, deadlineMonoMs - startedMs);
@@ -65,11 +64,11 @@ export class StrongOwners {
       if (owner !== id) return [{ owner, word: this.wordOf(owner, body, timeoutMs) }];
       return own === undefined ? [] : [{ owner, word: own }];
     });
-    let timer: Timer | undefined;
+    let cancelAlarm: (() => void) | undefined;
     await new Promise<void>((resolve) => {
       // The local disk may be slow or hang. A read then continues with the remaining replicas.
       const ownMs = question.kind === "look" && owners.length > 1 ? timeoutMs : leftMs;
-      if (own !== undefined) timer = clock.after(ownMs, resolve);
+      if (own !== undefined) cancelAlarm = deadlines.alarm(startedMs + ownMs, resolve);
       let open = words.length;
       const ended = (): void => {
         open--;
@@ -88,7 +87,7 @@ export class StrongOwners {
         );
       if (open === 0) resolve();
     });
-    timer?.cancel();
+    cancelAlarm?.();
     return clock.monoMs() - startedMs > ROUND_MS_MAX ? NOTHING : new Map(heard);
   }
 

@@ -6,6 +6,7 @@
  *   a read    asks two replicas, and the leader only if they differ (`strong/strong-reads.ts`)
  */
 import { defineCounters } from "../../base/counters.ts";
+import { type Waiter, settle } from "../../base/waiter.ts";
 import { maxHlc } from "../../causality/lww.ts";
 import type { Record } from "../../causality/record.ts";
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
@@ -127,12 +128,12 @@ export class StrongKeys implements KeyProtocol {
     return term === 0 ? explained : { ...explained, lead: { node: view.nameOf(node), term } };
   }
 
-  write(write: PendingWrite): Promise<CoordinatedWrite> {
-    return this.writeFrom(write, "client");
+  write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    settle(waiter, this.writeFrom(write, "client"));
   }
 
-  writeForwarded(write: PendingWrite): Promise<CoordinatedWrite> {
-    return this.writeFrom(write, "node");
+  writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    settle(waiter, this.writeFrom(write, "node"));
   }
 
   /** The write keeps the time of the record, and is refused where the key holds a later one. */
@@ -142,7 +143,7 @@ export class StrongKeys implements KeyProtocol {
     const request = importedWrite(record, levelConsistency("STRONG", n, true), this.node.nowMs());
     const write = pendingWrite(clock, place, key, request, IMPORT_MS_MAX);
     try {
-      await this.write({ ...write, savedHlc: maxHlc(record) });
+      await this.writeFrom({ ...write, savedHlc: maxHlc(record) }, "client");
       return true;
     } catch (thrown) {
       if (thrown instanceof HutchError && thrown.code === "precondition-failed") return false;

@@ -1,4 +1,5 @@
 /** The initial view of a node. In a single-node cluster the view never changes, and there are no peers. */
+import { rejectLater } from "../../base/waiter.ts";
 import { LayoutState } from "../../ring/layout-state.ts";
 import type { LayoutMember } from "../../ring/layout.ts";
 import { ClusterView } from "./cluster-view.ts";
@@ -25,6 +26,8 @@ export function viewOfOne(self: LayoutMember, clientAddress: string, q: number):
 }
 
 export const NO_PEERS: Peers = {
+  send: (node, _request, _timeoutMs, _priority, waiter) =>
+    rejectLater(waiter, new PeerError("not-sent", "unreachable", node)),
   call: (node): Promise<PeerReply> =>
     Promise.reject(new PeerError("not-sent", "unreachable", node)),
   isReachable: () => false,

@@ -36,6 +36,8 @@ export class ClusterView {
   readonly members: ReadonlyMap<NodeId, Member>;
   /** The members of all active layouts, without the permanently removed ones. */
   readonly planned: ReadonlyMap<NodeId, LayoutMember>;
+  /** True if an active layout contains this node. No layout contains a joining node, so no node waits for it. */
+  readonly isMember: boolean;
   /** The buckets whose replication factor the active layouts determine. */
   private readonly copiesNow: ReadonlyMap<string, CopiesNow>;
   private readonly ownerships: Ownerships;
@@ -50,6 +52,7 @@ export class ClusterView {
     this.self = self;
     this.members = members;
     this.planned = state.members;
+    this.isMember = state.members.has(self);
     this.copiesNow = copiesByBucket(state.layouts);
     this.ownerships = Ownerships.under(this.layouts, this.readLayout);
   }
@@ -78,14 +81,9 @@ export class ClusterView {
     return this.layouts.length > 1;
   }
 
-  /** True if an active layout contains this node. No layout contains a joining node, so no node waits for it. */
-  get isMember(): boolean {
-    return this.planned.has(this.self);
-  }
-
   /** True if the newest layout no longer contains this node, which then hands over its data and exits. */
   get isLeaving(): boolean {
-    return this.isMember && !this.isStaying(this.self);
+    return this.isChanging && this.isMember && !this.isStaying(this.self);
   }
 
   /** True if the newest layout contains the node. */
@@ -100,6 +98,7 @@ export class ClusterView {
 
   /** The replication factor of a bucket, for each layout. */
   copiesOf({ name, properties }: Bucket): ReplicaCount {
+    if (this.copiesNow.size === 0) return properties.n;
     return this.copiesNow.get(name)?.copies ?? properties.n;
   }
 

@@ -9,10 +9,14 @@
  * A node is *down* if the failure detector says so or its connection is refused. Only then are a fallback node and
  * hints used. A node is *unreachable* if there is any reason not to wait for it now, such as an open circuit breaker.
  * That only changes the order in which nodes are asked.
+ *
+ * The fields follow from the view, and all requests of a partition share them (`replica-sets.ts`). Connections and
+ * leases change without a new view, so the methods check them at each call.
  */
 import type { NodeId } from "../../gossip/member.ts";
 import type { ReplicaRole } from "../../quorum/read-quorum.ts";
 import { COPIES_MAX } from "../../ring/layout.ts";
+import type { ReplicaCount } from "../buckets/replica-count.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Peers } from "../peers/peer-messages.ts";
@@ -23,6 +27,11 @@ export interface ActingReplica {
   /** The replica for which the node acts, which is the node itself if it is a replica. */
   readonly owner: NodeId;
   readonly role: ReplicaRole;
+  /** The remaining fields describe `node` in the view of the set. */
+  readonly name: string;
+  readonly isSelf: boolean;
+  readonly isUp: boolean;
+  readonly isServing: boolean;
 }
 
 export class ReplicaSet {
@@ -32,20 +41,49 @@ export class ReplicaSet {
   readonly ownerSets: readonly (readonly NodeId[])[];
   /** The union of the replica sets. */
   readonly holders: readonly NodeId[];
+  /** The same nodes as `holders`, which begin with `owners`. */
+  readonly primaries: readonly ActingReplica[];
+  /** This node is among the `holders`. */
+  readonly hasSelf: boolean;
+  readonly partition: number;
+  readonly copies: ReplicaCount;
   private readonly peers: Peers;
-  private readonly partition: number;
-  /** The position at which the search for the next fallback node continues. */
-  private nextOnWalk: number;
 
-  constructor(view: ClusterView, peers: Peers, { bucket, partition }: KeyPlace) {
+  /** @param known sets of this view by their replicas; equal sets share their arrays, which then stay in the cache */
+  constructor(
+    view: ClusterView,
+    peers: Peers,
+    { bucket, partition }: KeyPlace,
+    known?: Map<string, ReplicaSet>,
+  ) {
     const copies = view.copiesOf(bucket);
+    const ownerSets = view.ownerSets(partition, copies);
+    const name = ownerSets.join(" ");
+    const equal = known?.get(name);
     this.view = view;
     this.peers = peers;
     this.partition = partition;
-    this.ownerSets = view.ownerSets(partition, copies);
+    this.copies = copies;
+    this.ownerSets = equal?.ownerSets ?? ownerSets;
     this.owners = this.ownerSets[0]!;
-    this.holders = view.holders(partition, copies);
-    this.nextOnWalk = this.owners.length;
+    this.holders = equal?.holders ?? view.holders(partition, copies);
+    this.hasSelf = this.holders.includes(view.self);
+    this.primaries = equal?.primaries ?? this.holders.map((node) => this.actingFor(node, node));
+    if (equal === undefined) known?.set(name, this);
+  }
+
+  /** `node` as the replica `owner`, or as its fallback node. */
+  actingFor(owner: NodeId, node: NodeId): ActingReplica {
+    const { view } = this;
+    return {
+      node,
+      owner,
+      role: node === owner ? "primary" : "fallback",
+      name: view.nameOf(node),
+      isSelf: node === view.self,
+      isUp: view.isUp(node),
+      isServing: view.isServing(node),
+    };
   }
 
   /** True for a replica in any active layout. */
@@ -54,8 +92,15 @@ export class ReplicaSet {
   }
 
   isDown(node: NodeId): boolean {
-    if (node === this.view.self) return false;
-    if (!this.view.isUp(node)) return true;
+    return node !== this.view.self && (!this.view.isUp(node) || this.isRefusing(node));
+  }
+
+  /** `isDown` without a lookup in the view. */
+  isReplicaDown({ node, isSelf, isUp }: ActingReplica): boolean {
+    return !isSelf && (!isUp || this.isRefusing(node));
+  }
+
+  private isRefusing(node: NodeId): boolean {
     // Calling `isReachable` also triggers an occasional new connection attempt.
     return this.peers.isConnectionRefused(node) && !this.peers.isReachable(node);
   }
@@ -69,10 +114,12 @@ export class ReplicaSet {
     const minters: NodeId[] = [];
     let slow: NodeId[] | undefined;
     let unreachable: NodeId[] | undefined;
-    for (const node of this.owners) {
-      if (!this.view.isServing(node) || this.isDown(node)) continue;
-      if (!this.isReachable(node)) (unreachable ??= []).push(node);
-      else if (aside?.has(node) === true) (slow ??= []).push(node);
+    for (let rank = 0; rank < this.owners.length; rank++) {
+      const { node, isSelf, isServing } = this.primaries[rank]!;
+      if (!isServing) continue;
+      if (!isSelf && !this.peers.isReachable(node)) {
+        if (!this.peers.isConnectionRefused(node)) (unreachable ??= []).push(node);
+      } else if (aside?.has(node) === true) (slow ??= []).push(node);
       else minters.push(node);
     }
     if (slow !== undefined) minters.push(...slow);
@@ -89,11 +136,12 @@ export class ReplicaSet {
     return isAlive && this.view.isServing(node) && !this.peers.isConnectionRefused(node);
   }
 
-  /** The next healthy node in the preference list that has not been used as a fallback yet. */
-  takeFallback(): NodeId | undefined {
-    for (;;) {
-      const node = this.view.preferredAt(this.partition, this.nextOnWalk++);
-      if (node === undefined || this.mayBeFallback(node)) return node;
+  /** The first healthy node after the replicas that is not `taken`, and is not this node. */
+  nextFallback(taken: readonly NodeId[]): NodeId | undefined {
+    for (let rank = this.owners.length; ; rank++) {
+      const node = this.view.preferredAt(this.partition, rank);
+      if (node === undefined) return undefined;
+      if (node !== this.view.self && !taken.includes(node) && this.mayBeFallback(node)) return node;
     }
   }
 
@@ -117,13 +165,15 @@ export class ReplicaSet {
   acting(isSloppy: boolean): ActingReplica[] {
     const acting: ActingReplica[] = [];
     let fallbacks: NodeId[] | undefined;
-    for (const owner of this.owners)
-      if (!this.isDown(owner)) acting.push({ node: owner, owner, role: "primary" });
+    for (let rank = 0; rank < this.owners.length; rank++) {
+      const primary = this.primaries[rank]!;
+      if (!this.isReplicaDown(primary)) acting.push(primary);
       else if (isSloppy) {
         fallbacks ??= this.fallbacks(this.owners.filter((node) => this.isDown(node)).length);
         const node = fallbacks.shift();
-        if (node !== undefined) acting.push({ node, owner, role: "fallback" });
+        if (node !== undefined) acting.push(this.actingFor(primary.node, node));
       }
+    }
     return acting;
   }
 
@@ -132,9 +182,10 @@ export class ReplicaSet {
     isSloppy: boolean,
     owners: readonly NodeId[] = this.owners,
   ): { readonly all: number; readonly primary: number } {
-    let primary = 0;
-    for (const owner of owners) if (!this.isDown(owner)) primary++;
-    const missing = owners.length - primary;
+    let missing = 0;
+    for (const replica of this.primaries)
+      if (this.isReplicaDown(replica) && owners.includes(replica.node)) missing++;
+    const primary = owners.length - missing;
     const standing = isSloppy && missing > 0 ? this.fallbacks(missing).length : 0;
     return { all: primary + standing, primary };
   }

@@ -44,7 +44,7 @@ export function bytesAnswer(
   headers: HeaderBlock,
   scratch?: HeaderScratch,
 ): Response {
-  if (exchange.request.method === "HEAD") {
+  if (exchange.method === "HEAD") {
     headers["Content-Length"] = String(typeof body === "string" ? utf8(body).length : body.length);
     return new Response(null, { status, headers });
   }

@@ -54,9 +54,17 @@ export class Exchange extends RequestContext implements WaitObserver {
     twin: string,
     code: Parameters<Query["text"]>[1] = "bad-request",
   ): string | undefined {
-    const header = this.request.headers.get(name);
-    if (header !== null) return header;
-    return this.hasQuery ? this.query.text(twin, code) : undefined;
+    return this.request.headers.get(name) ?? this.twin(twin, code);
+  }
+
+  /** The query parameter that stands for a header; `undefined` if it is not there. */
+  twin(name: string, code: Parameters<Query["text"]>[1] = "bad-request"): string | undefined {
+    return this.hasQuery ? this.query.text(name, code) : undefined;
+  }
+
+  /** False if `head` has all options of the request. */
+  get mayHaveRareOptions(): boolean {
+    return !this.head.hasOnlyCommonOptions || this.hasQuery;
   }
 
   requireAllowed(): void {

@@ -7,26 +7,45 @@ type Block = Readonly<Record<string, string>>;
 
 export class HeaderScratch {
   #headers = new Headers();
-  /** The current contents of the shared object. */
-  #block: Block = {};
+  /** The current contents of the shared object, in the order of the last block. */
+  #names: string[] = [];
+  #values: string[] = [];
 
   /**
    * Returns the headers for one response, which must be built at once because the next call changes
    * them. Throws for an invalid header.
    */
   of(block: Block): Headers {
-    const headers = this.#headers;
-    const before = this.#block;
     try {
-      for (const name in before) if (block[name] === undefined) headers.delete(name);
-      for (const name in block) if (block[name] !== before[name]) headers.set(name, block[name]!);
+      this.#update(block);
     } catch (thrown) {
       // After a failure the shared object holds an unknown mix of both blocks.
       this.#headers = new Headers();
-      this.#block = {};
+      this.#names = [];
+      this.#values = [];
       throw thrown;
     }
-    this.#block = block;
-    return headers;
+    return this.#headers;
+  }
+
+  #update(block: Block): void {
+    const names = this.#names;
+    const values = this.#values;
+    let at = 0;
+    for (const name in block) {
+      const value = block[name]!;
+      if (at < names.length && names[at] !== name) this.#deleteFrom(at);
+      if (at === names.length || values[at] !== value) {
+        this.#headers.set(name, value);
+        names[at] = name;
+        values[at] = value;
+      }
+      at++;
+    }
+    if (at < names.length) this.#deleteFrom(at);
+  }
+
+  #deleteFrom(at: number): void {
+    for (const name of this.#names.splice(at)) this.#headers.delete(name);
   }
 }

@@ -68,17 +68,12 @@ export function maxStalenessOf(exchange: Exchange): number | undefined {
 
 /** The options that reads and writes share. */
 function optionsOf(exchange: Exchange, bucket: string): ReadRequest {
-  const { kv, limits } = exchange.services;
-  if (exchange.head.isPlainRead && !exchange.hasQuery)
-    return {
-      consistency: consistencyFor(undefined, kv.bucket(bucket), kv.effectiveN(bucket)),
-      timeoutMs: leftOf(exchange, limits.requestTimeoutMs),
-      session: "",
-    };
   return {
     consistency: consistencyOf(exchange, bucket),
     timeoutMs: timeoutOf(exchange),
     session: sessionOf(exchange),
+    trace: undefined,
+    waits: undefined,
   };
 }
 
@@ -102,19 +97,20 @@ export function writeRequestOf(
   const request = emptyWrite(kind, consistency, timeoutMs);
   request.session = session;
   if (kind === "put") request.contentType = contentTypeOf(exchange);
-  if (!exchange.head.isPlainWrite || exchange.hasQuery) addOptions(exchange, request);
+  addOptions(exchange, request);
   return observed(exchange, request);
 }
 
-/** Adds the write-only options, which few writes have. */
+/** Adds the options that only writes have. */
 function addOptions(exchange: Exchange, request: WriteDraft): void {
   const { kind } = request;
+  const { mayHaveRareOptions } = exchange;
   if (kind !== "delete") {
-    refusePart(exchange);
+    if (mayHaveRareOptions) refusePart(exchange);
     request.expiry = expiryOf(exchange);
   }
-  if (kind === "patch") refuseMetadata(exchange);
-  if (kind === "put") {
+  if (kind === "patch" && mayHaveRareOptions) refuseMetadata(exchange);
+  if (kind === "put" && mayHaveRareOptions) {
     const encoding = exchange.option("content-encoding", "content-encoding");
     request.contentEncoding = checkContentEncoding(encoding ?? "");
     request.meta = metadataOf(exchange);
@@ -122,14 +118,13 @@ function addOptions(exchange: Exchange, request: WriteDraft): void {
   request.context = contextOf(exchange);
   request.condition = conditionOf(exchange);
   request.idempotencyKey = idempotencyKeyOf(exchange);
-  if (request.idempotencyKey !== "")
-    request.isFirstAttempt = exchange.request.headers.get("x-attempt") === "first";
+  if (request.idempotencyKey !== "") request.isFirstAttempt = exchange.head.isFirstAttempt;
 }
 
 export function consistencyOf(exchange: Exchange, bucket: string): Consistency {
   const { kv } = exchange.services;
   return consistencyFor(
-    exchange.option("x-consistency", "consistency", "bad-consistency"),
+    exchange.head.consistency ?? exchange.twin("consistency", "bad-consistency"),
     kv.bucket(bucket),
     kv.effectiveN(bucket),
   );
@@ -138,7 +133,7 @@ export function consistencyOf(exchange: Exchange, bucket: string): Consistency {
 /** @param defaultMsMin for a bulk job, which waits longer than `request-timeout` */
 export function timeoutOf(exchange: Exchange, defaultMsMin = 0): number {
   const { requestTimeoutMs, requestTimeoutMsMax } = exchange.services.limits;
-  const text = exchange.option("x-timeout", "timeout", "bad-timeout");
+  const text = exchange.head.timeout ?? exchange.twin("timeout", "bad-timeout");
   // A client cannot know that the limit was lowered, so a timeout that other nodes take is shortened to it.
   const takenMsMax = Math.max(requestTimeoutMsMax, DEFAULT_HTTP_LIMITS.requestTimeoutMsMax);
   const timeoutMs =
@@ -159,7 +154,8 @@ function leftOf(exchange: Exchange, timeoutMs: number): number {
 
 /** `undefined` if the request has no preconditions. */
 export function preconditionsOf(exchange: Exchange): Preconditions | undefined {
-  if (exchange.head.isPlainRead && !exchange.hasQuery) return undefined;
+  const { isPlainRead, hasOnlyCommonOptions } = exchange.head;
+  if ((isPlainRead || hasOnlyCommonOptions) && !exchange.hasQuery) return undefined;
   const ifMatch = exchange.option("if-match", "if-match");
   const ifNoneMatch = exchange.option("if-none-match", "if-none-match");
   const { method } = exchange.request;
@@ -218,7 +214,7 @@ export function checkSession(exchange: Exchange): void {
 }
 
 export function sessionOf(exchange: Exchange): string {
-  return exchange.option("x-session", "session", "bad-session") ?? "";
+  return exchange.head.session ?? exchange.twin("session", "bad-session") ?? "";
 }
 
 /** The type that `curl -d` sends counts as not given, so the twin holds beside it. */
@@ -230,13 +226,15 @@ function contentTypeOf(exchange: Exchange): string {
 }
 
 function contextOf(exchange: Exchange): string {
-  const context = exchange.option("x-causal-context", "context", "bad-context") ?? "";
+  const context = exchange.head.context ?? exchange.twin("context", "bad-context") ?? "";
   return checkContextLength(context, exchange.services.limits.contextBytesMax);
 }
 
 function expiryOf(exchange: Exchange): Expiry {
-  const ttl = exchange.option("x-ttl", "ttl", "bad-ttl");
-  const expiresAt = exchange.option("x-expires-at", "expires-at", "bad-ttl");
+  const ttl = exchange.head.ttl ?? exchange.twin("ttl", "bad-ttl");
+  const expiresAt = exchange.mayHaveRareOptions
+    ? exchange.option("x-expires-at", "expires-at", "bad-ttl")
+    : undefined;
   if (ttl !== undefined && expiresAt !== undefined) {
     throw new HutchError(
       "bad-ttl",
@@ -249,7 +247,7 @@ function expiryOf(exchange: Exchange): Expiry {
 }
 
 export function idempotencyKeyOf(exchange: Exchange): string {
-  const text = exchange.option("idempotency-key", "idempotency-key");
+  const text = exchange.head.idempotencyKey ?? exchange.twin("idempotency-key");
   return text === undefined ? "" : checkIdempotencyKey(text);
 }
 

@@ -34,6 +34,9 @@ export function checkKey(key: Uint8Array): Uint8Array {
   return key;
 }
 
+/** Most requests name the bucket of the one before. That string is checked, and has its hash for the lookups. */
+let lastBucket: string | undefined;
+
 /**
  * Decodes the path segment after `prefix` (`/v1/kv/`), which is the whole rest of the path up to
  * the next slash.
@@ -44,7 +47,9 @@ export function bucketOf(exchange: Exchange, prefix: string): string {
   const end = slash < 0 || slash > exchange.pathEnd ? exchange.pathEnd : slash;
   const raw = exchange.url.slice(start, end);
   exchange.keyStart = end + 1;
-  exchange.bucket = checkBucket(raw.includes("%") ? (percentText(raw) ?? raw) : raw);
+  if (raw !== lastBucket)
+    lastBucket = checkBucket(raw.includes("%") ? (percentText(raw) ?? raw) : raw);
+  exchange.bucket = lastBucket;
   exchange.grant?.requireBucket(exchange.bucket);
   return exchange.bucket;
 }

@@ -64,7 +64,7 @@ export function takeRange(
   headers: HeaderBlock,
   length: number,
 ): ByteRange | undefined {
-  if (head.isPlainRead || request.method !== "GET") return undefined;
+  if (head.isPlainRead || head.hasOnlyCommonOptions || request.method !== "GET") return undefined;
   const range = request.headers.get("range");
   const ifRange = request.headers.get("if-range");
   const taken = rangeOf(range, ifRange, headers["ETag"]!, length);

@@ -96,10 +96,13 @@ function readHeaders(exchange: Exchange, bucketN: number, result: ReadResult): H
   return headers;
 }
 
-const ONE_REPLY = "n=1, ok=1, primary=1";
+/** Most reads have the counts of the one before. */
+let lastReplies = { n: -1, ok: 0, primary: 0, text: "" };
 
 function repliesText({ n, ok, primary }: ReplyCounts): string {
-  return n === 1 && ok === 1 && primary === 1 ? ONE_REPLY : `n=${n}, ok=${ok}, primary=${primary}`;
+  if (n !== lastReplies.n || ok !== lastReplies.ok || primary !== lastReplies.primary)
+    lastReplies = { n, ok, primary, text: `n=${n}, ok=${ok}, primary=${primary}` };
+  return lastReplies.text;
 }
 
 /** Adds the state headers that reads and writes share. */
@@ -233,8 +236,8 @@ function envelopeTypeOf(
 }
 
 /** A write was done already when its representation is made: it is never refused for its form. */
-function isDone({ request }: Exchange): boolean {
-  return request.method === "PUT" || request.method === "PATCH";
+function isDone({ method }: Exchange): boolean {
+  return method === "PUT" || method === "PATCH";
 }
 
 function answerEnvelope(

@@ -52,16 +52,21 @@ export function writeHeaders(
   return headers;
 }
 
-const ONE_ACK = "n=1, ok=1, primary=1, hinted=0, durable=1";
+/** Most writes have the counts of the one before, and the header block then needs no comparison of texts. */
+let lastAcks = { n: -1, ok: 0, primary: 0, hinted: 0, durable: 0, text: "" };
 
 function acksText({ n, ok, primary, hinted, durable }: AckCounts): string {
-  if (n === 1 && ok === 1 && primary === 1 && hinted === 0 && durable === 1) return ONE_ACK;
-  return `n=${n}, ok=${ok}, primary=${primary}, hinted=${hinted}, durable=${durable}`;
+  const last = lastAcks;
+  const isSame = n === last.n && ok === last.ok && primary === last.primary;
+  if (isSame && hinted === last.hinted && durable === last.durable) return last.text;
+  const text = `n=${n}, ok=${ok}, primary=${primary}, hinted=${hinted}, durable=${durable}`;
+  lastAcks = { n, ok, primary, hinted, durable, text };
+  return text;
 }
 
 /** `Prefer` is a list of preferences, each with parameters (RFC 7240). */
 export function prefers(exchange: Exchange, wanted: "representation" | "minimal"): boolean {
-  if (exchange.head.isPlainWrite) return false;
+  if (exchange.head.hasOnlyCommonOptions) return false;
   const preferences = exchange.header("prefer")?.split(/[,;]/) ?? [];
   return preferences.some((preference) => {
     const [, returned = ""] = /^return\s*=\s*"?([a-z]+)"?$/i.exec(preference.trim()) ?? [];

@@ -51,7 +51,7 @@ export class Guard {
       exchange.pathStart === this.#lastAllowed.length && exchange.url.startsWith(this.#lastAllowed);
     if (!isKnown && !isHealthCheck(exchange))
       this.#admitHost(exchange.url.slice(0, exchange.pathStart));
-    const { method } = exchange.request;
+    const { method } = exchange;
     if (method === "GET" || method === "HEAD") return refuseChunks(exchange);
     this.#admitOrigin(exchange, method);
     if (this.#memory?.isOver === true && method !== "DELETE") throw nearTheEnd();

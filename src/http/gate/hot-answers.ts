@@ -91,6 +91,7 @@ export class HotAnswers {
    * URL, host included, is the one that the guard admitted when the response was cached.
    */
   find(request: Request, url: string): Response | undefined {
+    if (this.#answers.count === 0) return undefined;
     const answer = request.method === "GET" ? this.#answers.get(url) : undefined;
     if (answer === undefined) return undefined;
     if (!this.#kv.isFresh(answer.freshness)) {

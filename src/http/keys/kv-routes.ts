@@ -15,6 +15,7 @@ import type {
   ReadResult,
   WriteRequest,
   WriteResult,
+  BucketProperties,
 } from "../../quorum/operation.ts";
 import { WHOLE_VALUE_BYTES_MAX, wholeBytesMax } from "../../quorum/whole-value.ts";
 import { type HeaderBlock, emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
@@ -100,19 +101,35 @@ async function explain(exchange: Exchange, key: Uint8Array): Promise<Response> {
 
 export async function writeKey(exchange: Exchange, key: Uint8Array): Promise<Response> {
   const { bucket, services } = exchange;
-  const { kv, counters, limits } = services;
+  const { kv, bodies, room, limits } = services;
   const properties = kv.bucket(bucket);
   beginOperation(exchange, "write");
   const request = writeRequestOf(exchange, bucket, "put");
   if (exchange.preconditions !== undefined) await pinCondition(exchange, key, request);
   if (key.length > limits.keyBytesMax) await refuseNewKey(exchange, bucket, key);
-  const { valueBytesMax } = properties;
-  const isLong = valueBytesMax > WHOLE_VALUE_BYTES_MAX && mayBeLong(exchange);
-  const result = isLong
-    ? await writeLongBody(exchange, key, request, properties)
-    : await writeWholeBody(exchange, key, request, wholeBytesMax(properties));
+  if (properties.valueBytesMax > WHOLE_VALUE_BYTES_MAX && mayBeLong(exchange)) {
+    const result = await writeLongBody(exchange, key, request, properties);
+    return answerPut(exchange, properties, request, result);
+  }
+  const bytesMax = wholeBytesMax(properties);
+  const takenBytes = room.takeFor(exchange, bytesMax);
+  try {
+    request.value = await bodies.read(exchange, bytesMax, raisesValues(bucket));
+    restartOperation(exchange);
+    return answerPut(exchange, properties, request, await kv.write(bucket, key, request));
+  } finally {
+    room.release(takenBytes);
+  }
+}
+
+function answerPut(
+  exchange: Exchange,
+  properties: BucketProperties,
+  request: WriteRequest,
+  result: WriteResult,
+): Response | Promise<Response> {
   endOperation(exchange);
-  counters.acknowledged(request.consistency, result.acks);
+  exchange.services.counters.acknowledged(request.consistency, result.acks);
   const headers = writeHeaders(exchange, properties, result, request);
   if (!prefers(exchange, "representation") || !mayRead(exchange)) return emptyWriteAnswer(headers);
   const applied = { "Preference-Applied": "return=representation" };
@@ -140,24 +157,6 @@ async function answerWritten(
 
 function mayBeLong({ head }: Exchange): boolean {
   return head.contentLength < 0 || head.contentLength > SHORT_BYTES_MAX;
-}
-
-async function writeWholeBody(
-  exchange: Exchange,
-  key: Uint8Array,
-  request: WriteDraft,
-  bytesMax: number,
-): Promise<WriteResult> {
-  const { bucket, services } = exchange;
-  const { kv, bodies, room } = services;
-  const takenBytes = room.takeFor(exchange, bytesMax);
-  try {
-    request.value = await bodies.read(exchange, bytesMax, raisesValues(bucket));
-    restartOperation(exchange);
-    return await kv.write(bucket, key, request);
-  } finally {
-    room.release(takenBytes);
-  }
 }
 
 /** Responds with the updated value, unless it is empty or the client is not to get it. */

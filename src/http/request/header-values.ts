@@ -150,7 +150,7 @@ export function checkMetadata(meta: Metadata, bytesMax: number): Metadata {
 
 /** Throws unless the media type can be stored and given back as a header; "" is none. */
 export function checkContentType(text: string): string {
-  if (text === CURL_DEFAULT_TYPE) return "";
+  if (text === "" || text === CURL_DEFAULT_TYPE) return "";
   return checkToken(text, "Content-Type", CONTENT_TYPE_LENGTH_MAX);
 }
 

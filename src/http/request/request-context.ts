@@ -17,6 +17,7 @@ export interface HttpServer {
 export abstract class RequestContext {
   readonly id: string;
   readonly request: Request;
+  readonly method: string;
   readonly head: RequestHead;
   /** `undefined`, or an object that cannot do it, where there is no server beneath. */
   readonly server: Partial<HttpServer> | undefined;
@@ -44,6 +45,7 @@ export abstract class RequestContext {
   constructor(id: string, request: Request, server: Partial<HttpServer> | undefined) {
     this.id = id;
     this.request = request;
+    this.method = request.method;
     this.head = RequestHead.of(request.headers);
     this.server = server;
     this.url = request.url;

@@ -17,8 +17,15 @@ export class RequestHead {
   isChunked = false;
   /** The request has no read options and no preconditions. */
   isPlainRead = true;
-  /** The request has no write options other than its content type. */
-  isPlainWrite = true;
+  /** The request has no options other than the following. */
+  hasOnlyCommonOptions = true;
+  consistency: string | undefined = undefined;
+  session: string | undefined = undefined;
+  timeout: string | undefined = undefined;
+  context: string | undefined = undefined;
+  ttl: string | undefined = undefined;
+  idempotencyKey: string | undefined = undefined;
+  isFirstAttempt = false;
 
   static of(headers: Headers): RequestHead {
     const head = new RequestHead();
@@ -33,6 +40,7 @@ function note(this: RequestHead, value: string, name: string): void {
     case "accept-encoding":
     case "accept-language":
     case "connection":
+    case "sec-fetch-mode":
     case "traceparent":
     case "tracestate":
       return;
@@ -60,15 +68,44 @@ function note(this: RequestHead, value: string, name: string): void {
     case "transfer-encoding":
       this.isChunked = true;
       return;
+    default:
+      noteOption(this, value, name);
+  }
+}
+
+function noteOption(head: RequestHead, value: string, name: string): void {
+  switch (name) {
+    case "x-causal-context":
+      head.context = value;
+      return;
+    case "x-ttl":
+      head.ttl = value;
+      return;
+    case "idempotency-key":
+      head.idempotencyKey = value;
+      return;
+    case "x-attempt":
+      head.isFirstAttempt = value === "first";
+      return;
     case "x-consistency":
+      head.consistency = value;
+      break;
     case "x-session":
+      head.session = value;
+      break;
     case "x-timeout":
+      head.timeout = value;
+      break;
     case "if-match":
     case "if-none-match":
     case "if-modified-since":
     case "if-unmodified-since":
     case "range":
-      this.isPlainRead = false;
+      head.hasOnlyCommonOptions = false;
+      break;
+    default:
+      head.hasOnlyCommonOptions = false;
+      return;
   }
-  this.isPlainWrite = false;
+  head.isPlainRead = false;
 }

@@ -86,6 +86,7 @@ export class WriteAheadLog {
   private groups: CommitGroup[] = [];
   /** The buffer of a group that has been written, for the next one. */
   private spare: ByteWriter | undefined;
+  private readonly control = new ByteWriter(RECORD_HEADER_BYTES);
   private isCommitting = false;
   private committing: CommitGroup | undefined;
   private failure: HutchError | undefined;
@@ -93,6 +94,8 @@ export class WriteAheadLog {
   private syncing: { looks: number; reject(error: Error): void } | undefined;
   private stuckTimer: Timer | undefined;
   private idle: (() => void)[] = [];
+  /** See `Store.commitAfter`. */
+  endOfTurn: () => Promise<void> | undefined = () => undefined;
   /** fdatasync calls that returned, for the metrics. */
   syncCount = 0;
   readonly times = { sync: new Histogram(), group: new Histogram() };
@@ -208,7 +211,12 @@ export class WriteAheadLog {
     this.isCommitting = true;
     await undefined;
     try {
-      while (this.groups.length > 0 && this.failure === undefined) await this.commitNext();
+      while (this.groups.length > 0 && this.failure === undefined) {
+        await this.commitNext();
+        // The writes of this turn would otherwise just miss the next sync, and wait for two.
+        const turn = this.groups.length <= 1 ? this.endOfTurn() : undefined;
+        if (turn !== undefined) await turn;
+      }
     } catch (error) {
       // The sync of a blob has failed, or something unexpected. Without this the writers would wait for ever.
       this.fail(error, undefined);
@@ -385,7 +393,8 @@ export class WriteAheadLog {
 
   /** Returns false if the write fails. A full disk is harmless, and any other error fails the log. */
   private appendControl(type: number): boolean {
-    const writer = new ByteWriter(64);
+    const writer = this.control;
+    writer.reset();
     endRecord(
       writer,
       beginRecord(writer),

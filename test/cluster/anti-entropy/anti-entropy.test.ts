@@ -430,6 +430,8 @@ describe("anti-entropy: damage", () => {
         whenPageCached: (page) => store.whenPageCached(page),
         whenDurable: (sequence) => store.whenDurable(sequence),
         reportDamage: (thrown) => store.reportDamage(thrown),
+        cold: store.cold,
+        commitAfter: (endOfTurn) => store.commitAfter(endOfTurn),
         onRollback: (listener) => store.onRollback(listener),
         get lastSequence() {
           return store.lastSequence;

@@ -18,6 +18,15 @@ class SlowSync implements Store {
     this.store = store;
   }
 
+  get cold() {
+    return this.store.cold;
+  }
+  onRollback(listener) {
+    this.store.onRollback(listener);
+  }
+  commitAfter(endOfTurn) {
+    this.store.commitAfter(endOfTurn);
+  }
   get failure() {
     return this.store.failure;
   }

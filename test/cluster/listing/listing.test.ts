@@ -248,6 +248,7 @@ test("a long listing shows nothing that a full disk took back, also when its pla
   await turns();
   disk.faults.failNth("append", 1, "no-space");
   const refused = codeOf(node.put("a", "refused"));
+  await turns();
   const goOn = Promise.withResolvers<void>();
   const sleep = clock.sleep.bind(clock);
   const sleeping = spyOn(clock, "sleep");

@@ -173,6 +173,8 @@ function losing(start: Uint8Array, end: Uint8Array): (store: Store) => Store {
     ...coldWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
     reportDamage: (thrown) => store.reportDamage(thrown),
+    onRollback: (listener) => store.onRollback(listener),
+    commitAfter: (endOfTurn) => store.commitAfter(endOfTurn),
     failure: undefined,
     snapshot: () => {
       const snapshot = store.snapshot();

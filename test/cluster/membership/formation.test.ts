@@ -2,6 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { hex } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { Stages } from "../../../src/base/stages.ts";
+import { settle as tell } from "../../../src/base/waiter.ts";
 import { type FormedCluster, Formation } from "../../../src/cluster/membership/formation.ts";
 import { PeerClient } from "../../../src/cluster/peers/peer-client.ts";
 import { PeerServer } from "../../../src/cluster/peers/peer-server.ts";
@@ -58,13 +60,22 @@ async function clustersOf({ nodes, seeds, names = {}, advertised = {}, isSealed 
         void logged.push(`${name} ${event} ${JSON.stringify(fields)}`),
     };
     const random = new Prng(name);
-    const options = { transport, clock, random, logger, hello, scheduleFlush: queueMicrotask };
+    const options = {
+      transport,
+      clock,
+      random,
+      logger,
+      hello,
+      stages: new Stages(clock, queueMicrotask),
+    };
     const [clusterId, clusterSecret] = [new Uint8Array(16).fill(index + 1), new Uint8Array(16)];
     const config = { self, seeds, replaces: "", n: 3 };
     const directory = { identity: { clusterId, clusterSecret, q: 16 } };
     const peers = new PeerClient({ ...options, addressOf: () => undefined });
     const formation = new Formation(config as never, directory as never, peers, 0);
-    const handler = { handle: (request: any) => formation.answer(request) };
+    const handler = {
+      handle: (request, _sender, _budgetMs, waiter) => tell(waiter, formation.answer(request)),
+    };
     void new PeerServer({ ...options, handler });
     void formation.find().then((found) => {
       formed = found;

@@ -1,8 +1,9 @@
 /** A trace over several nodes: what a client may not do is refused, which is no error of the node that refuses. */
 import { expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
+import { promised, settle } from "../../../src/base/waiter.ts";
 import { failedReplyOf } from "../../../src/cluster/peers/peer-failure.ts";
-import { answerTraced, callTraced } from "../../../src/cluster/peers/peer-trace.ts";
+import { traceAnswer, traceCall } from "../../../src/cluster/peers/peer-trace.ts";
 import { SpanBook } from "../../support/span-book.ts";
 
 const TRACE = { traceId: "1".repeat(32), spanId: "1".repeat(16), state: "" };
@@ -28,10 +29,12 @@ test.each([
     async () => fail(),
   ];
   for (const answer of answers)
-    await Promise.resolve()
-      .then(() => answerTraced(tracer, REQUEST, "n1", answer))
-      .catch(() => undefined);
-  await callTraced(tracer, REQUEST, TRACE, "n2", async () => failedReplyOf(thrown));
+    await promised((waiter) =>
+      settle(traceAnswer(tracer, REQUEST, "n1", waiter), Promise.try(answer)),
+    ).catch(() => undefined);
+  await promised((waiter) =>
+    traceCall(tracer, REQUEST, "n2", waiter).resolve(failedReplyOf(thrown)),
+  );
   await Promise.resolve();
   expect(tracer.spans.map((span) => span.error)).toEqual(answers.concat("call").map(() => error));
 });

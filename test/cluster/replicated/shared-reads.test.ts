@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { settle } from "../../../src/base/waiter.ts";
 import type { ReadOptions, ReadOutcome } from "../../../src/cluster/replicated/coordinate-get.ts";
 import {
   RUNNING_MAX,
@@ -26,10 +27,13 @@ class Reads {
       this.begun.push(reading);
       return reading.promise;
     };
-    this.shared.run(address, options, read).then(
-      ({ value }) => this.told.push(value![0]!),
-      (thrown: unknown) => this.told.push(String(thrown)),
-    );
+    this.shared.run({
+      place: address,
+      options,
+      read: (waiter) => settle(waiter, read()),
+      resolve: ({ value }) => this.told.push(value![0]!),
+      reject: (thrown) => this.told.push(String(thrown)),
+    });
   }
 
   async end(index: number): Promise<void> {

@@ -94,7 +94,7 @@ test("acting() can be asked again: the answer takes no fallback away", () => {
   const { set, acting } = worldOf({ liveness: { 0: "down", 1: "down" }, self: 2 });
   const first = acting(true);
   expect(acting(true)).toEqual(first);
-  expect(set.takeFallback()).toBeDefined();
+  expect(set.nextFallback([])).toBeDefined();
 });
 
 test("coordinators are replicas that serve, in ring order, those behind a breaker last", () => {

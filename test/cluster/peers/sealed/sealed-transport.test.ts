@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../../src/base/bytes.ts";
+import { Stages } from "../../../../src/base/stages.ts";
+import { settle } from "../../../../src/base/waiter.ts";
 import { GREETING_BYTES } from "../../../../src/cluster/peers/sealed/link-greeting.ts";
 import { PeerClient } from "../../../../src/cluster/peers/peer-client.ts";
 import { PeerServer } from "../../../../src/cluster/peers/peer-server.ts";
@@ -245,7 +247,8 @@ test("a link under a key that seals no more gives way to a new one when it is qu
     transport: to!,
     clock: world.clock,
     logger: quietLogger,
-    handler: { handle: answer },
+    handler: { handle: (request, _sender, _budgetMs, waiter) => settle(waiter, answer(request)) },
+    stages: new Stages(world.clock, queueMicrotask),
     hello: () => helloOf("bbbbbbbbbbbbbbbb"),
   });
   const client = new PeerClient({
@@ -255,7 +258,7 @@ test("a link under a key that seals no more gives way to a new one when it is qu
     logger: quietLogger,
     hello: () => helloOf("aaaaaaaaaaaaaaaa"),
     addressOf: () => B,
-    scheduleFlush: queueMicrotask,
+    stages: new Stages(world.clock, queueMicrotask),
   });
   const call = (): Promise<unknown> => client.call("bbbbbbbbbbbbbbbb", read, 500, "replica");
   const turns = async (): Promise<void> => {

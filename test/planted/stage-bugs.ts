@@ -1,0 +1,378 @@
+/** Mistakes in the stages of the request path. `firstSeed` selects the scenario of `shared-turns-scenarios.ts`. */
+import type { PlantedBug } from "./bugs.ts";
+
+export const STAGES: readonly PlantedBug[] = [
+  {
+    name: "taint-in-a-microtask",
+    what: "A rollback inside `apply` taints the actor only when the write's promise rejects.",
+    foundBy: "shared turns",
+    firstSeed: 1,
+    edits: [
+      {
+        file: "cluster/replica/record-writer.ts",
+        find: "!== rollbackCount) this.onOwnDotLost();",
+        replace: "!== rollbackCount) durable.catch(() => this.onOwnDotLost());",
+      },
+    ],
+  },
+  {
+    name: "shared-batch-taints-nothing",
+    what: "A shared batch forgets that it has a dot of this replica.",
+    foundBy: "shared turns",
+    firstSeed: 2,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: "this.#hasOwnDot ||= hasOwnDot;",
+        replace: "this.#hasOwnDot &&= hasOwnDot;",
+      },
+    ],
+  },
+  {
+    name: "sent-before-applied",
+    what: "The writes of a turn are sent before their last batch is applied.",
+    foundBy: "shared turns",
+    firstSeed: 3,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: "  batches.apply();\n  for (const decision of decisions) decision.send?.();",
+        replace: "  for (const decision of decisions) decision.send?.();\n  batches.apply();",
+      },
+    ],
+  },
+  {
+    name: "refused-batch-is-sent",
+    what: "A coordinator replicates a write whose shared batch the store has refused.",
+    foundBy: "shared turns",
+    firstSeed: 3,
+    edits: [
+      {
+        file: "cluster/replicated/coordinate-put.ts",
+        find: "    if (refusal !== undefined) return this.#waiter.reject(refusal);\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "refused-batch-taints",
+    what: "A batch of which nothing was written or sent costs the replica its actor.",
+    foundBy: "shared turns",
+    firstSeed: 3,
+    edits: [
+      {
+        file: "cluster/replica/record-writer.ts",
+        find: "      throw thrown;",
+        replace: "      if (hasOwnDot) this.onOwnDotLost();\n      throw thrown;",
+      },
+    ],
+  },
+  {
+    name: "open-batch-outlives-rollback",
+    what: "An open batch is applied although the states on which it rests were rolled back.",
+    foundBy: "shared turns",
+    firstSeed: 4,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: "rollbackCount !== this.#rollbacksBefore",
+        replace: "rollbackCount < this.#rollbacksBefore",
+      },
+    ],
+  },
+  {
+    name: "refused-merge-stays-in-batch",
+    what: "A record joins the shared batch before its side entry can refuse the merge.",
+    foundBy: "shared turns",
+    firstSeed: 5,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: "    if (side !== undefined) this.#batch.put(side.key, side.value);\n    this.#writer.put(this.#batch, place, before, after);",
+        replace:
+          "    this.#writer.put(this.#batch, place, before, after);\n    if (side !== undefined) this.#batch.put(side.key, side.value);",
+      },
+    ],
+  },
+  {
+    name: "fsync-always-shares-a-batch",
+    what: "The writes of a turn share a batch, and so a sync, under `fsync=always`.",
+    foundBy: "shared turns",
+    firstSeed: 6,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: " && !writer.store.syncsEachBatch",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "shared-batch-unbounded",
+    what: "A shared batch takes any number of records.",
+    foundBy: "shared turns",
+    firstSeed: 6,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: "this.#places.length < SHARED_RECORDS_MAX && ",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "turn-ignores-pause",
+    what: "A turn begins without asking the pause guard.",
+    foundBy: "shared turns",
+    firstSeed: 7,
+    edits: [
+      {
+        file: "base/stages.ts",
+        find: "      this.checkPause();\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "closed-link-is-served",
+    what: "A link that this node closes still serves the messages that it has listed.",
+    foundBy: "shared turns",
+    firstSeed: 8,
+    edits: [
+      {
+        file: "cluster/peers/peer-server-link.ts",
+        find: "    this.inbox = [];\n    this.link.close();",
+        replace: "    this.link.close();",
+      },
+    ],
+  },
+  {
+    name: "fence-checked-at-listing",
+    what: "The fence is checked when a write is listed instead of when it enters the gate.",
+    foundBy: "shared turns",
+    firstSeed: 9,
+    edits: [
+      {
+        file: "cluster/request/request-gate.ts",
+        find: "  ): PendingWrite {\n    const node = this.#node;\n    node.fences.expectWritable(bucketName);",
+        replace: "  ): PendingWrite {\n    const node = this.#node;",
+      },
+      {
+        file: "cluster/coordinator/write-entry.ts",
+        find: "    const { buckets } = shared.node;",
+        replace:
+          "    const { buckets, fences } = shared.node;\n    fences.expectWritable(bucketName);",
+      },
+    ],
+  },
+  {
+    name: "refused-write-stays-in-gate",
+    what: "A write that fails never leaves the gate.",
+    foundBy: "shared turns",
+    firstSeed: 9,
+    edits: [
+      {
+        file: "cluster/coordinator/write-entry.ts",
+        find: "    this.#leave();\n    this.#waiter.reject(thrown);",
+        replace: "    this.#waiter.reject(thrown);",
+      },
+    ],
+  },
+  {
+    name: "stop-refuses-listed-writes",
+    what: "A node that stops closes its gate on the writes that it has already received.",
+    foundBy: "shared turns",
+    firstSeed: 10,
+    edits: [
+      {
+        file: "cluster/coordinator/coordinator.ts",
+        find: "    this.writes.admitListed();\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "ownership-checked-at-listing",
+    what: "A merge checks that this node is a replica when it is listed instead of when it is decided.",
+    foundBy: "shared turns",
+    firstSeed: 11,
+    edits: [
+      {
+        file: "cluster/node/take-state.ts",
+        find: "    if (!node.isOwner(place)) throw notOwner(node.view, place);\n",
+        replace: "",
+      },
+      {
+        file: "cluster/node/take-state.ts",
+        find: "  node.deciding.add(",
+        replace:
+          "  const place = node.locate(message.internalKey);\n  if (!node.isOwner(place)) throw notOwner(node.view, place);\n  node.deciding.add(",
+      },
+    ],
+  },
+  {
+    name: "replica-sets-outlive-view",
+    what: "The kept replica sets are renewed only with the read layout.",
+    foundBy: "shared turns",
+    firstSeed: 12,
+    edits: [
+      {
+        file: "cluster/view/replica-sets.ts",
+        find: "view !== this.#view",
+        replace: "view.readLayout !== this.#view?.readLayout",
+      },
+    ],
+  },
+  {
+    name: "shortcut-skips-provenance",
+    what: "A state whose bytes supersede the stored ones passes no provenance gate.",
+    foundBy: "shared turns",
+    firstSeed: 13,
+    edits: [
+      {
+        file: "cluster/replica/replica.ts",
+        find: " || this.gate?.isSuspect(place.partition, NO_STATE, incoming) === true",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "shortcut-drops-side-entry",
+    what: "A merge that stores the incoming bytes over a record leaves out its side entry.",
+    foundBy: "shared turns",
+    firstSeed: 14,
+    edits: [
+      {
+        file: "cluster/replica/replica.ts",
+        find: "after, options.side, false)",
+        replace: "after, stored && after === options.encoded ? undefined : options.side, false)",
+      },
+    ],
+  },
+  {
+    name: "short-reply-stays-empty",
+    what: "The forwarding node does not put the omitted value back.",
+    foundBy: "shared turns",
+    firstSeed: 15,
+    edits: [
+      {
+        file: "cluster/request/forwarded-reply.ts",
+        find: "    minted = withValue(minted, request.value);\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "short-reply-with-siblings",
+    what: "The reply omits the values of a record with siblings.",
+    foundBy: "shared turns",
+    firstSeed: 15,
+    edits: [
+      {
+        file: "cluster/request/forwarded-reply.ts",
+        find: "  if (valueCount(record) !== 1) return reply;\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "short-reply-reaches-link",
+    what: "A linked cluster is sent the record of a short reply, without its value.",
+    foundBy: "shared turns",
+    firstSeed: 16,
+    edits: [
+      {
+        file: "cluster/request/forwarded-reply.ts",
+        find: "? encodeState(minted) :",
+        replace: "? record :",
+      },
+    ],
+  },
+  {
+    name: "short-reply-to-older-node",
+    what: "A node of an older protocol version is sent the short reply.",
+    foundBy: "shared turns",
+    firstSeed: 17,
+    edits: [
+      {
+        file: "cluster/request/forwarded-reply.ts",
+        find: " || this.#sender.version < SHORT_REPLY_VERSION",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "key-twice-in-shared-batch",
+    what: "A key is read again while its last change is still in the open batch.",
+    foundBy: "shared turns",
+    firstSeed: 5,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: "    for (const place of this.#places) if (place.fingerprint === fingerprint) return false;\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "long-value-overtakes-batch",
+    what: "A write with a batch of its own does not wait for the open batch to be applied.",
+    foundBy: "shared turns",
+    firstSeed: 5,
+    edits: [
+      {
+        file: "cluster/replica/shared-batch.ts",
+        find: "if (isAlone || this.#open",
+        replace: "if (!isAlone && this.#open",
+      },
+    ],
+  },
+  {
+    name: "shared-batch-keeps-scratch",
+    what: "A record in a shared batch is a view of the buffer in which the next one is encoded.",
+    foundBy: "shared turns",
+    firstSeed: 5,
+    edits: [
+      {
+        file: "cluster/replica/replica.ts",
+        find: "this.scratch.length > SCRATCH_BYTES_MAX ? this.scratch.view() : this.scratch.finish()",
+        replace: "this.scratch.view()",
+      },
+    ],
+  },
+  {
+    name: "ceiling-outlives-rollback",
+    what: "The clock's ceiling counts as stored until the promise of its batch rejects.",
+    foundBy: "shared turns",
+    firstSeed: 18,
+    edits: [
+      { file: "cluster/replica/record-writer.ts", find: "this.ceiling.takenBack(0);", replace: "" },
+    ],
+  },
+  {
+    name: "term-ends-in-a-microtask",
+    what: "A leader decides once more in its term after a rollback.",
+    foundBy: "shared turns",
+    firstSeed: 19,
+    edits: [
+      {
+        file: "cluster/strong/leader.ts",
+        find: "() => this.leads.clear()",
+        replace: "() => void Promise.resolve().then(() => this.leads.clear())",
+      },
+    ],
+  },
+  {
+    name: "listed-merge-survives-pause",
+    what: "A merge that was listed before a pause is applied after it.",
+    foundBy: "shared turns",
+    firstSeed: 20,
+    edits: [
+      {
+        file: "cluster/node/take-state.ts",
+        find: "node.pauseCount !== this.#pausesBefore",
+        replace: "node.pauseCount < this.#pausesBefore",
+      },
+    ],
+  },
+];
