@@ -244,7 +244,8 @@ export const SETTINGS = {
     "each batch has its own, which is slower and no safer. With os, nothing waits for an fsync, and a power loss " +
     "can take the last seconds of writes."),
   memtableBytes: setting("storage", size("4KiB", "4GiB"), bytes("64MiB"),
-    "The size at which the memtable is flushed to an SSTable, at most a sixteenth of memory-limit. A larger one " +
+    "The size at which the memtable is flushed to an SSTable, at most a sixteenth of memory-limit. Each flush " +
+    "begins up to a quarter earlier, so that replicas do not flush together. A larger one " +
     "makes fewer SSTables, uses up to three times this much memory, and lengthens crash recovery."),
   memtableAgeMs: setting("storage", duration("100ms", "7d"), ms("1h"),
     "The age at which a memtable is flushed, whatever its size. A shorter one leaves less write-ahead log to " +

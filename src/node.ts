@@ -163,6 +163,8 @@ const SCRUB_SHARE_MIN = 0.5;
  * is for requests.
  */
 const MEMTABLES_IN_MEMORY = 16;
+/** See `StoreOptions.flushJitter`. */
+const FLUSH_JITTER = 0.25;
 
 /** The store's settings have the names of its options, and the type checker ensures that none is missing. */
 function storeOptionsOf(
@@ -174,7 +176,14 @@ function storeOptionsOf(
   const memtableBytes = Math.min(config.memtableBytes, most);
   const mayScrub = (): boolean => retention.mayScrub();
   const retained = (): Readonly<Record<string, number>> => retention.instants();
-  return { ...config, memtableBytes, retention: retained, mayScrub, dueOf: dueOfEntry };
+  return {
+    ...config,
+    memtableBytes,
+    flushJitter: FLUSH_JITTER,
+    retention: retained,
+    mayScrub,
+    dueOf: dueOfEntry,
+  };
 }
 
 /** A corrupt layout is obtained again: the other nodes have it, and a single node computes the same one. */

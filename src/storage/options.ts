@@ -12,6 +12,11 @@ export interface StoreOptions {
   /** Size at which a memtable is frozen and flushed. Default 64 MiB. Larger: more memory, longer recovery. */
   readonly memtableBytes: number;
   /**
+   * Each memtable and its log segment count as full earlier, by a random share of their size up to this one. Replicas
+   * get the same writes, and would otherwise all flush and compact at the same moment. 0 if omitted.
+   */
+  readonly flushJitter?: number;
+  /**
    * Age at which a memtable that is not empty is flushed. Default 1 h. Bounds how old the oldest log segment can be.
    */
   readonly memtableAgeMs: number;

@@ -92,9 +92,12 @@ export class WritePath {
   }
 
   get isMemtableFull(): boolean {
+    const { memtableBytes, walSegmentBytes, flushJitter = 0 } = this.options;
+    // The salt is a random u32 for each segment.
+    const share = 1 - (flushJitter * this.segment.salt) / 2 ** 32;
     return (
-      this.views.current.active.usedBytes >= this.options.memtableBytes ||
-      this.log.currentBytes >= this.options.walSegmentBytes
+      this.views.current.active.usedBytes >= share * memtableBytes ||
+      this.log.currentBytes >= share * walSegmentBytes
     );
   }
 

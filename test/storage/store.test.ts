@@ -160,3 +160,35 @@ test("Store takes a value larger than its memtable", async () => {
   expect(opened.store.get(utf8("large"))?.value).toEqual(large);
   await opened.close();
 });
+
+test("with flush jitter, stores that get the same writes flush at different sizes", async () => {
+  const writesUntilFlush = async (flushJitter: number) => {
+    const options = {
+      ...SMALL_OPTIONS,
+      memtableBytes: 65_536,
+      walSegmentBytes: 1 << 20,
+      flushJitter,
+    };
+    const own = world();
+    const opened = await openStore(own, options);
+    const segments = () =>
+      own.disk
+        .list("")
+        .filter((name) => name.endsWith(".wal"))
+        .join();
+    const first = segments();
+    let count = 0;
+    while (segments() === first) {
+      const batch = new WriteBatch();
+      batch.put(utf8(`key ${count++}`), new Uint8Array(200));
+      await opened.store.apply(batch);
+    }
+    await opened.close();
+    return count;
+  };
+  const whole = await writesUntilFlush(0);
+  const counts = await Promise.all(Array.from({ length: 8 }, () => writesUntilFlush(0.25)));
+  expect(Math.min(...counts)).toBeGreaterThan(0.7 * whole);
+  expect(Math.max(...counts)).toBeLessThan(1.02 * whole);
+  expect(Math.max(...counts) - Math.min(...counts)).toBeGreaterThan(0.02 * whole);
+});
