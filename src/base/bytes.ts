@@ -96,8 +96,10 @@ export function hex(bytes: Uint8Array): string {
   return bytes.toHex();
 }
 
+const BASE64URL = { alphabet: "base64url", omitPadding: true } as const;
+
 export function base64url(bytes: Uint8Array): string {
-  return bytes.toBase64({ alphabet: "base64url", omitPadding: true });
+  return bytes.toBase64(BASE64URL);
 }
 
 /** The bytes of a base64url text with or without padding, or `undefined` where it is not one. */

@@ -2,6 +2,7 @@
  * Execution stages, as in Seastar: the work that arrives during one turn of the event loop is listed, and passes each
  * stage together at the end of the turn (docs/decisions/stages.md).
  *
+ *   reply     tell the operations of the replies from all links, which lets them respond to their clients
  *   receive   decode the messages of peers, and route the writes that they have forwarded
  *   route     admit the writes of clients, and choose their coordinators
  *   decide    assign versions and merge, apply all of it, and then write the frames for the other replicas
@@ -15,8 +16,11 @@
  * same callback, and any other in the next turn.
  */
 
-const ORDER = ["receive", "route", "decide", "read", "flush"] as const;
+const ORDER = ["reply", "receive", "route", "decide", "read", "flush"] as const;
 export type StageName = (typeof ORDER)[number];
+
+/** These only finish earlier work, so they also run after each poll. */
+const PROMPT: readonly StageName[] = ["reply", "flush"];
 
 /** Further writes wait for the next turn, so that a burst does not hold up timers and replies. */
 export const ROUTED_MAX = 1024;
@@ -25,9 +29,9 @@ export const ROUTED_MAX = 1024;
  * Before the stages run, the event loop polls its sockets again for as long as that brings more work, up to this many
  * times. A poll takes microseconds and never waits, and it lets the work that has just arrived join the same batches.
  */
-export const POLLS_MAX = 4;
+export const POLLS_MAX = 8;
 /** Polling ends after this time, because other work, such as a slice of a long request, may run between two polls. */
-export const POLLING_MS_MAX = 2;
+export const POLLING_MS_MAX = 4;
 
 /** Calls back once, after the other work of this turn. */
 export type EndOfTurn = (run: () => void) => void;
@@ -37,7 +41,7 @@ export class Stages {
   checkPause: () => void = () => undefined;
   readonly #clock: { monoMs(): number };
   readonly #endOfTurn: EndOfTurn;
-  readonly #stages: Pick<Stage<never>, "name" | "isEmpty" | "run">[] = [];
+  readonly #stages: Pick<Stage<never>, "name" | "isPrompt" | "isEmpty" | "run">[] = [];
   #isScheduled = false;
   /** An item has been added since the last poll. */
   #isGrowing = false;
@@ -60,18 +64,17 @@ export class Stages {
   /** True if items wait that may lead to a write. */
   get mayWrite(): boolean {
     return this.#stages.some(
-      ({ name, isEmpty }) => !isEmpty && name !== "read" && name !== "flush",
+      ({ name, isPrompt, isEmpty }) => !isEmpty && !isPrompt && name !== "read",
     );
   }
 
   /** Notes that a stage has got an item. */
   added(): void {
     this.#isGrowing = true;
-    this.#schedule();
+    if (!this.#isScheduled) this.#schedule();
   }
 
   #schedule(): void {
-    if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#pollCount = 0;
     this.#pollsEndMs = this.#clock.monoMs() + POLLING_MS_MAX;
@@ -79,26 +82,23 @@ export class Stages {
   }
 
   readonly #run = (): void => {
-    if (
-      this.#isGrowing &&
-      this.#pollCount++ < POLLS_MAX &&
-      this.#clock.monoMs() < this.#pollsEndMs
-    ) {
-      this.#isGrowing = false;
-      return this.#endOfTurn(this.#run);
-    }
+    const pollsAgain =
+      this.#isGrowing && this.#pollCount++ < POLLS_MAX && this.#clock.monoMs() < this.#pollsEndMs;
+    this.#isGrowing = false;
     try {
       this.checkPause();
-      for (const stage of this.#stages) stage.run();
+      for (const stage of this.#stages) if (stage.isPrompt || !pollsAgain) stage.run();
     } finally {
-      this.#isScheduled = false;
-      for (const stage of this.#stages) if (!stage.isEmpty) this.#schedule();
+      if (this.#stages.every(({ isEmpty }) => isEmpty)) this.#isScheduled = false;
+      else if (pollsAgain) this.#endOfTurn(this.#run);
+      else this.#schedule();
     }
   };
 }
 
 export class Stage<Item> {
   readonly name: StageName;
+  readonly isPrompt: boolean;
   readonly #stages: Stages;
   readonly #runAll: (items: readonly Item[]) => void;
   /** Bounded by admission control and by the limits of the links. */
@@ -106,6 +106,7 @@ export class Stage<Item> {
 
   constructor(name: StageName, stages: Stages, runAll: (items: readonly Item[]) => void) {
     this.name = name;
+    this.isPrompt = PROMPT.includes(name);
     this.#stages = stages;
     this.#runAll = runAll;
   }

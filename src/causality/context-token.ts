@@ -12,7 +12,7 @@
  */
 import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
 import type { ByteWriter } from "../base/byte-writer.ts";
-import { base64url, fromBase64url } from "../base/bytes.ts";
+import { base64url, fromBase64url, EMPTY_BYTES } from "../base/bytes.ts";
 import { attempt, HutchError } from "../base/errors.ts";
 import { kernelWriter } from "../kernels/kernels.ts";
 import {
@@ -41,6 +41,8 @@ export class ContextTokens {
   private readonly cluster: number;
   private readonly secret: Uint8Array;
   private readonly scratch = kernelWriter();
+  /** The view of the last token. The next one mostly has the same length, and then needs no new one. */
+  private view: Uint8Array = EMPTY_BYTES;
 
   constructor(clusterId: Uint8Array, secret: Uint8Array) {
     this.cluster = readU32(clusterId, 0);
@@ -86,7 +88,8 @@ export class ContextTokens {
 
   private finish(writer: ByteWriter): string {
     seal(writer, this.secret);
-    const token = base64url(writer.view());
+    if (this.view.length !== writer.length) this.view = writer.view();
+    const token = base64url(this.view);
     // A counter has a part for each incarnation of each node, so its token can exceed any header. A PATCH needs no
     // context, so the token is omitted.
     return token.length > CONTEXT_TOKEN_CHARACTERS_MAX ? "" : token;

@@ -130,7 +130,8 @@ export class NodePeerHandler {
     }
   }
 
-  private read({ internalKey, knownDigest }: ReadMessage, waiter: Waiter<PeerReply>): void {
+  private read(request: ReadMessage, waiter: Waiter<PeerReply>): void {
+    const { internalKey, knownDigest } = request;
     const { node } = this;
     node.foreground.operations++;
     if (internalKey[MARK_AT] === IDEMPOTENCY_KEY_MARK)
@@ -138,7 +139,16 @@ export class NodePeerHandler {
     const place = node.locate(internalKey);
     const isOwner = node.isOwner(place);
     const fetching = node.whenCached(internalKey, !isOwner);
-    if (fetching === undefined) return settle(waiter, this.readPlace(place, isOwner, knownDigest));
+    if (fetching === undefined) settle(waiter, this.readPlace(place, isOwner, knownDigest));
+    else this.readAfter(fetching, request, waiter);
+  }
+
+  private readAfter(
+    fetching: Promise<void>,
+    { internalKey, knownDigest }: ReadMessage,
+    waiter: Waiter<PeerReply>,
+  ): void {
+    const { node } = this;
     detour(fetching, waiter, () => {
       const now = node.locate(internalKey);
       settle(waiter, this.readPlace(now, node.isOwner(now), knownDigest));
@@ -153,7 +163,8 @@ export class NodePeerHandler {
     const { node } = this;
     if (place.bucket.kind.name === "cache")
       return recordReply(this.coordinator.cachedRecord(place), knownDigest, true);
-    const { value, durable } = node.readHere(place, !isOwner);
+    // A reply that need not wait is encoded at once.
+    const { value, durable } = node.readHere(place, !isOwner, true);
     const isServing = isOwner && node.view.isServing(node.id);
     const reply = recordReply(value, knownDigest, isServing);
     return durable === undefined ? reply : durable.then(() => reply);

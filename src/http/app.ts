@@ -11,8 +11,9 @@ import { Hono, type Context } from "hono";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { zValidator } from "@hono/zod-validator";
 import { HutchError } from "../base/errors.ts";
-import { comesFirst, problemAnswer } from "./exchange/answers.ts";
+import { problemAnswer } from "./exchange/answers.ts";
 import { Exchange } from "./exchange/exchange.ts";
+import { answerWhen, problemOf } from "./exchange/late-answer.ts";
 import type { HttpServer } from "./request/request-context.ts";
 import { refuseConditions } from "./exchange/headers.ts";
 import { traced } from "./exchange/request-span.ts";
@@ -203,6 +204,7 @@ function answerBy(
   exchange: Exchange,
   context: Context,
 ): Response | Promise<Response> {
+  exchange.routeName = rule.name;
   try {
     guard.admit(exchange);
     exchange.services.access?.admit(exchange, rule);
@@ -211,7 +213,7 @@ function answerBy(
       return handled(rule, exchange, context);
     return whenAdmitted(exchange, rule.bucketOffset, () => handled(rule, exchange, context));
   } catch (thrown) {
-    return problemOf(exchange, rule, thrown);
+    return problemOf(exchange, thrown);
   }
 }
 
@@ -223,36 +225,13 @@ function handled(
 ): Response | Promise<Response> {
   try {
     const response = rule.handle(exchange, context);
-    if (!(response instanceof Promise)) return response;
+    if (!(response instanceof Promise) || response === exchange.lateAnswer) return response;
     if (rule.bucketOffset < 0)
-      return response.catch((thrown: unknown) => problemOf(exchange, rule, thrown));
-    const { load } = exchange.services.admission;
-    const generation = load.begin(1);
-    return response.then(
-      (answer) => {
-        load.end(1, generation);
-        return answer;
-      },
-      (thrown: unknown) => {
-        load.end(1, generation);
-        return problemOf(exchange, rule, thrown);
-      },
-    );
+      return response.catch((thrown: unknown) => problemOf(exchange, thrown));
+    return answerWhen(exchange, response, (answer) => answer);
   } catch (thrown) {
-    return problemOf(exchange, rule, thrown);
+    return problemOf(exchange, thrown);
   }
-}
-
-function problemOf(
-  exchange: Exchange,
-  { name }: HandlerRule,
-  thrown: unknown,
-): Response | Promise<Response> {
-  exchange.services.audit.refused(exchange, name, thrown);
-  const response = problemAnswer(exchange, thrown);
-  return comesFirst(exchange)
-    ? exchange.services.bodies.drop(exchange).then(() => response)
-    : response;
 }
 
 const PATHS = ROUTES.map((route) => ({ ...route, pattern: pathPattern(route.path) }));

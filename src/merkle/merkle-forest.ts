@@ -9,6 +9,9 @@ export class MerkleForest {
   readonly leafCount: number;
   /** Indexed by replication factor, in order of creation. */
   readonly trees = new Map<number, MerkleTree>();
+  /** The tree of the last change. Nearly every partition has only one, and a lookup in the map misses the cache. */
+  #lastTree: MerkleTree | undefined = undefined;
+  #lastCopies = 0;
 
   constructor(leafCount: number) {
     this.leafCount = leafCount;
@@ -16,12 +19,12 @@ export class MerkleForest {
 
   /** Adds an entry to the tree for the replication factor `copies`, or removes it. */
   toggle(copies: number, leaf: number, low: number, high: number): void {
-    let tree = this.trees.get(copies);
-    if (tree === undefined) {
-      tree = new MerkleTree(this.leafCount);
-      this.trees.set(copies, tree);
+    if (this.#lastTree === undefined || copies !== this.#lastCopies) {
+      this.#lastTree = this.trees.get(copies) ?? new MerkleTree(this.leafCount);
+      this.#lastCopies = copies;
+      this.trees.set(copies, this.#lastTree);
     }
-    tree.toggle(leaf, low, high);
+    this.#lastTree.toggle(leaf, low, high);
   }
 
   get memoryBytes(): number {

@@ -21,6 +21,7 @@ function bench() {
   const step = (): void => {
     expect(callbacks).toHaveLength(1);
     callbacks.pop()!();
+    if (turns.at(-1)!.length === 0) turns.pop();
   };
   const drain = (): string[][] => {
     while (callbacks.length > 0) step();
@@ -30,11 +31,18 @@ function bench() {
 }
 
 test("stages run in their fixed order, and items in the order of their arrival", () => {
-  const { define, drain } = bench();
-  const names = ["receive", "route", "decide", "read", "flush"] as const;
+  const { clock, define, drain } = bench();
+  const names = ["reply", "receive", "route", "decide", "read", "flush"] as const;
   for (const stage of names.toReversed().map((name) => define(name)))
     for (const at of [1, 2]) stage.add(stage.name + at);
+  clock.nowMs += POLLING_MS_MAX;
   expect(drain()).toEqual([names.flatMap((name) => [`${name}1`, `${name}2`])]);
+});
+
+test("replies and finished frames do not wait for the end of polling", () => {
+  const { define, drain } = bench();
+  for (const name of ["flush", "route", "reply"] as const) define(name).add(name);
+  expect(drain()).toEqual([["reply", "flush"], ["route"]]);
 });
 
 test("an item for a later stage runs in the same turn, and any other in the next", () => {
@@ -81,7 +89,7 @@ test("a stage that throws does not strand the later ones", () => {
   define("route", () => {
     throw new Error("broken");
   }).add("a");
-  define("flush").add("b");
+  define("read").add("b");
   expect(drain).toThrow("broken");
   expect(drain()).toEqual([["a"], ["b"]]);
 });

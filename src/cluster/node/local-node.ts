@@ -287,13 +287,21 @@ export class LocalNode {
     return store.whenAllCached([internalKey, ...hinted, ...(others ?? [])]);
   }
 
-  /** Reads the local replica or, on a fallback node, the hints for the key. Throws `CorruptionError`. */
-  readHere(place: KeyPlace, isFallback: boolean): LocalState {
+  /**
+   * Reads the local replica or, on a fallback node, the hints for the key. Throws `CorruptionError`.
+   *
+   * @param takesView a durable value may be a view on storage, which is valid until the next `await`
+   */
+  readHere(place: KeyPlace, isFallback: boolean, takesView = false): LocalState {
     const { store, hints, replica } = this;
     const held = isFallback ? hints.read(place.internalKey) : replica.read(place);
     if (held === undefined) return { value: undefined, durable: undefined };
-    const value = "record" in held ? encodeState(held.record) : pooledCopy(held.value);
-    return { value, durable: store.whenDurable(held.sequence) };
+    const durable = store.whenDurable(held.sequence);
+    if ("record" in held) return { value: encodeState(held.record), durable };
+    return {
+      value: takesView && durable === undefined ? held.value : pooledCopy(held.value),
+      durable,
+    };
   }
 
   /** Bounds a wait for the local disk, which may hang, by the timeout that another node would get. */

@@ -22,7 +22,13 @@ import type { PeerAddress } from "../../ports/transport.ts";
 import type { ClockRefusal, ConnectionPorts } from "./peer-connection.ts";
 import { FlushTurn } from "./peer-flush.ts";
 import { knock, type KnockAnswer } from "./peer-knock.ts";
-import { type LinkContext, newPeerTimes, PeerCounters, PeerLink } from "./peer-link.ts";
+import {
+  type LinkContext,
+  newPeerTimes,
+  PeerCounters,
+  PeerLink,
+  tellReplies,
+} from "./peer-link.ts";
 import {
   type KnockMessage,
   PeerError,
@@ -79,6 +85,7 @@ export class PeerClient implements Peers {
       times,
       onLate: (node) => this.onLate(node),
       turn: new FlushTurn(options.clock, options.stages),
+      replied: options.stages.define("reply", tellReplies),
     };
   }
 

@@ -14,6 +14,7 @@
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { Histogram } from "../../base/metrics.ts";
+import type { Stage } from "../../base/stages.ts";
 import { type Waiter, rejectLater } from "../../base/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
@@ -94,6 +95,7 @@ export interface LinkContext extends ConnectionPorts {
   readonly counters: PeerCounters;
   readonly times: PeerTimes;
   readonly turn: FlushTurn;
+  readonly replied: Stage<Call>;
   /** Called for a node whose reply to a write has taken `LATE_MS`, or has not come. */
   readonly onLate?: (node: NodeId) => void;
 }
@@ -114,6 +116,11 @@ interface Call {
   isSent: boolean;
   isSettled: boolean;
   reply: PeerReply | undefined;
+}
+
+/** The stage `reply`. */
+export function tellReplies(calls: readonly Call[]): void {
+  for (const { waiter, reply } of calls) waiter.resolve(reply!);
 }
 
 export class PeerLink implements ConnectionEvents, Flushable {
@@ -286,20 +293,18 @@ export class PeerLink implements ConnectionEvents, Flushable {
     const nowMs = this.context.clock.monoMs();
     this.lastHeardMs = nowMs;
     this.context.counters.bytesIn += bytes.length;
-    const replied: Call[] = [];
     try {
       const frames = new FrameReader(bytes, this.connection.version);
-      while (frames.next()) this.match(frames, nowMs, replied);
+      while (frames.next()) this.match(frames, nowMs);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.garbled(error);
     }
     if (this.waitingCount > 0) this.context.turn.add(this);
-    for (const { waiter, reply } of replied) waiter.resolve(reply!);
   }
 
   /** A reply to a call that has timed out is ignored. A reply to an id that was never used is a protocol error. */
-  private match(frames: FrameReader, nowMs: number, replied: Call[]): void {
+  private match(frames: FrameReader, nowMs: number): void {
     if (!frames.isReply || frames.id > this.calls.lastId)
       throw new DecodeError("Cannot take message: it is a response to no pending request");
     const call = this.calls.get(frames.id);
@@ -313,7 +318,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.noteIfLate(call, nowMs);
     if (reply.kind === "record") this.latency.record(nowMs - call.startMs, nowMs);
     call.reply = reply;
-    replied.push(call);
+    this.context.replied.add(call);
   }
 
   private remove(call: Call): void {

@@ -21,6 +21,8 @@ export const SHARED_RECORDS_MAX = 64;
 const SHARED_BYTES_MAX = 32 * 1024;
 /** A longer value has a batch of its own. */
 export const SHARING_BYTES_MAX = 4 * 1024;
+/** Each check for a pause is a sign of life, so many slow decisions do not add up to one. */
+const DECISIONS_PER_CHECK = 8;
 
 /** A write or a merge in the stage "decide". Neither method throws. */
 export interface Decision {
@@ -36,10 +38,9 @@ export function decideTogether(
   decisions: readonly Decision[],
 ): void {
   const batches = new SharedBatches(writer, decisions.length > 1 && !writer.store.syncsEachBatch);
-  for (const decision of decisions) {
-    // Each check is a sign of life, so many slow decisions do not add up to a pause.
-    stages.checkPause();
-    decision.decide(batches);
+  for (let at = 0; at < decisions.length; at++) {
+    if (at % DECISIONS_PER_CHECK === 0) stages.checkPause();
+    decisions[at]!.decide(batches);
   }
   batches.apply();
   for (const decision of decisions) decision.send?.();

@@ -27,6 +27,10 @@ export class Exchange extends RequestContext implements WaitObserver {
   span: Span | undefined = undefined;
   /** The problem code of the response; "" for none. */
   problem = "";
+  /** For the audit. */
+  routeName = "";
+  /** The result of `answerWhen`, which needs no further handling. */
+  lateAnswer: Promise<Response> | undefined = undefined;
   #query: Query | undefined = undefined;
   /** When the token was last revalidated. */
   #allowedMs = -Infinity;

@@ -21,6 +21,7 @@ import { WHOLE_VALUE_BYTES_MAX, wholeBytesMax } from "../../quorum/whole-value.t
 import { type HeaderBlock, emptyAnswer, jsonAnswer } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { maxStalenessOf, readRequestOf, writeRequestOf } from "../exchange/headers.ts";
+import { answerWhen } from "../exchange/late-answer.ts";
 import { pinnedCondition } from "../request/preconditions.ts";
 import { keyMember } from "../text/problem.ts";
 import type { Handler, Method } from "../exchange/route.ts";
@@ -75,7 +76,7 @@ export function getKey(exchange: Exchange, key: Uint8Array): Response | Promise<
   }
   const result = kv.read(bucket, key, request);
   return result instanceof Promise
-    ? result.then((settled) => answerOf(exchange, properties.n, request, settled))
+    ? answerWhen(exchange, result, (settled) => answerOf(exchange, properties.n, request, settled))
     : answerOf(exchange, properties.n, request, result);
 }
 

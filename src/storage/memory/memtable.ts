@@ -71,8 +71,8 @@ export class Memtable {
   readonly usedSpans = new Uint8Array(GROUPS >> SPAN_BITS);
   private readonly sortedGroups = new Map<number, Int32Array>();
   /**
-   * Two words for each slot, so that a probe touches one cache line: the key's first version, and its hash. The low
-   * bits of the hash are the slot where the search starts.
+   * Two words for each slot, so that a probe touches one cache line: the version of the key that was put last, which
+   * may be rolled back, and its hash. The low bits of the hash are the slot where the search starts.
    */
   private slots: Int32Array;
   private mask: number;
@@ -130,14 +130,15 @@ export class Memtable {
     const offset = this.append(kind, key, value, sequence);
     const words = this.words;
     const slot = this.slotOf(key, hash);
-    const first = this.slots[slot]!;
-    if (first !== 0) {
-      words[offset] = words[first + 1]!;
+    const last = this.slots[slot]!;
+    this.slots[slot] = offset;
+    if (last !== 0) {
+      const first = this.firstOf(last);
+      words[offset] = this.newestOf(last);
       words[offset + 1] = first;
       words[first + 1] = offset;
       return;
     }
-    this.slots[slot] = offset;
     this.slots[slot + 1] = hash;
     words[offset + 1] = offset;
     this.linkIntoGroup(key, offset);
@@ -146,8 +147,8 @@ export class Memtable {
 
   /** The newest version of `key`. */
   find(key: Uint8Array, hash: number, result: EntryLookup): boolean {
-    const first = this.slots[this.slotOf(key, hash)]!;
-    const offset = first === 0 ? 0 : this.words[first + 1]!;
+    const last = this.slots[this.slotOf(key, hash)]!;
+    const offset = last === 0 ? 0 : this.newestOf(last);
     if (offset === 0) return false;
     const packed = this.words[offset + 3]!;
     result.kind = (packed >>> 16) as EntryKind;
@@ -239,9 +240,8 @@ export class Memtable {
     const wanted = hash | 0;
     let slot = wanted & mask;
     for (;;) {
-      const first = slots[2 * slot]!;
-      if (first === 0 || (slots[2 * slot + 1] === wanted && this.hasKey(first, key)))
-        return 2 * slot;
+      const last = slots[2 * slot]!;
+      if (last === 0 || (slots[2 * slot + 1] === wanted && this.hasKey(last, key))) return 2 * slot;
       slot = (slot + 1) & mask;
     }
   }
@@ -253,6 +253,11 @@ export class Memtable {
     const start = (offset + ENTRY_HEADER_WORDS) * 4;
     for (let i = 0; i < length; i++) if (bytes[start + i] !== key[i]) return false;
     return true;
+  }
+
+  /** The newest version of the key whose last one is `last`; 0 if all are rolled back. */
+  private newestOf(last: number): number {
+    return this.words[last + 6] === ROLLED_BACK ? this.words[this.firstOf(last) + 1]! : last;
   }
 
   private firstOf(offset: number): number {
