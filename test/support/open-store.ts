@@ -114,13 +114,19 @@ export async function repair(
   }
 }
 
-/** For a double of a store that leaves the waiting for a cold disk to the real one. */
-export function coldWaitsOf(
+/** For a double of a store that leaves its hooks, and the waiting for a cold disk, to the real one. */
+export function hooksAndWaitsOf(
   store: Store,
-): Pick<Store, "whenCached" | "whenAllCached" | "whenPageCached"> {
+): Pick<
+  Store,
+  "whenCached" | "whenAllCached" | "whenPageCached" | "cold" | "onRollback" | "commitAfter"
+> {
   return {
     whenCached: (key) => store.whenCached(key),
     whenAllCached: (keys) => store.whenAllCached(keys),
     whenPageCached: (page) => store.whenPageCached(page),
+    cold: store.cold,
+    onRollback: (listener) => store.onRollback(listener),
+    commitAfter: (endOfTurn) => store.commitAfter(endOfTurn),
   };
 }

@@ -56,6 +56,8 @@ test("damage that it meets is reported, so that it does not wait until somebody 
     apply: () => Promise.resolve(),
     admit: () => undefined,
     whenPageCached: () => undefined,
+    onRollback: () => undefined,
+    commitAfter: () => undefined,
     ingestion: { whenVisible: () => undefined },
     reportDamage: (thrown: unknown) => reported.push(thrown),
   };

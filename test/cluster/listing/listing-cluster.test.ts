@@ -27,7 +27,7 @@ import {
   stateOf,
   testBucket,
 } from "../../support/scan-cluster.ts";
-import { coldWaitsOf } from "../../support/open-store.ts";
+import { hooksAndWaitsOf } from "../../support/open-store.ts";
 
 const NONE = new Uint8Array(0);
 const keysOf = (page: ListPage): string[] => page.keys.map(({ key }) => utf8Text(key)!);
@@ -255,7 +255,7 @@ test("the own store failing is no end: others stand in", async () => {
     admit: (purpose) => store.admit(purpose),
     get: (key) => store.get(key),
     apply: (batch) => store.apply(batch),
-    ...coldWaitsOf(store),
+    ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
     reportDamage: (thrown) => void damaged.push(thrown),
     failure: undefined,

@@ -10,7 +10,12 @@ import { bucketPrefix, internalKeyOf } from "../../../src/ring/partition.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { type LostRange, WriteBatch, type Store } from "../../../src/storage/store.ts";
 import { CountingCompression, LARGE_BYTES } from "../../storage/table/support.ts";
-import { coldWaitsOf, type OpenStore, SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
+import {
+  hooksAndWaitsOf,
+  type OpenStore,
+  SMALL_OPTIONS,
+  openStore,
+} from "../../support/open-store.ts";
 import { makeLocalNode } from "../../support/local-node.ts";
 import { StillClock } from "../../support/fakes/still-clock.ts";
 import { ScanCluster, nodeId, randomLayout, stateOf } from "../../support/scan-cluster.ts";
@@ -170,11 +175,9 @@ function losing(start: Uint8Array, end: Uint8Array): (store: Store) => Store {
     admit: (purpose) => store.admit(purpose),
     get: (key) => store.get(key),
     apply: (batch) => store.apply(batch),
-    ...coldWaitsOf(store),
+    ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
     reportDamage: (thrown) => store.reportDamage(thrown),
-    onRollback: (listener) => store.onRollback(listener),
-    commitAfter: (endOfTurn) => store.commitAfter(endOfTurn),
     failure: undefined,
     snapshot: () => {
       const snapshot = store.snapshot();

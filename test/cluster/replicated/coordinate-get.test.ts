@@ -14,7 +14,7 @@ import { CorruptionError } from "../../../src/base/errors.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes, type ManyNodesOptions } from "../../support/many-nodes.ts";
 import { codeOf, errorOf, valuesOf } from "../../support/one-node.ts";
-import { coldWaitsOf } from "../../support/open-store.ts";
+import { hooksAndWaitsOf } from "../../support/open-store.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());
@@ -330,7 +330,7 @@ function damagedAt(index: () => number): ManyNodesOptions {
       },
       admit: (purpose) => store.admit(purpose),
       apply: (batch) => store.apply(batch),
-      ...coldWaitsOf(store),
+      ...hooksAndWaitsOf(store),
       whenDurable: (sequence) => store.whenDurable(sequence),
       snapshot: () => store.snapshot(),
       reportDamage: (error) => store.reportDamage(error),

@@ -12,7 +12,7 @@ import { incarnationOf } from "../../../src/causality/actor.ts";
 import { FallbackActor } from "../../../src/cluster/replicated/fallback-actor.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
-import { coldWaitsOf } from "../../support/open-store.ts";
+import { hooksAndWaitsOf } from "../../support/open-store.ts";
 
 const ID = new Uint8Array(8).fill(1);
 const LEASE = 1024;
@@ -76,7 +76,7 @@ test("a lease is on disk before the first name of it is used, and only then", as
     failure: undefined,
     admit: () => undefined,
     get: (key) => store.get(key),
-    ...coldWaitsOf(store),
+    ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
     snapshot: () => store.snapshot(),
     reportDamage: () => undefined,
@@ -117,7 +117,7 @@ test("a renewal that the disk refuses is tried again", async () => {
     failure: undefined,
     admit: () => undefined,
     get: (key) => store.get(key),
-    ...coldWaitsOf(store),
+    ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
     snapshot: () => store.snapshot(),
     reportDamage: () => undefined,
@@ -144,7 +144,7 @@ test("where the lease is lost with a table, names go on above all that were used
     get: () => {
       throw new CorruptionError("Cannot read block", "000001.sst", 0);
     },
-    ...coldWaitsOf(store),
+    ...hooksAndWaitsOf(store),
     whenDurable: () => undefined,
     snapshot: () => store.snapshot(),
     reportDamage: () => undefined,

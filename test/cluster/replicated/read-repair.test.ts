@@ -11,7 +11,7 @@ import { CorruptionError } from "../../../src/base/errors.ts";
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes, type ManyNodesOptions } from "../../support/many-nodes.ts";
-import { coldWaitsOf } from "../../support/open-store.ts";
+import { hooksAndWaitsOf } from "../../support/open-store.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());
@@ -164,7 +164,7 @@ test("explain answers over a damaged copy, here or there, and does not call it e
     },
     admit: (purpose) => store.admit(purpose),
     apply: (batch) => store.apply(batch),
-    ...coldWaitsOf(store),
+    ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
     snapshot: () => store.snapshot(),
     reportDamage: () => undefined,

@@ -20,7 +20,7 @@ import {
   type ManyNodesOptions,
 } from "../../support/many-nodes.ts";
 import { codeOf, errorOf } from "../../support/one-node.ts";
-import { coldWaitsOf } from "../../support/open-store.ts";
+import { hooksAndWaitsOf } from "../../support/open-store.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());
@@ -43,7 +43,7 @@ class Watched {
       },
       admit: (purpose) => store.admit(purpose),
       get: (key) => store.get(key),
-      ...coldWaitsOf(store),
+      ...hooksAndWaitsOf(store),
       whenDurable: (sequence) => store.whenDurable(sequence),
       snapshot: () => store.snapshot(),
       reportDamage: (error) => store.reportDamage(error),
