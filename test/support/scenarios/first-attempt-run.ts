@@ -46,8 +46,9 @@ function roundTrips(seed: number): string {
   return unless(trips.join() === "1,2,2,3,2,3", { trips });
 }
 
-/** The pause outlasts the retry's lookup, but is too short for the node to leave service. The first attempt heads its queue. */
-function overtaken(seed: number): string {
+/** The pause outlasts the retry's lookup, but is too short for the node to leave service. The first attempt heads its queue.
+ * With `isAlone`, the retry's replication arrives in a later turn. */
+function overtaken(seed: number, isAlone = false): string {
   const { cluster, a, b, c, assignedBy } = steady(seed);
   const context = contextOf(cluster.request(a, PATH, put("old")));
   const pauseMs = new Prng(`first/${seed}`).between(cluster.config.replicaTimeoutMs + 200, 900);
@@ -55,9 +56,14 @@ function overtaken(seed: number): string {
   cluster.machines[a]!.pause(pauseMs);
   const late = cluster.send(a, PATH, put("mine", { ...FIRST, ...context }));
   cluster.world.run(10);
+  const paths = [b, c].map((from) =>
+    cluster.world.network.path(cluster.names[from]!, cluster.names[a]!),
+  );
+  if (isAlone) for (const path of paths) path.faults = { delayMs: pauseMs + DELAY_MS };
   const retried = cluster.request(b, PATH, put("mine", { ...RETRY, ...context }));
   cluster.request(b, PATH, put("newer", contextOf(retried)));
   if (cluster.nowMs >= wakesMs) throw cluster.broken("the retry has not overtaken the attempt");
+  for (const path of paths) path.faults = {};
   cluster.world.runUntil(late);
   const { text } = cluster.request(c, PATH, { headers: { "X-Consistency": "ALL" } });
   const versions = assignedBy(a, b, c);
@@ -115,6 +121,8 @@ function forwarderDies(seed: number): string {
 export const FIRST_ATTEMPT_SCENARIOS: Readonly<Record<string, (seed: number) => string>> = {
   "a first attempt saves a round trip, unless its timeout is short": roundTrips,
   "a first attempt that its retry has overtaken does not come back": overtaken,
+  "an overtaken attempt that arrives before its retry's replication does not come back": (seed) =>
+    overtaken(seed, true),
   "a duplicate of a marked PATCH counts once": duplicatedPatch,
   "a duplicate of a marked conditional write gets the first response": duplicatedCondition,
   "a second coordinator looks for the attempt of the first": lateReply,
