@@ -183,11 +183,13 @@ export class OutageCluster {
    * Heals the network. All nodes then serve, every key has its value, and no operator has to act. The same holds after
    * the tombstones of the outage have been collected.
    */
-  expectRecovery(): void {
+  expectRecovery(pacedHintsMs = 0): void {
     const { cluster, linked } = this;
     const sides = linked?.sides ?? [cluster];
     cluster.heal();
-    for (const side of sides) side.quiesce(REST_MS_MAX);
+    if (pacedHintsMs > 0)
+      cluster.waitFor("all nodes serve", () => cluster.isSettled(), REST_MS_MAX);
+    for (const side of sides) side.quiesce(Math.max(REST_MS_MAX, pacedHintsMs));
     this.expectValues(cluster.present[0]!, "ALL");
     const isCollected = (): boolean => sides.every((side) => !hasAnythingDead(side, 0));
     cluster.waitFor("collection resumes", isCollected, REST_MS_MAX);

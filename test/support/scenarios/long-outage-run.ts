@@ -84,12 +84,12 @@ class Split extends OutageCluster {
   }
 
   /** The majority goes on for long, and then the network heals. */
-  end(): void {
+  end(pacedHintsMs = 0): void {
     const near = this.majority[0]!;
     for (const bucket of this.available) this.churn(near, bucket, this.minority);
     this.rerank(near);
     this.passLongTime();
-    this.expectRecovery();
+    this.expectRecovery(pacedHintsMs);
   }
 }
 
@@ -154,7 +154,8 @@ export function manyBytesOnFallbacks(variant: Variant): void {
   split.begin();
   for (let count = 0; count < 70; count++)
     split.put(split.minority[0]!, split.foreign("plain"), `${count}`.padEnd(MIB, "x"), QUORUM);
-  split.end();
+  // A target may serve before it learns that the holder is back. The other nodes then share 1 MiB/s to it.
+  split.end(70 * 1000 * (split.cluster.present.length - 1));
 }
 
 /** The minority holds hints of values that the majority then deletes, or lets expire. */
