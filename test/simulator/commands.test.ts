@@ -143,8 +143,12 @@ test("of all that create a key one wins, and its value stays", () => {
 
 /** Each node counts on one key, whose first owner is in trouble that gossip does not notice. Seed 2 found a second minter. */
 function countBesideTrouble(seed: number, strong: boolean, trouble: "link" | "slow") {
-  const cluster = formed(`one link ${seed}`, { nodes: 3 });
-  cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify({ strong }) });
+  const cluster = formed(`one link ${seed}`, {
+    nodes: 3,
+    flags: strong ? { gcDelayMs: "1h" } : {},
+  });
+  const body = JSON.stringify({ strong });
+  expect(cluster.request(0, "/v1/buckets/app", { method: "PUT", body }).status).toBeLessThan(300);
   const [first, ...others] = cluster.ownersOf("app", "k") as [number, number, number];
   const { names, world } = cluster;
   if (trouble === "slow") cluster.machines[first]!.slowDown(12);

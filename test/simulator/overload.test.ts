@@ -99,9 +99,12 @@ test("every interface of keys is refused alike, and health and administration ar
     ["PUT", "/unstorage/loud/a", "x"],
     ["POST", "/v1/import/loud", `{"key":"a","value":"x"}`],
   ] as const;
+  // The operations of a turn end together, so the lane has free places at some moments.
   const tries = doors.map(([method, path, body]) =>
     Promise.all(
-      [0, 1, 2, 3, 4, 5].map(() => cluster.send(0, path, { method, ...(body && { body }) })),
+      Array.from({ length: 20 }, (_, at) =>
+        cluster.sleep(10 * at).then(() => cluster.send(0, path, { method, ...(body && { body }) })),
+      ),
     ),
   );
   const others = ["/healthz", "/readyz", "/metrics", "/v1/cluster/nodes"].map((path) =>
