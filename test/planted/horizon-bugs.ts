@@ -101,7 +101,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     name: "current-member-counts-as-release",
     what: "The horizon is not awaited although every member takes part in its rounds.",
     foundBy: "horizon waiters",
-    edits: [{ file: KEEPER, find: "< HORIZON_VERSION", replace: "<= HORIZON_VERSION" }],
+    edits: [{ file: KEEPER, find: "< HORIZON_VERSION", replace: "< Infinity" }],
   },
   {
     name: "upgrade-unnoticed",
