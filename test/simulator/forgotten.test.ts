@@ -102,7 +102,9 @@ describe("after `hutch repair --accept-loss`", () => {
 describe("a node that was the first, without seeds, and has lost whom it knew", () => {
   /** What is older than the last few seconds is in tables, and not in the log any more. */
   const founded = (aloneMs: number): SimCluster => {
-    const cluster = new SimCluster("founder", { nodes: 1, seeds: [], flags: SMALL }).form();
+    // A memtable that became full would save the layout, which is to be lost with the log.
+    const flags = { ...SMALL, memtableBytes: "1MiB", walSegmentBytes: "1MiB" };
+    const cluster = new SimCluster("founder", { nodes: 1, seeds: [], flags }).form();
     cluster.world.run(aloneMs);
     for (let i = 0; i < 2; i++) cluster.add();
     cluster.quiesce();
