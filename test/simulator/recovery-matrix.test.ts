@@ -36,3 +36,7 @@ for (const scenario of OWN_CLUSTERS)
   test(`in a cluster of its own: ${scenario.name} (seed ${SEED})`, () => {
     expect(() => scenario(SEED)).not.toThrow();
   }, 60_000);
+
+test("a read at ONE shows no deleted value of a reverted node while all replicas seem to be syncing (seed 20)", () => {
+  expect(runRecovery(20)).toBe("");
+}, 120_000);

@@ -9,7 +9,7 @@
  *                                                     (read repair), then respond
  *
  * These replies count (proven absence): any state from a serving replica, including an absence, and a value, but never
- * an absence, from a fallback node whose replica is down. A value from a syncing replica is merged, but does not count.
+ * an absence, from a fallback node whose replica is down. A value from a syncing replica does not count.
  */
 import { assert } from "../../base/assert.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
@@ -302,13 +302,22 @@ export class ReadOperation implements Expiring {
         this.shared.repairs.repairLater(this.place, replica, state);
   }
 
-  /** Handles a reply that is merged but does not count towards the quorum. */
+  /** Handles a reply that does not count towards the quorum. */
   private contributed(replica: ActingReplica, value: Uint8Array | undefined): void {
     this.quorum.fail(replica.role);
     if (value === undefined) this.hasUnprovenAbsence = true;
-    else this.take({ replica, value });
+    else if (this.takesUncounted) this.take({ replica, value });
     if (this.quorum.state === "pending") this.askNext();
     this.look();
+  }
+
+  /**
+   * A syncing replica that was restored may hold deleted values. The write-back of a majority read exposes them, but a
+   * weaker read has none, so it takes such a value only because a session may need it.
+   */
+  private get takesUncounted(): boolean {
+    const { consistency, isSatisfied } = this.options;
+    return consistency.r >= quorumOf(consistency.n) || isSatisfied !== undefined;
   }
 
   failed(replica: ActingReplica, thrown: unknown): void {
