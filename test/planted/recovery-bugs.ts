@@ -35,6 +35,7 @@ export const RECOVERY: readonly PlantedBug[] = [
     name: "comparison-skips-verdicts",
     what: "A reverted machine counts as intact, and serves before its old values are judged.",
     foundBy: "recovery",
+    firstSeed: 45,
     edits: [
       {
         file: "cluster/anti-entropy/anti-entropy.ts",
