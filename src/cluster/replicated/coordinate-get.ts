@@ -313,11 +313,11 @@ export class ReadOperation implements Expiring {
 
   /**
    * A syncing replica that was restored may hold deleted values. The write-back of a majority read exposes them, but a
-   * weaker read has none, so it takes such a value only because a session may need it.
+   * weaker read has none.
    */
   private get takesUncounted(): boolean {
-    const { consistency, isSatisfied } = this.options;
-    return consistency.r >= quorumOf(consistency.n) || isSatisfied !== undefined;
+    const { r, n } = this.options.consistency;
+    return r >= quorumOf(n);
   }
 
   failed(replica: ActingReplica, thrown: unknown): void {

@@ -379,6 +379,18 @@ test("what a session has seen and nobody reachable has is 503 session-unsatisfie
   );
 });
 
+test("a read at ONE in a session ignores the values of a syncing replica, which may have been deleted", async () => {
+  const [a, b, c] = await start(3);
+  const { session } = await a!.put("k", "mine", { level: "ALL", session: "new" });
+  await a!.mintAlone("k", "restored");
+  // The reader believes that all replicas are syncing, so it asks the first one first.
+  cluster.setPhase("syncing", a!, b!, c!);
+  a!.view();
+  b!.phase = "serving";
+  b!.forgetView();
+  expect(valuesOf(await cluster.run(a!.get("k", { level: "ONE", session })))).toEqual(["mine"]);
+});
+
 test("a session that has read a value never reads an older state", async () => {
   const [a, b, c] = await start(3);
   await a!.put("k", "old");
