@@ -25,7 +25,7 @@ test("the page's set-up gives a node that lets in who has a token, and nobody el
       HUTCH_PEER: `127.0.0.1:${freePort()}`,
     };
     const ready =
-      "until hutch health --config hutch.toml --ca cert.pem 2>/dev/null; do sleep 0.1; done";
+      "until hutch health --ready --config hutch.toml --ca cert.pem 2>/dev/null; do sleep 0.1; done";
     const script = `set -e\ntrap 'kill %1; wait' EXIT\n${setUp}\n${ready} >&2\n${use}\n`;
     const child = Bun.spawn(["bash", "-m", "-c", script], {
       cwd: directory,
