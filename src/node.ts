@@ -260,6 +260,8 @@ async function assemble(
     redis: respNodeOf(config, services, cursors),
     inside: { store, cluster },
     drain: async () => {
+      // This comes first, because a node that has announced its stop no longer counts as a replica.
+      local.stages.runListed();
       admin.drain();
       channels.stop();
       await mechanisms.stop();

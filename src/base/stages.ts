@@ -74,6 +74,15 @@ export class Stages {
     if (!this.#isScheduled) this.#schedule();
   }
 
+  /** Runs the listed items now, so that a node which stops serves the requests that it has received. */
+  runListed(): void {
+    this.checkPause();
+    for (const stage of this.#stages) {
+      do stage.run();
+      while (stage.name === "route" && !stage.isEmpty);
+    }
+  }
+
   #schedule(): void {
     this.#isScheduled = true;
     this.#pollCount = 0;

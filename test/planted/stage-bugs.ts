@@ -185,9 +185,9 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 10,
     edits: [
       {
-        file: "cluster/coordinator/coordinator.ts",
-        find: "    this.writes.admitListed();\n",
-        replace: "",
+        file: "base/stages.ts",
+        find: "  runListed(): void {\n",
+        replace: "  runListed(): void {\n    return;\n",
       },
     ],
   },

@@ -399,7 +399,7 @@ export class Coordinator implements Mechanism {
 
   /** Refuses new requests, and resolves when the writes in flight have ended. */
   async stop(): Promise<void> {
-    this.writes.admitListed();
+    this.node.stages.runListed();
     this.gate.isClosed = true;
     const stopping = Promise.all([this.deletions.stop(), this.kinds.stop()]);
     this.voter.stop();

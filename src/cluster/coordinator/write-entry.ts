@@ -62,11 +62,6 @@ export class WriteEntry {
     else this.#routing.add(write);
   }
 
-  /** Admits the listed writes now, so that a node which stops completes those that it has received. */
-  admitListed(): void {
-    while (!this.#routing.isEmpty) this.#routing.run();
-  }
-
   /** Coordinates a write that another node has received and forwarded here. */
   coordinate(
     { kind, bucket, key, request }: CoordinateMessage,
