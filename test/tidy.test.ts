@@ -141,7 +141,12 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
             planted(fs.readFileSync(path, "utf8"), edits),
           );
       const config = join(folder, "lint.json");
-      fs.writeFileSync(config, JSON.stringify({ globals: { AbortController: "readonly" } }));
+      fs.writeFileSync(
+        config,
+        JSON.stringify({
+          globals: { AbortController: "readonly", Blob: "readonly", Response: "readonly" },
+        }),
+      );
       const lint = [
         "run",
         "--silent",

@@ -67,7 +67,7 @@ function packageManifest(): Readonly<Record<string, unknown>> {
         types: `./${PLAIN_FOLDER}/types/cli/dev/start.d.ts`,
         default: `./${PLAIN_FOLDER}/dev.js`,
       },
-      "./client": plain("client", "client/index", { node: `./${PLAIN_FOLDER}/client-direct.js` }),
+      "./client": plain("client", "client/index"),
       "./workers": plain("workers", "adapters/workers"),
       "./unstorage": plain("unstorage", "adapters/unstorage"),
       "./next": plain("next", "adapters/next/index"),
@@ -79,10 +79,9 @@ function packageManifest(): Readonly<Record<string, unknown>> {
   };
 }
 
-function plain(name: string, types: string, conditions = {}): Readonly<Record<string, string>> {
+function plain(name: string, types: string): Readonly<Record<string, string>> {
   return {
     types: `./${PLAIN_FOLDER}/types/${types}.d.ts`,
-    ...conditions,
     default: `./${PLAIN_FOLDER}/${name}.js`,
   };
 }

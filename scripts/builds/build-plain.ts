@@ -2,7 +2,6 @@
  * Makes what programs import from hutch as plain JavaScript with types, for whoever does not run Bun:
  *
  *   client.js                         `hutch/client`, bundled, without imports
- *   client-direct.js                  the same on Node and Bun, which imports it and adds connections of its own
  *   workers.js unstorage.js next.js   `hutch/workers` and so on, which import the client: its classes are there once
  *   dev.js                            `hutch/dev` on Node
  *   types/client/index.d.ts           and the declarations that it leads to, each from its own source; so for the others
@@ -26,7 +25,6 @@ export const PLAIN = join(import.meta.dir, "..", "plain");
 /** Names of the files, what each is made of, and for whom: what browsers, Workers, Deno, Node and Bun have in common, or Node. */
 const ENTRIES = {
   client: ["client/index.ts", "browser"],
-  "client-direct": ["client/direct/index.ts", "browser"],
   workers: ["adapters/workers.ts", "browser"],
   unstorage: ["adapters/unstorage.ts", "browser"],
   next: ["adapters/next/index.ts", "browser"],

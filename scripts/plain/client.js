@@ -180,7 +180,7 @@ class ValueError extends HutchError {
 var INHERITED_OPTIONS = [
   ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
   ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
-  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches"]
+  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"]
 ];
 function takeOptions(options) {
   const taken = { ...options };
@@ -266,11 +266,13 @@ function socketUrl(path) {
 // src/client/wire.ts
 var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
 var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
+var CONTROL = /[\x00-\x08\n-\x1f]/;
 var PLAIN_KEY = /^[\w-]+$/;
 var CODE_OF_STATUS = {
   401: ["unauthenticated", "no"],
   403: ["forbidden", "no"],
   404: ["key-not-found", "no"],
+  408: ["body-timeout", "safe"],
   412: ["precondition-failed", "no"],
   413: ["value-too-large", "no"],
   429: ["rate-limited", "safe"],
@@ -312,9 +314,17 @@ function writeHeaders(options) {
     "Content-Encoding": options.contentEncoding,
     "Idempotency-Key": options.idempotencyKey
   };
-  for (const [name, value] of Object.entries(metadata ?? {}))
+  for (const [name, value] of Object.entries(metadata ?? {})) {
+    if (/[^\w!#$%&'*+.^`|~-]/.test(name))
+      throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
+    if (CONTROL.test(value))
+      throw unsendable(`metadata "${name}"`, "no line break or other control character");
     headers[`X-Meta-${name}`] = headerOfText(value);
+  }
   return headers;
+}
+function unsendable(what, wanted) {
+  return new RequestError("bad-request", `Cannot send the ${what}: want ${wanted}`);
 }
 function addressOf(url, { path, query }) {
   if (query === undefined)
@@ -343,10 +353,18 @@ function addHeaders(target, headers) {
   for (const name in headers) {
     const value = headers[name];
     if (value !== undefined && value !== "")
-      target[name] = value;
+      target[name] = checkedHeader(name, value);
   }
 }
-var FOREIGN_STATUSES = [400, 413, 429, 431, 502, 503, 504];
+function checkedHeader(name, value) {
+  if (!/[^ -~]/.test(value) || name.startsWith("X-Meta-"))
+    return value;
+  const trimmed = value.trim();
+  if (!(name === "Content-Type" ? /[^\t -\xff]/ : /[^\t -~]/).test(trimmed))
+    return trimmed;
+  throw unsendable(name === "Authorization" ? "token" : name, "ASCII without line breaks");
+}
+var FOREIGN_STATUSES = [400, 408, 413, 429, 431, 502, 503, 504];
 function checkedAnswer(response, url) {
   if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
     return response;
@@ -376,7 +394,7 @@ async function problemOf(response) {
   });
 }
 function isBodiless(text, isNode, status) {
-  return isNode ? text === "" : status === 503 || status === 429;
+  return isNode ? text === "" : status === 503 || status === 429 || status === 408;
 }
 function headerOfText(text) {
   if (!/[^\x00-\x7f]/.test(wellFormed(text)) || hasTextHeaders())
@@ -407,6 +425,22 @@ async function encodedBy(codec, value) {
   const isPending = typeof result?.then === "function";
   const encoded = isPending ? await result : result;
   return typeof encoded === "string" ? wellFormed(encoded) : takeBody(encoded);
+}
+function naming(codec, bucket, key) {
+  const fail = (thrown) => {
+    if (thrown instanceof ValueError)
+      thrown.message += ` (key "${key}" of bucket "${bucket}")`;
+    throw thrown;
+  };
+  const decode = (stored) => {
+    try {
+      const value = codec.decode(stored);
+      return value instanceof Promise ? value.catch(fail) : value;
+    } catch (thrown) {
+      return fail(thrown);
+    }
+  };
+  return { contentType: codec.contentType, encode: (value) => codec.encode(value), decode };
 }
 function bytes(contentType = "application/octet-stream") {
   return { contentType, encode: (value) => value, decode: (value) => value };
@@ -553,11 +587,11 @@ async function readRawEntry(response) {
     return { kind: "siblings", siblings: listIn(json, "siblings", 300), headers };
   }
   if (response.status === 204)
-    return { kind: "absent", context: headers.get("X-Causal-Context") ?? "" };
+    return { kind: "absent", context: headers.get("X-Causal-Context") ?? "", headers };
   const problem = await problemOf(response);
   if (problem.code !== "key-not-found")
     throw problem;
-  return { kind: "absent", context: problem.context };
+  return { kind: "absent", context: problem.context, headers };
 }
 function copyOf(raw) {
   if (raw.kind === "value")
@@ -751,11 +785,11 @@ async function batchBody(bucket, operations, codec) {
   });
   return `{"ops":[${(await Promise.all(ops)).join()}]}`;
 }
-function batchResults(answer, operations, codec) {
+function batchResults(answer, operations, codecOf) {
   const results = listIn(answer, "results");
   if (results.length !== operations.length)
     throw unreadable(`${results.length} results of ${operations.length} operations`);
-  return Promise.all(results.map((result, index) => resultOf(result, operations[index], codec)));
+  return Promise.all(operations.map((operation, index) => resultOf(results[index], operation, codecOf(operation.key))));
 }
 async function resultOf(result, { op, key }, codec) {
   const { problem, context = "", etag = "", status } = result;
@@ -775,18 +809,32 @@ async function resultOf(result, { op, key }, codec) {
 var CONTEXTS_MAX = 1024;
 
 class ContextMemory {
+  writeCount = 0;
   #contexts = new Map;
+  #writes = new Map;
   get(key) {
     return this.#contexts.get(key) ?? "";
   }
-  set(key, context) {
-    this.#contexts.delete(key);
+  set(key, context, since = this.writeCount) {
     if (context === "")
-      return;
-    this.#contexts.set(key, context);
-    if (this.#contexts.size > CONTEXTS_MAX)
-      this.#contexts.delete(this.#contexts.keys().next().value);
+      this.#contexts.delete(key);
+    else
+      keep(this.#contexts, key, this.continued(key, context, since));
   }
+  continued(key, context, since) {
+    const last = this.#writes.get(key);
+    return context !== "" && last !== undefined && last[0] > since ? last[1] : context;
+  }
+  written(key, context, isKept) {
+    keep(this.#writes, key, [++this.writeCount, context]);
+    this.set(key, isKept ? context : "");
+  }
+}
+function keep(recent, key, value) {
+  recent.delete(key);
+  recent.set(key, value);
+  if (recent.size > CONTEXTS_MAX)
+    recent.delete(recent.keys().next().value);
 }
 
 // src/client/kept.ts
@@ -822,680 +870,6 @@ function keptOf(siblings) {
   };
 }
 
-// src/base/spellings.ts
-var SECOND_MS = 1000;
-var MINUTE_MS = 60 * SECOND_MS;
-var HOUR_MS = 60 * MINUTE_MS;
-var DAY_MS = 24 * HOUR_MS;
-var TIME_UNITS = [
-  { ms: 7 * DAY_MS, names: /^(?:w|weeks?)$/i },
-  { ms: DAY_MS, names: /^(?:d|days?)$/i },
-  { ms: HOUR_MS, names: /^(?:h|hrs?|hours?)$/i },
-  { ms: MINUTE_MS, names: /^(?:m|[Mm][Ii][Nn]s?|[Mm]inutes?|MINUTES?)$/ },
-  { ms: SECOND_MS, names: /^(?:s|secs?|seconds?)$/i },
-  { ms: 1, names: /^(?:ms|msecs?|milliseconds?)$/i }
-];
-var TEXT_LENGTH_MAX = 64;
-var TIME_PART = /\s*(\d{1,15}(?:\.\d{1,9})?)\s*([A-Za-z]+)\s*/y;
-function parseDurationMs(text, bareMs) {
-  const trimmed = text.trim();
-  if (trimmed === "0")
-    return 0;
-  if (trimmed.length > TEXT_LENGTH_MAX)
-    return;
-  if (bareMs !== undefined && /^\d{1,15}(?:\.0{1,9})?$/.test(trimmed))
-    return Number(trimmed) * bareMs;
-  let totalMs = 0;
-  let unitBefore = -1;
-  TIME_PART.lastIndex = 0;
-  while (TIME_PART.lastIndex < trimmed.length) {
-    const part = TIME_PART.exec(trimmed);
-    if (part === null)
-      return;
-    const unit = TIME_UNITS.findIndex(({ names }) => names.test(part[2]));
-    if (unit <= unitBefore)
-      return;
-    totalMs += Number(part[1]) * TIME_UNITS[unit].ms;
-    unitBefore = unit;
-  }
-  return unitBefore < 0 ? undefined : Math.round(totalMs);
-}
-var SIZE_UNITS = ["", "K", "M", "G", "T"];
-function parseSizeBytes(text) {
-  const match = /^(\d{1,15}(?:\.\d{1,9})?)\s*(?:([KMGT])I?B?|B|BYTES?)?$/i.exec(text.trim());
-  if (match === null)
-    return;
-  const unit = (match[2] ?? "").toUpperCase();
-  return Math.round(Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(unit));
-}
-function parseSwitch(text) {
-  if (/^\s*(?:true|yes|on|1)\s*$/i.test(text))
-    return true;
-  return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
-}
-
-// src/client/lease.ts
-var STRONG = { consistency: "STRONG", context: "" };
-var TTL_DEFAULT = "30s";
-var TTL_MS_MIN = 5000;
-var RENEWALS = 3;
-var SAFE_SHARE = 0.9;
-var AGAIN_SHARE = 1 / 20;
-
-class Lease {
-  key;
-  fencingToken;
-  signal;
-  #target;
-  #platform;
-  #ttlMs;
-  #ending = new AbortController;
-  #etag;
-  #cancelRenewal = () => {
-    return;
-  };
-  #cancelEnd = () => {
-    return;
-  };
-  #renewal;
-  #renewing = Promise.resolve();
-  #isReleased = false;
-  constructor(target, platform, { key, etag, fencingToken }, ttlMs, startedMs) {
-    this.key = key;
-    this.fencingToken = fencingToken;
-    this.signal = this.#ending.signal;
-    this.#target = target;
-    this.#platform = platform;
-    this.#ttlMs = ttlMs;
-    this.#etag = etag;
-    this.#holdFrom(startedMs);
-  }
-  static async take(target, platform, key, { ttl = TTL_DEFAULT, ...options }) {
-    const ttlMs = msOf(ttl);
-    const startedMs = platform.nowMs();
-    const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
-    try {
-      const written = await target.put(key, platform.newIdempotencyKey(), write);
-      const lease = new Lease(target, platform, written, ttlMs, startedMs);
-      if (platform.nowMs() < startedMs + SAFE_SHARE * ttlMs)
-        return lease;
-      await lease.release();
-      return;
-    } catch (thrown) {
-      if (isRefused(thrown))
-        return;
-      throw thrown;
-    }
-  }
-  #holdFrom(startedMs) {
-    const safeUntilMs = startedMs + SAFE_SHARE * this.#ttlMs;
-    this.#cancelEnd();
-    const nowMs = this.#platform.nowMs();
-    const leftMs = Math.max(0, safeUntilMs - nowMs);
-    this.#cancelEnd = this.#platform.alarm(leftMs, () => this.#lose("it was not renewed in time"));
-    this.#renewIn(Math.max(0, startedMs + this.#ttlMs / RENEWALS - nowMs));
-  }
-  #renewIn(ms) {
-    this.#cancelRenewal = this.#platform.alarm(ms, () => void (this.#renewing = this.#renew()));
-  }
-  async #renew() {
-    const platform = this.#platform;
-    this.#renewal ??= {
-      idempotencyKey: platform.newIdempotencyKey(),
-      startedMs: platform.nowMs()
-    };
-    const { idempotencyKey, startedMs } = this.#renewal;
-    const write = { ...STRONG, ttl: this.#ttlMs / 1000, ifMatch: this.#etag, idempotencyKey };
-    try {
-      const { etag } = await this.#target.put(this.key, String(this.fencingToken), write);
-      this.#etag = etag;
-      this.#renewal = undefined;
-      if (!this.#isReleased && !this.signal.aborted)
-        this.#holdFrom(startedMs);
-    } catch (thrown) {
-      if (isRefused(thrown)) {
-        this.#renewal = undefined;
-        this.#lose("another client holds it");
-      } else if (!this.#isReleased && !this.signal.aborted)
-        this.#renewIn(this.#ttlMs * AGAIN_SHARE);
-    }
-  }
-  #lose(why) {
-    this.#cancelRenewal();
-    this.#cancelEnd();
-    if (!this.#isReleased)
-      this.#ending.abort(new RequestError("lease-lost", `The lease "${this.key}" is lost: ${why}`));
-  }
-  async release() {
-    this.#isReleased = true;
-    this.#cancelRenewal();
-    this.#cancelEnd();
-    const etag = this.#etag;
-    if (await this.#giveBack())
-      return;
-    await this.#renewing;
-    if (this.#renewal !== undefined)
-      await this.#renew();
-    if (this.#etag !== etag)
-      await this.#giveBack();
-  }
-  async #giveBack() {
-    try {
-      await this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });
-      return true;
-    } catch (thrown) {
-      if (isRefused(thrown))
-        return false;
-      throw thrown;
-    }
-  }
-}
-function msOf(ttl) {
-  const ms = parseDurationMs(String(ttl), 1000);
-  if (ms !== undefined && ms >= TTL_MS_MIN)
-    return ms;
-  throw new RequestError("bad-ttl", `Cannot take a lease for "${ttl}": want 5s or more, such as 30s or 5m`);
-}
-
-// src/client/listing.ts
-function listQuery(options, withValues) {
-  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
-  return {
-    prefix,
-    start,
-    end,
-    limit,
-    cursor,
-    delimiter,
-    reverse: isReverse ? 1 : undefined,
-    values: withValues ? 1 : undefined
-  };
-}
-function listedPage({ keys, prefixes = [], cursor = "", partial }) {
-  return {
-    keys: keys.map(listedKey),
-    prefixes: prefixes.map(groupOf),
-    cursor,
-    isPartial: partial
-  };
-}
-function groupOf(prefix) {
-  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
-  if (text !== undefined)
-    return text;
-  throw unreadable("it names a group that is none");
-}
-function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
-  return {
-    key: key ?? keyB64 ?? "",
-    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
-    etag,
-    sizeBytes: size,
-    expiresAt: expiresAt ?? undefined,
-    siblingCount: typeof siblings === "number" ? siblings : siblings.length
-  };
-}
-async function readPage(response, isWhole) {
-  const page = await readJson(response);
-  const keys = listIn(page, "keys");
-  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
-  if (!keys.every(isKnown))
-    throw unreadable("it does not say how many siblings a key has");
-  if (!isWhole || !page.partial)
-    return page;
-  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
-}
-
-// src/client/platform.ts
-function unlessAborted(work, signal) {
-  if (signal === undefined)
-    return work;
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(signal.reason);
-    if (signal.aborted)
-      onAbort();
-    signal.addEventListener("abort", onAbort, { once: true });
-    work.then(resolve, reject).then(() => signal.removeEventListener("abort", onAbort));
-  });
-}
-function sleep(platform, ms, signal) {
-  let cancel;
-  const rung = new Promise((resolve) => {
-    cancel = platform.alarm(ms, resolve);
-  });
-  return unlessAborted(rung, signal).finally(cancel);
-}
-
-// src/client/prefix-deletion.ts
-var POLL_MS_MIN = 20;
-var POLL_MS_MAX = 1000;
-
-class PrefixDeletion {
-  id;
-  #calls;
-  #path;
-  constructor(calls, bucket, id) {
-    this.id = id;
-    this.#calls = calls;
-    this.#path = `${bucketPath("deletions", bucket)}/${encodeURIComponent(id)}`;
-  }
-  status(options = {}) {
-    return this.#ask("GET", options);
-  }
-  cancel(options = {}) {
-    return this.#ask("DELETE", options);
-  }
-  async done(options = {}) {
-    for (let pauseMs = POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
-      const status = await this.status(options);
-      if (status.state === "done")
-        return status;
-      if (status.state !== "running")
-        throw unfinished(status);
-      await sleep(this.#calls.platform, pauseMs, options.signal);
-    }
-  }
-  async #ask(method, options) {
-    const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
-    if (status.state !== "running")
-      this.#calls.written();
-    return status;
-  }
-}
-async function deleteByPrefix(calls, bucket, prefix, options) {
-  const isDryRun = options.dryRun === true;
-  const all = options.all === true ? 1 : undefined;
-  const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
-  const request = { method: "POST", path: bucketPath("deletions", bucket), query };
-  const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
-  if (isDryRun)
-    return answer;
-  return new PrefixDeletion(calls, bucket, answer.id);
-}
-function unfinished(status) {
-  const { id, state, deleted, failed, problem } = status;
-  const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
-  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
-}
-
-// src/client/upload.ts
-var UPLOAD_SILENT_MS = 60000;
-var PIECE_BYTES = 64 * 1024;
-
-class Upload {
-  movedMs;
-  #source;
-  #platform;
-  #onProgress;
-  #sizeBytes;
-  #hasBegun = false;
-  #failure = undefined;
-  constructor(source, platform, onProgress) {
-    this.#source = source;
-    this.#platform = platform;
-    this.#onProgress = onProgress;
-    this.#sizeBytes = sizeOf(source);
-    this.movedMs = platform.nowMs();
-  }
-  get isRepeatable() {
-    if (this.#failure !== undefined)
-      return false;
-    return !this.#hasBegun || isWhole(this.#source) || typeof this.#source === "function";
-  }
-  reasonFor(thrown, better) {
-    if (this.#failure !== undefined)
-      return this.#failure;
-    if (this.isRepeatable || !(thrown instanceof RequestError) || thrown.retry === "no")
-      return thrown;
-    const detail = `${thrown.message}; a stream can be sent only once; use ${better}`;
-    return new RequestError(thrown.code, detail, { ...thrown, cause: thrown });
-  }
-  send(url, request) {
-    const { nowMs, send, sendWhole } = this.#platform;
-    this.movedMs = nowMs();
-    if (sendWhole === undefined)
-      return send(url, this.#streaming(request));
-    this.movedMs = Infinity;
-    if (isWhole(this.#source))
-      return sendWhole(url, { ...request, body: this.#source }, (bytes) => this.#moved(bytes));
-    this.#failure = new ValueError("Cannot send a stream from a browser; use a File or Blob, such as `await new Response(stream).blob()`");
-    throw this.#failure;
-  }
-  #moved(bytes) {
-    this.movedMs = this.#platform.nowMs();
-    this.#onProgress?.(bytes, this.#sizeBytes);
-  }
-  #streaming(request) {
-    const length = this.#sizeBytes === undefined ? {} : { "Content-Length": `${this.#sizeBytes}` };
-    const headers = { ...request.headers, ...length };
-    return { ...request, headers, body: this.#stream(), duplex: "half" };
-  }
-  #stream() {
-    let pieces;
-    let sentBytes = 0;
-    let isWanted = true;
-    const pull = async (controller) => {
-      try {
-        this.#hasBegun = true;
-        pieces ??= (await this.#open())[Symbol.asyncIterator]();
-        if (!isWanted)
-          return void await pieces.return?.();
-        const { done, value } = await pieces.next();
-        if (done !== true && !(value instanceof Uint8Array))
-          throw new Error("it gives something else than bytes");
-        sentBytes += value?.length ?? 0;
-        if (this.#isOtherSize(sentBytes, done === true))
-          throw new Error(`it had ${this.#sizeBytes} bytes, and has changed meanwhile`);
-        if (done === true)
-          return controller.close();
-        controller.enqueue(value);
-        this.#moved(sentBytes);
-      } catch (cause) {
-        if (!isWanted)
-          return;
-        this.#failure = new ValueError(`Cannot read what is to be sent: ${messageOf(cause)}`, [], cause);
-        controller.error(this.#failure);
-      }
-    };
-    const cancel = async () => {
-      isWanted = false;
-      await pieces?.return?.();
-    };
-    return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
-  }
-  #isOtherSize(sentBytes, isAll) {
-    if (this.#sizeBytes === undefined)
-      return false;
-    return isAll ? sentBytes < this.#sizeBytes : sentBytes > this.#sizeBytes;
-  }
-  async #open() {
-    const source = this.#source;
-    if (source instanceof Uint8Array)
-      return piecesOf(source);
-    const opened = source instanceof Blob ? source.stream() : source;
-    return typeof opened === "function" ? await opened() : opened;
-  }
-}
-function isWhole(source) {
-  return source instanceof Blob || source instanceof Uint8Array;
-}
-function sizeOf(source) {
-  const bytes = source instanceof Blob ? source.size : source instanceof Uint8Array ? source.length : 0;
-  return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : undefined;
-}
-async function* piecesOf(bytes) {
-  for (let start = 0;start < bytes.length; start += PIECE_BYTES)
-    yield bytes.subarray(start, start + PIECE_BYTES);
-}
-
-// src/client/bucket.ts
-var UPDATE_ATTEMPTS_MAX = 10;
-var UPDATE_PAUSE_MS_MIN = 10;
-var UPDATE_PAUSE_MS_MAX = 500;
-
-class Bucket {
-  name;
-  #calls;
-  #options;
-  #contexts = new ContextMemory;
-  constructor(name, calls, options) {
-    const { consistency } = options;
-    this.name = name;
-    this.#calls = consistency === undefined ? calls : calls.with({ consistency });
-    this.#options = options;
-  }
-  async get(key, options = {}) {
-    options = takeOptions(options);
-    const reading = this.#read(key, options);
-    const raw = "then" in reading ? await reading : reading;
-    if (raw.kind === "value") {
-      this.#contexts.set(key, raw.headers.get("X-Causal-Context") ?? "");
-      return this.#options.codec.decode(raw.bytes);
-    }
-    const entry = await this.#entry(raw, key, options);
-    if (entry.kind === "siblings")
-      throw new SiblingsError(key, entry.siblings, entry.context);
-    return entry.value;
-  }
-  async getEntry(key, options = {}) {
-    options = takeOptions(options);
-    return this.#entry(await this.#read(key, options), key, options);
-  }
-  #read(key, options) {
-    const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
-    if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
-      throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
-    const raw = this.#calls.read(this.name, key, options, maxStalenessMs);
-    if (maxStalenessMs === 0)
-      return raw;
-    return "then" in raw ? raw.then(copyOf) : copyOf(raw);
-  }
-  async #entry(raw, key, options) {
-    const entry = await entryOf(raw, key, this.#options.codec);
-    this.#contexts.set(key, entry.context);
-    const resolve = options.resolve ?? this.#options.resolve;
-    return entry.kind === "siblings" && resolve !== undefined ? this.#resolve(entry, resolve, options) : entry;
-  }
-  async has(key, options = {}) {
-    const request = { method: "HEAD", path: keyPath(this.name, key) };
-    return this.#calls.key(this.name, key, request, options, readHead);
-  }
-  async put(key, value, options = {}) {
-    options = takeOptions(options);
-    const encoded = await encodedBy(this.#options.codec, value);
-    return this.#write("PUT", key, options, await encodeContent(encoded, options.contentEncoding));
-  }
-  async upload(key, source, options = {}) {
-    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...write } = options;
-    const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
-    const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
-    try {
-      return await this.#write("PUT", key, { ...write, timeoutMs, contentType }, body);
-    } catch (thrown) {
-      throw body.reasonFor(thrown, "a Blob, or a function that opens the stream again");
-    }
-  }
-  async download(key, options = {}) {
-    const begun = await this.#calls.download(this.name, key, takeOptions(options));
-    if (begun instanceof Response) {
-      const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.set(key, entry.context);
-      if (entry.kind === "siblings")
-        throw new SiblingsError(key, entry.siblings, entry.context);
-      return;
-    }
-    const { headers, stream, sizeBytes } = begun;
-    const facts = factsOf(headers);
-    this.#contexts.set(key, facts.context);
-    return { key, stream, sizeBytes, ...facts };
-  }
-  delete(key, options = {}) {
-    return this.#write("DELETE", key, options);
-  }
-  deletePrefix(prefix, options = {}) {
-    return deleteByPrefix(this.#calls, this.name, prefix, options);
-  }
-  async patch(key, change, options = {}) {
-    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
-    const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
-    const body = JSON.stringify(change);
-    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
-    const raw = await this.#calls.key(this.name, key, request, options, readRawEntry);
-    const entry = await entryOf(raw, key, this.#options.codec);
-    this.#contexts.set(key, entry.context);
-    if (entry.kind === "siblings")
-      throw new SiblingsError(key, entry.siblings, entry.context);
-    return entry.value;
-  }
-  async add(value, options = {}) {
-    options = takeOptions(options);
-    const encoded = await encodedBy(this.#options.codec, value);
-    const body = await encodeContent(encoded, options.contentEncoding);
-    const headers = this.#writeHeaders(options, "");
-    const path = bucketPath("kv", this.name);
-    const request = { method: "POST", path, headers, body };
-    return this.#calls.any(request, true, options, (response) => {
-      const location = response.headers.get("Location") ?? "";
-      return readWritten(response, decodeURIComponent(location.slice(`${path}/`.length)));
-    });
-  }
-  async update(key, change, options = {}) {
-    options = takeOptions(options);
-    const { resolve: _, writeBack: __, ...write } = options;
-    const { platform } = this.#calls;
-    for (let attempt = 0;; attempt++) {
-      const entry = await this.getEntry(key, { ...options, maxStalenessMs: 0 });
-      if (entry.kind === "siblings")
-        throw new SiblingsError(key, entry.siblings, entry.context);
-      const value = await change(entry.value);
-      if (value === undefined)
-        return { value: entry.value, written: undefined };
-      const { context = entry.context } = options;
-      try {
-        const written = entry.kind === "value" ? this.put(key, value, { ...keeping(entry, write), context, ifMatch: entry.etag }) : this.put(key, value, { ...write, context, ifNoneMatch: "*" });
-        return { value, written: await written };
-      } catch (thrown) {
-        if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX)
-          throw thrown;
-      }
-      const pauseMsMax = Math.min(UPDATE_PAUSE_MS_MIN * 2 ** attempt, UPDATE_PAUSE_MS_MAX);
-      await sleep(platform, platform.random() * pauseMsMax, options.signal);
-    }
-  }
-  lease(key, options = {}) {
-    const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
-    return Lease.take(texts, this.#calls.platform, key, options);
-  }
-  async list(options = {}) {
-    return listedPage(await this.#page(options, false, false));
-  }
-  keys(options = {}) {
-    return this.#keys(takeOptions(options));
-  }
-  async* #keys(options) {
-    for await (const page of this.#pages(options, false))
-      for (const { key } of listedPage(page).keys)
-        yield key;
-  }
-  entries(options = {}) {
-    return this.#entries(takeOptions(options));
-  }
-  async* #entries(options) {
-    for await (const page of this.#pages(options, true)) {
-      const { keys } = listedPage(page);
-      for (const [index, listed] of keys.entries()) {
-        const entry = await entryIn(page.keys[index], listed.key, this.#options.codec);
-        yield { ...listed, entry };
-      }
-    }
-  }
-  watch(options = {}) {
-    return this.#watch(takeOptions(options));
-  }
-  async* #watch(options) {
-    const { since = "", onReady } = options;
-    let marker = since;
-    for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
-      if (line.id !== undefined)
-        marker = line.id;
-      else if (line.ready === true)
-        onReady?.();
-      else
-        yield { ...await changedOf(line, this.#options.codec), marker };
-    }
-  }
-  async batch(operations, options = {}) {
-    options = takeOptions(options);
-    operations = operations.map(takeOptions);
-    const { codec } = this.#options;
-    const isWrite = operations.some(({ op }) => op !== "get");
-    const key = isWrite ? this.#calls.idempotencyKey(options.idempotencyKey) : "";
-    const request = {
-      method: "POST",
-      path: "/v1/batch",
-      headers: { "Content-Type": "application/json", "Idempotency-Key": key },
-      body: await batchBody(this.name, operations, codec)
-    };
-    const answer = await this.#calls.any(request, isWrite, options, readJson).finally(() => {
-      for (const { op, key: written } of operations)
-        if (op !== "get")
-          this.#calls.written(`${this.name}/${written}`);
-    });
-    return batchResults(answer, operations, codec);
-  }
-  async #write(method, key, options, body) {
-    const context = options.context ?? this.#contexts.get(key);
-    const headers = this.#writeHeaders(options, context, method === "PUT");
-    const path = keyPath(this.name, key);
-    const hasNewKey = !options.idempotencyKey;
-    const request = { method, path, headers, hasNewKey, ...body === undefined ? {} : { body } };
-    const written = await this.#calls.key(this.name, key, request, options, (response) => readWritten(response, key));
-    this.#contexts.set(key, context === "" ? "" : written.context);
-    return written;
-  }
-  #writeHeaders(options, context, hasValue = true) {
-    const { ifMatch, ifNoneMatch, contentType = this.#options.codec.contentType } = options;
-    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
-    return writeHeaders(hasValue ? { ...options, context, contentType, idempotencyKey } : { context, ifMatch, ifNoneMatch, idempotencyKey });
-  }
-  async #resolve({ key, siblings, context, etag }, resolve, options) {
-    const { codec } = this.#options;
-    if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
-      throw new SiblingsError(key, siblings, context);
-    const writeBack = async (write) => {
-      try {
-        if (options.writeBack !== false)
-          return await write();
-      } catch (thrown) {
-        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded)$/.test(thrown.code)))
-          throw thrown;
-      }
-      return { context, etag };
-    };
-    const input = await resolve(siblings, key);
-    if (input === undefined) {
-      const deleted = await writeBack(() => this.delete(key, { ...options, context }));
-      return absentEntry(key, deleted.context);
-    }
-    const write = keeping(keptOf(siblings), { ...options, context });
-    const encoded = await encodedBy(codec, input);
-    const written = await writeBack(async () => this.#write("PUT", key, write, await encodeContent(encoded, write.contentEncoding)));
-    return {
-      kind: "value",
-      key,
-      value: await codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded),
-      context: written.context,
-      etag: written.etag,
-      expiresAt: siblings.find(({ isDeleted }) => !isDeleted)?.expiresAt,
-      metadata: write.metadata ?? {},
-      contentType: write.contentType ?? codec.contentType,
-      contentEncoding: write.contentEncoding
-    };
-  }
-  async #page(options, withValues, isWhole) {
-    const query = listQuery(options, withValues);
-    const request = { method: "GET", path: bucketPath("kv", this.name), query };
-    const read = (response) => readPage(response, isWhole);
-    return this.#calls.any(request, false, options, read);
-  }
-  async* #pages(options, withValues) {
-    let cursor = "";
-    do {
-      const page = await this.#page({ ...options, cursor }, withValues, true);
-      yield page;
-      if (cursor !== "" && page.cursor === cursor)
-        throw unreadable("a page leads to itself");
-      cursor = page.cursor ?? "";
-    } while (cursor !== "");
-  }
-}
-async function changedOf(line, codec) {
-  const { keyB64, deleted } = line;
-  const key = line.key ?? keyB64 ?? "";
-  const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
-  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codec);
-  return { key, keyBytes, entry };
-}
 // src/base/assert.ts
 class AssertionError extends Error {
   name = "AssertionError";
@@ -1697,6 +1071,856 @@ class RecentReads {
   }
 }
 
+// src/base/spellings.ts
+var SECOND_MS = 1000;
+var MINUTE_MS = 60 * SECOND_MS;
+var HOUR_MS = 60 * MINUTE_MS;
+var DAY_MS = 24 * HOUR_MS;
+var TIME_UNITS = [
+  { ms: 7 * DAY_MS, names: /^(?:w|weeks?)$/i },
+  { ms: DAY_MS, names: /^(?:d|days?)$/i },
+  { ms: HOUR_MS, names: /^(?:h|hrs?|hours?)$/i },
+  { ms: MINUTE_MS, names: /^(?:m|[Mm][Ii][Nn]s?|[Mm]inutes?|MINUTES?)$/ },
+  { ms: SECOND_MS, names: /^(?:s|secs?|seconds?)$/i },
+  { ms: 1, names: /^(?:ms|msecs?|milliseconds?)$/i }
+];
+var TEXT_LENGTH_MAX = 64;
+var TIME_PART = /\s*(\d{1,15}(?:\.\d{1,9})?)\s*([A-Za-z]+)\s*/y;
+function parseDurationMs(text, bareMs) {
+  const trimmed = text.trim();
+  if (trimmed === "0")
+    return 0;
+  if (trimmed.length > TEXT_LENGTH_MAX)
+    return;
+  if (bareMs !== undefined && /^\d{1,15}(?:\.0{1,9})?$/.test(trimmed))
+    return Number(trimmed) * bareMs;
+  let totalMs = 0;
+  let unitBefore = -1;
+  TIME_PART.lastIndex = 0;
+  while (TIME_PART.lastIndex < trimmed.length) {
+    const part = TIME_PART.exec(trimmed);
+    if (part === null)
+      return;
+    const unit = TIME_UNITS.findIndex(({ names }) => names.test(part[2]));
+    if (unit <= unitBefore)
+      return;
+    totalMs += Number(part[1]) * TIME_UNITS[unit].ms;
+    unitBefore = unit;
+  }
+  return unitBefore < 0 ? undefined : Math.round(totalMs);
+}
+var SIZE_UNITS = ["", "K", "M", "G", "T"];
+function parseSizeBytes(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,9})?)\s*(?:([KMGT])I?B?|B|BYTES?)?$/i.exec(text.trim());
+  if (match === null)
+    return;
+  const unit = (match[2] ?? "").toUpperCase();
+  return Math.round(Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(unit));
+}
+function parseSwitch(text) {
+  if (/^\s*(?:true|yes|on|1)\s*$/i.test(text))
+    return true;
+  return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
+}
+
+// src/client/platform.ts
+var abortListeners = new WeakMap;
+function tellAborted({ target }) {
+  const signal = target;
+  for (const listener of abortListeners.get(signal) ?? [])
+    listener(signal.reason);
+}
+function whenAborted(signal, listener) {
+  if (signal === undefined)
+    return () => {
+      return;
+    };
+  const listeners = abortListeners.get(signal) ?? new Set;
+  if (listeners.size === 0)
+    signal.addEventListener("abort", tellAborted);
+  abortListeners.set(signal, listeners.add(listener));
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0)
+      signal.removeEventListener("abort", tellAborted);
+  };
+}
+function unlessAborted(work, signal) {
+  if (signal === undefined)
+    return work;
+  return new Promise((resolve, reject) => {
+    if (signal.aborted)
+      reject(signal.reason);
+    work.then(resolve, reject).then(whenAborted(signal, reject));
+  });
+}
+function sleep(platform, ms, signal) {
+  let cancel;
+  const rung = new Promise((resolve) => {
+    cancel = platform.alarm(ms, resolve);
+  });
+  return unlessAborted(rung, signal).finally(cancel);
+}
+
+// src/client/lease.ts
+var STRONG = { consistency: "STRONG", context: "" };
+var TTL_DEFAULT = "30s";
+var TTL_MS_MIN = 5000;
+var RENEWALS = 3;
+var SAFE_SHARE = 0.9;
+var AGAIN_SHARE = 1 / 20;
+var LATE_SHARE = 0.6;
+var TAKES_MAX = 3;
+var SHORT_TTL_MS = 15000;
+var CHECK_MS = 500;
+
+class Lease {
+  key;
+  fencingToken;
+  #target;
+  #platform;
+  #ttlMs;
+  #ending = new AbortController;
+  #etag;
+  #age;
+  #renewAtMs;
+  #stopAlarm = () => {
+    return;
+  };
+  #renewal;
+  #renewing = Promise.resolve();
+  #failure;
+  #isReleased = false;
+  constructor(target, platform, { key, etag, fencingToken }, ttlMs, age) {
+    this.key = key;
+    this.fencingToken = fencingToken;
+    this.#target = target;
+    this.#platform = platform;
+    this.#ttlMs = ttlMs;
+    this.#etag = etag;
+    this.#age = age;
+    this.#renewAtMs = ttlMs / RENEWALS;
+    const get = () => (this.#checkAge(), this.#ending.signal);
+    Object.defineProperty(this, "signal", { get, enumerable: true });
+  }
+  static async take(target, platform, key, { ttl = TTL_DEFAULT, wait = 0, ...options }) {
+    const ttlMs = msOf(ttl);
+    const untilMs = platform.nowMs() + waitMsOf(wait);
+    const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
+    for (let takeCount = 0;takeCount < TAKES_MAX; ) {
+      const age = ageOn(platform);
+      const written = await unlessRefused(target.put(key, platform.newIdempotencyKey(), write));
+      if (written === undefined) {
+        const leftMs = untilMs - platform.nowMs();
+        if (leftMs <= 0)
+          return;
+        await sleep(platform, Math.min(leftMs, CHECK_MS * (0.5 + platform.random())), options.signal);
+        continue;
+      }
+      const lease = new Lease(target, platform, written, ttlMs, age);
+      if (age.ms < (++takeCount < TAKES_MAX ? LATE_SHARE : SAFE_SHARE) * ttlMs) {
+        lease.#keep();
+        return lease;
+      }
+      await lease.release();
+    }
+    throw new RequestError("lease-lost", `Cannot take the lease "${key}": each response came when it had nearly expired; use a longer ttl`, { retry: "safe" });
+  }
+  #keep() {
+    this.#stopAlarm();
+    if (this.#isReleased || this.signal.aborted)
+      return;
+    const ageMs = this.#age.ms;
+    if (ageMs >= this.#renewAtMs) {
+      this.#renewAtMs = Infinity;
+      this.#renewing = this.#renew().then(() => this.#keep());
+    }
+    const dueMs = Math.min(this.#renewAtMs, SAFE_SHARE * this.#ttlMs) - ageMs;
+    this.#stopAlarm = this.#platform.alarm(Math.min(Math.ceil(dueMs), CHECK_MS), () => this.#keep());
+  }
+  #checkAge() {
+    if (this.#age.ms >= SAFE_SHARE * this.#ttlMs)
+      this.#lose("it was not renewed in time");
+  }
+  async #renew() {
+    const platform = this.#platform;
+    const ttlMs = this.#ttlMs;
+    this.#renewal ??= { idempotencyKey: platform.newIdempotencyKey(), age: ageOn(platform) };
+    const { idempotencyKey, age } = this.#renewal;
+    const timeoutMs = ttlMs <= SHORT_TTL_MS ? LATE_SHARE * ttlMs : undefined;
+    const write = { ...STRONG, ttl: ttlMs / 1000, ifMatch: this.#etag, idempotencyKey, timeoutMs };
+    try {
+      const written = await unlessRefused(this.#target.put(this.key, `${this.fencingToken}`, write));
+      this.#renewal = this.#failure = undefined;
+      if (written === undefined)
+        return this.#lose("another client holds it");
+      [this.#etag, this.#age, this.#renewAtMs] = [written.etag, age, ttlMs / RENEWALS];
+    } catch (thrown) {
+      this.#failure = thrown;
+      this.#renewAtMs = this.#age.ms + ttlMs * AGAIN_SHARE;
+    }
+  }
+  #lose(why) {
+    const detail = `The lease "${this.key}" is lost: ${why}`;
+    if (!this.#isReleased)
+      this.#ending.abort(new RequestError("lease-lost", detail, { cause: this.#failure }));
+  }
+  [Symbol.asyncDispose]() {
+    return this.release();
+  }
+  async release() {
+    this.#isReleased = true;
+    this.#stopAlarm();
+    const etag = this.#etag;
+    if (await this.#giveBack())
+      return;
+    await this.#renewing;
+    if (this.#renewal !== undefined)
+      await this.#renew();
+    if (this.#etag !== etag)
+      await this.#giveBack();
+  }
+  async #giveBack() {
+    const deleting = this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });
+    return await unlessRefused(deleting) !== undefined;
+  }
+}
+function unlessRefused(write) {
+  return write.catch((thrown) => {
+    if (isRefused(thrown) || isRefused(thrown?.cause))
+      return;
+    throw thrown;
+  });
+}
+function ageOn({ nowMs, wallMs = nowMs }) {
+  return new Age({ monoMs: nowMs, wallMs });
+}
+function waitMsOf(wait) {
+  const ms = typeof wait === "number" ? 1000 * wait : parseDurationMs(wait, 1000);
+  if (ms !== undefined && ms >= 0)
+    return ms;
+  throw new RequestError("bad-request", `Cannot wait "${wait}" for a lease: want a time such as 30s or 5m`);
+}
+function msOf(ttl) {
+  const ms = parseDurationMs(String(ttl), 1000);
+  if (ms !== undefined && ms >= TTL_MS_MIN)
+    return ms;
+  throw new RequestError("bad-ttl", `Cannot take a lease for "${ttl}": want 5s or more, such as 30s or 5m`);
+}
+
+// src/client/listing.ts
+function listQuery(options, withValues) {
+  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  return {
+    prefix,
+    start,
+    end,
+    limit,
+    cursor,
+    delimiter,
+    reverse: isReverse ? 1 : undefined,
+    values: withValues ? 1 : undefined
+  };
+}
+function listedPage({ keys, prefixes = [], cursor = "", partial }) {
+  return {
+    keys: keys.map(listedKey),
+    prefixes: prefixes.map(groupOf),
+    cursor,
+    isPartial: partial
+  };
+}
+function groupOf(prefix) {
+  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
+  if (text !== undefined)
+    return text;
+  throw unreadable("it names a group that is none");
+}
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
+  return {
+    key: key ?? keyB64 ?? "",
+    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
+    etag,
+    sizeBytes: size,
+    expiresAt: expiresAt ?? undefined,
+    siblingCount: typeof siblings === "number" ? siblings : siblings.length
+  };
+}
+async function readPage(response, isWhole) {
+  const page = await readJson(response);
+  const keys = listIn(page, "keys");
+  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
+  if (!keys.every(isKnown))
+    throw unreadable("it does not say how many siblings a key has");
+  if (!isWhole || !page.partial)
+    return page;
+  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
+}
+
+// src/client/prefix-deletion.ts
+var POLL_MS_MIN = 20;
+var POLL_MS_MAX = 1000;
+
+class PrefixDeletion {
+  id;
+  #calls;
+  #path;
+  constructor(calls, bucket, id) {
+    this.id = id;
+    this.#calls = calls;
+    this.#path = `${bucketPath("deletions", bucket)}/${encodeURIComponent(id)}`;
+  }
+  status(options = {}) {
+    return this.#ask("GET", options);
+  }
+  cancel(options = {}) {
+    return this.#ask("DELETE", options);
+  }
+  async done(options = {}) {
+    for (let pauseMs = POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      const status = await this.status(options);
+      if (status.state === "done")
+        return status;
+      if (status.state !== "running")
+        throw unfinished(status);
+      await sleep(this.#calls.platform, pauseMs, options.signal);
+    }
+  }
+  async #ask(method, options) {
+    const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
+    if (status.state !== "running")
+      this.#calls.written();
+    return status;
+  }
+}
+async function deleteByPrefix(calls, bucket, prefix, options) {
+  const isDryRun = options.dryRun === true;
+  const all = options.all === true ? 1 : undefined;
+  const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
+  const request = { method: "POST", path: bucketPath("deletions", bucket), query };
+  const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
+  if (isDryRun)
+    return answer;
+  return new PrefixDeletion(calls, bucket, answer.id);
+}
+function unfinished(status) {
+  const { id, state, deleted, failed, problem } = status;
+  const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
+  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
+}
+
+// src/client/upload.ts
+var UPLOAD_SILENT_MS = 60000;
+var PIECE_BYTES = 64 * 1024;
+var SMALL_BYTES_MAX = 1024 * 1024;
+
+class Upload {
+  movedMs;
+  #source;
+  #platform;
+  #onProgress;
+  #sizeBytes;
+  #hasBegun = false;
+  #failure = undefined;
+  constructor(source, platform, onProgress) {
+    this.#source = source;
+    this.#platform = platform;
+    this.#onProgress = onProgress;
+    this.#sizeBytes = sizeOf(source);
+    this.movedMs = platform.nowMs();
+  }
+  get kind() {
+    if (isWhole(this.#source))
+      return (this.#sizeBytes ?? 0) <= SMALL_BYTES_MAX ? "write" : "upload";
+    return typeof this.#source === "function" ? "upload" : "stream";
+  }
+  get isRepeatable() {
+    if (this.#failure !== undefined)
+      return false;
+    return !this.#hasBegun || isWhole(this.#source) || typeof this.#source === "function";
+  }
+  reasonFor(thrown, better) {
+    if (this.#failure !== undefined)
+      return this.#failure;
+    if (this.isRepeatable || !(thrown instanceof RequestError) || thrown.retry === "no")
+      return thrown;
+    const detail = `${thrown.message}; a stream can be sent only once; use ${better}`;
+    return new RequestError(thrown.code, detail, { ...thrown, cause: thrown });
+  }
+  send(url, request) {
+    const { nowMs, send, sendWhole } = this.#platform;
+    this.movedMs = nowMs();
+    if (sendWhole === undefined)
+      return send(url, this.#streaming(request));
+    this.movedMs = Infinity;
+    if (isWhole(this.#source))
+      return sendWhole(url, { ...request, body: this.#source }, (bytes) => this.#moved(bytes));
+    this.#failure = new ValueError("Cannot send a stream from a browser; use a File or Blob, such as `await new Response(stream).blob()`");
+    throw this.#failure;
+  }
+  #moved(bytes) {
+    this.movedMs = this.#platform.nowMs();
+    this.#onProgress?.(bytes, this.#sizeBytes);
+  }
+  #streaming(request) {
+    const length = this.#sizeBytes === undefined ? {} : { "Content-Length": `${this.#sizeBytes}` };
+    const headers = { ...request.headers, ...length };
+    return { ...request, headers, body: this.#stream(), duplex: "half" };
+  }
+  #stream() {
+    let pieces;
+    let sentBytes = 0;
+    let isWanted = true;
+    const pull = async (controller) => {
+      try {
+        this.#hasBegun = true;
+        pieces ??= (await this.#open())[Symbol.asyncIterator]();
+        if (!isWanted)
+          return void await pieces.return?.();
+        const { done, value } = await pieces.next();
+        if (done !== true && !(value instanceof Uint8Array))
+          throw new Error("it gives something else than bytes");
+        sentBytes += value?.length ?? 0;
+        if (this.#isOtherSize(sentBytes, done === true))
+          throw new Error(`it had ${this.#sizeBytes} bytes, and has changed meanwhile`);
+        if (done === true)
+          return controller.close();
+        controller.enqueue(value);
+        this.#moved(sentBytes);
+      } catch (cause) {
+        if (!isWanted)
+          return;
+        this.#failure = new ValueError(`Cannot read what is to be sent: ${messageOf(cause)}`, [], cause);
+        controller.error(this.#failure);
+      }
+    };
+    const cancel = async () => {
+      isWanted = false;
+      await pieces?.return?.();
+    };
+    return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
+  }
+  #isOtherSize(sentBytes, isAll) {
+    if (this.#sizeBytes === undefined)
+      return false;
+    return isAll ? sentBytes < this.#sizeBytes : sentBytes > this.#sizeBytes;
+  }
+  async #open() {
+    const source = this.#source;
+    if (source instanceof Uint8Array)
+      return piecesOf(source);
+    const opened = source instanceof Blob ? source.stream() : source;
+    return typeof opened === "function" ? await opened() : opened;
+  }
+}
+function isWhole(source) {
+  return source instanceof Blob || source instanceof Uint8Array;
+}
+function sizeOf(source) {
+  const bytes = source instanceof Blob ? source.size : source instanceof Uint8Array ? source.length : 0;
+  return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : undefined;
+}
+async function* piecesOf(bytes) {
+  for (let start = 0;start < bytes.length; start += PIECE_BYTES)
+    yield bytes.subarray(start, start + PIECE_BYTES);
+}
+
+// src/client/bucket.ts
+var UPDATE_ATTEMPTS_MAX = 10;
+var UPDATE_PAUSE_MS_MIN = 10;
+var UPDATE_PAUSE_MS_MAX = 500;
+
+class Bucket {
+  name;
+  #calls;
+  #options;
+  #contexts = new ContextMemory;
+  constructor(name, calls, options) {
+    const { consistency } = options;
+    this.name = name;
+    this.#calls = consistency === undefined ? calls : calls.with({ consistency });
+    this.#options = options;
+  }
+  async get(key, options = {}) {
+    options = takeOptions(options);
+    const reading = this.#read(key, options);
+    const raw = "then" in reading ? await reading : reading;
+    if (raw.kind === "value")
+      return this.#codecOf(key).decode(raw.bytes);
+    const entry = await this.#entry(raw, key, options);
+    if (entry.kind === "siblings")
+      throw new SiblingsError(key, entry.siblings, entry.context);
+    return entry.value;
+  }
+  async getEntry(key, options = {}) {
+    options = takeOptions(options);
+    return this.#entry(await this.#read(key, options), key, options);
+  }
+  #codecOf(key) {
+    return naming(this.#options.codec, this.name, key);
+  }
+  #read(key, options, turn) {
+    const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
+    if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
+      throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
+    const contexts = this.#contexts;
+    const since = contexts.writeCount;
+    const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness;
+    const remember = (raw) => {
+      const context = raw.headers.get("X-Causal-Context") ?? "";
+      const isUsable = !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
+      contexts.set(key, isUsable ? context : "", since);
+      return isBounded ? copyOf(raw) : raw;
+    };
+    const raw = this.#calls.read(this.name, key, options, maxStalenessMs, turn);
+    return "then" in raw ? raw.then(remember) : remember(raw);
+  }
+  async #entry(raw, key, options, turn) {
+    const entry = await entryOf(raw, key, this.#codecOf(key));
+    const resolve = options.resolve ?? this.#options.resolve;
+    return entry.kind === "siblings" && resolve !== undefined ? this.#resolve(entry, resolve, options, turn) : entry;
+  }
+  async has(key, options = {}) {
+    const request = { method: "HEAD", path: keyPath(this.name, key) };
+    return this.#calls.key(this.name, key, request, options, readHead);
+  }
+  async put(key, value, options = {}) {
+    options = takeOptions(options);
+    const body = this.#bodyOf(value, options);
+    return this.#inTurn(key, (turn) => this.#write(key, options, body, turn));
+  }
+  async #bodyOf(value, { contentEncoding }) {
+    return encodeContent(await encodedBy(this.#options.codec, value), contentEncoding);
+  }
+  #inTurn(key, write, isCommuting = false) {
+    return this.#calls.order.run([`${this.name}/${key}`], isCommuting, write);
+  }
+  async upload(key, source, options = {}) {
+    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = takeOptions(options);
+    const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
+    const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
+    const write = { ...others, timeoutMs, contentType };
+    try {
+      return await this.#inTurn(key, (turn) => this.#write(key, write, body, turn));
+    } catch (thrown) {
+      throw body.reasonFor(thrown, "a Blob, or a function that opens the stream again");
+    }
+  }
+  async download(key, options = {}) {
+    const since = this.#contexts.writeCount;
+    const begun = await this.#calls.download(this.name, key, takeOptions(options));
+    if (begun instanceof Response) {
+      const entry = await entryOf(await readRawEntry(begun), key, bytes());
+      this.#contexts.set(key, entry.context, since);
+      if (entry.kind === "siblings")
+        throw new SiblingsError(key, entry.siblings, entry.context);
+      return;
+    }
+    const { headers, stream, sizeBytes } = begun;
+    const facts = factsOf(headers);
+    this.#contexts.set(key, facts.context, since);
+    return { key, stream, sizeBytes, ...facts };
+  }
+  delete(key, options = {}) {
+    return this.#inTurn(key, (turn) => this.#write(key, takeOptions(options), undefined, turn));
+  }
+  deletePrefix(prefix, options = {}) {
+    return deleteByPrefix(this.#calls, this.name, prefix, options);
+  }
+  async patch(key, change, options = {}) {
+    options = takeOptions(options);
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
+    const body = JSON.stringify(change);
+    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
+    const send = async (turn) => {
+      await this.#calls.reached(turn, options);
+      const raw = await this.#calls.key(this.name, key, request, options, readRawEntry, turn);
+      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true);
+      return raw;
+    };
+    const raw = await this.#inTurn(key, send, commutes(change, options));
+    const entry = await entryOf(raw, key, this.#codecOf(key));
+    if (entry.kind === "siblings")
+      throw new SiblingsError(key, entry.siblings, entry.context);
+    return entry.value;
+  }
+  async add(value, options = {}) {
+    options = takeOptions(options);
+    const body = await this.#bodyOf(value, options);
+    const headers = this.#writeHeaders(options, "");
+    const path = bucketPath("kv", this.name);
+    const request = { method: "POST", path, headers, body };
+    return this.#calls.any(request, true, options, (response) => {
+      const location = response.headers.get("Location") ?? "";
+      return readWritten(response, decodeURIComponent(location.slice(`${path}/`.length)));
+    });
+  }
+  update(key, change, options = {}) {
+    return this.#inTurn(key, (turn) => this.#update(key, change, takeOptions(options), turn));
+  }
+  async #update(key, change, options, turn) {
+    const { resolve: _, writeBack: __, ...write } = options;
+    const { platform } = this.#calls;
+    for (let attempt = 0;; attempt++) {
+      await this.#calls.reached(turn, options);
+      const raw = await this.#read(key, { ...options, maxStalenessMs: 0 }, turn);
+      const entry = await this.#entry(raw, key, options, turn);
+      if (entry.kind === "siblings")
+        throw new SiblingsError(key, entry.siblings, entry.context);
+      const value = await turn.calling(() => change(entry.value));
+      if (value === undefined)
+        return { value: entry.value, written: undefined };
+      const { context = entry.context } = options;
+      const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ifMatch: entry.etag } : { ...write, context, ifNoneMatch: "*" };
+      try {
+        const body = this.#bodyOf(value, conditional);
+        return { value, written: await this.#write(key, conditional, body, turn) };
+      } catch (thrown) {
+        if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX)
+          throw thrown;
+      }
+      const pauseMsMax = Math.min(UPDATE_PAUSE_MS_MIN * 2 ** attempt, UPDATE_PAUSE_MS_MAX);
+      await sleep(platform, platform.random() * pauseMsMax, options.signal);
+    }
+  }
+  lease(key, options = {}) {
+    const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
+    const target = {
+      put: (_, value, write) => write.ifMatch ? texts.#write(key, write, value) : texts.put(key, value, write),
+      delete: (_, write) => texts.delete(key, write)
+    };
+    return Lease.take(target, this.#calls.platform, key, takeOptions(options));
+  }
+  async list(options = {}) {
+    return listedPage(await this.#page(options, false, false));
+  }
+  keys(options = {}) {
+    return this.#keys(takeOptions(options));
+  }
+  async* #keys(options) {
+    for await (const page of this.#pages(options, false))
+      for (const { key } of listedPage(page).keys)
+        yield key;
+  }
+  entries(options = {}) {
+    return this.#entries(takeOptions(options));
+  }
+  async* #entries(options) {
+    for await (const page of this.#pages(options, true)) {
+      const { keys } = listedPage(page);
+      for (const [index, listed] of keys.entries()) {
+        const entry = await entryIn(page.keys[index], listed.key, this.#codecOf(listed.key));
+        yield { ...listed, entry };
+      }
+    }
+  }
+  watch(options = {}) {
+    return this.#watch(takeOptions(options));
+  }
+  async* #watch(options) {
+    const { since = "", onReady } = options;
+    let marker = since;
+    for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
+      if (line.id !== undefined)
+        marker = line.id;
+      else if (line.ready === true)
+        onReady?.();
+      else
+        yield { ...await changedOf(line, (key) => this.#codecOf(key)), marker };
+    }
+  }
+  async batch(operations, options = {}) {
+    options = takeOptions(options);
+    operations = operations.map(takeOptions);
+    const calls = this.#calls;
+    const writes = operations.filter(({ op }) => op !== "get");
+    const places = new Set(writes.map(({ key }) => `${this.name}/${key}`));
+    const isWrite = writes.length > 0;
+    const headers = {
+      "Content-Type": "application/json",
+      "Idempotency-Key": isWrite ? calls.idempotencyKey(options.idempotencyKey) : ""
+    };
+    const allCommute = writes.every((write) => write.op === "patch" && commutes(write.patch, write));
+    return calls.order.run(places, allCommute, async (turn) => {
+      const body = await batchBody(this.name, operations, this.#options.codec);
+      await calls.reached(turn, options);
+      const request = { method: "POST", path: "/v1/batch", headers, body };
+      const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
+        for (const place of places)
+          calls.written(place);
+      });
+      const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
+      for (const [index, result] of results.entries())
+        if (operations[index].op !== "get" && result.kind !== "failed")
+          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "");
+      return results;
+    });
+  }
+  async #write(key, options, value, turn) {
+    const contexts = this.#contexts;
+    const [remembered, since] = [contexts.get(key), contexts.writeCount];
+    const body = await value;
+    const path = keyPath(this.name, key);
+    if (turn !== undefined)
+      await this.#calls.reached(turn, options);
+    const context = options.context ?? contexts.continued(key, remembered, since);
+    const headers = this.#writeHeaders(options, context, body !== undefined);
+    const common = { path, headers, hasNewKey: !options.idempotencyKey };
+    const request = body === undefined ? { method: "DELETE", ...common } : { method: "PUT", ...common, body };
+    const read = (response) => readWritten(response, key);
+    const written = await this.#calls.key(this.name, key, request, options, read, turn);
+    contexts.written(key, written.context, context !== "");
+    return written;
+  }
+  #writeHeaders(options, context, hasValue = true) {
+    const { ifMatch, ifNoneMatch, contentType = this.#options.codec.contentType } = options;
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    return writeHeaders(hasValue ? { ...options, context, contentType, idempotencyKey } : { context, ifMatch, ifNoneMatch, idempotencyKey });
+  }
+  async #resolve({ key, siblings, context, etag }, resolve, options, turn) {
+    const { codec } = this.#options;
+    if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
+      throw new SiblingsError(key, siblings, context);
+    const writeBack = async (write) => {
+      try {
+        if (options.writeBack !== false)
+          return await write();
+      } catch (thrown) {
+        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded)$/.test(thrown.code)))
+          throw thrown;
+      }
+      return { context, etag };
+    };
+    const resolving = () => resolve(siblings, key);
+    const input = await (turn === undefined ? resolving() : turn.calling(resolving));
+    if (input === undefined) {
+      const deleted = await writeBack(() => this.#write(key, { ...options, context }, undefined));
+      return absentEntry(key, deleted.context);
+    }
+    const write = keeping(keptOf(siblings), { ...options, context });
+    const encoded = await encodedBy(codec, input);
+    const written = await writeBack(() => this.#write(key, write, encodeContent(encoded, write.contentEncoding)));
+    return {
+      kind: "value",
+      key,
+      value: await codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded),
+      context: written.context,
+      etag: written.etag,
+      expiresAt: siblings.find(({ isDeleted }) => !isDeleted)?.expiresAt,
+      metadata: write.metadata ?? {},
+      contentType: write.contentType ?? codec.contentType,
+      contentEncoding: write.contentEncoding
+    };
+  }
+  async #page(options, withValues, isWhole) {
+    const query = listQuery(options, withValues);
+    const request = { method: "GET", path: bucketPath("kv", this.name), query };
+    const read = (response) => readPage(response, isWhole);
+    return this.#calls.any(request, false, options, read);
+  }
+  async* #pages(options, withValues) {
+    let cursor = "";
+    do {
+      const page = await this.#page({ ...options, cursor }, withValues, true);
+      yield page;
+      if (cursor !== "" && page.cursor === cursor)
+        throw unreadable("a page leads to itself");
+      cursor = page.cursor ?? "";
+    } while (cursor !== "");
+  }
+}
+function commutes(change, { ifMatch, ifNoneMatch }) {
+  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
+}
+async function changedOf(line, codecOf) {
+  const { keyB64, deleted } = line;
+  const key = line.key ?? keyB64 ?? "";
+  const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
+  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
+  return { key, keyBytes, entry };
+}
+// src/client/call-clock.ts
+var LATE_MS_MAX = 25;
+var STEP_MS_MAX = 2 ** 30;
+
+class CallClock {
+  spentMs = 0;
+  #platform;
+  #signal;
+  #wasBlocked = false;
+  constructor(platform, signal) {
+    this.#platform = platform;
+    this.#signal = signal;
+  }
+  wait(begin) {
+    const { alarm, nowMs } = this.#platform;
+    return new Promise((resolve, reject) => {
+      this.#signal?.throwIfAborted();
+      let [isOver, stepMs, sinceMs] = [false, 0, 0];
+      let stopAlarm;
+      const ending = (settle) => (value) => {
+        if (isOver)
+          return;
+        isOver = true;
+        stopAlarm?.();
+        stopListening();
+        if (stepMs > 0)
+          this.#count(stepMs, nowMs() - sinceMs);
+        settle(value);
+      };
+      const giveUp = (reason) => {
+        ending(reject)(reason);
+        wait.cancel?.(reason);
+      };
+      const step = () => {
+        if (stepMs > 0)
+          this.#count(stepMs, Math.max(stepMs, nowMs() - sinceMs));
+        stepMs = 0;
+        try {
+          this.#signal?.throwIfAborted();
+          const nextMs = wait.check();
+          if (isOver || nextMs === Infinity)
+            return;
+          [stepMs, sinceMs] = [Math.min(Math.max(nextMs, 0.001), STEP_MS_MAX), nowMs()];
+          stopAlarm = alarm(stepMs, step);
+        } catch (thrown) {
+          giveUp(thrown);
+        }
+      };
+      const wait = begin(ending(resolve), ending(reject));
+      const stopListening = whenAborted(this.#signal, giveUp);
+      step();
+    });
+  }
+  #count(stepMs, elapsedMs) {
+    const lateMs = elapsedMs - stepMs;
+    this.#wasBlocked = lateMs > LATE_MS_MAX && !this.#wasBlocked;
+    this.spentMs += this.#wasBlocked ? Math.max(0, stepMs - lateMs) : Math.min(stepMs, elapsedMs);
+  }
+  idleTime(movedMs) {
+    let [seenMs, fromMs] = [movedMs(), this.spentMs];
+    return () => {
+      const atMs = movedMs();
+      if (atMs !== seenMs || atMs === Infinity)
+        fromMs = Math.max(fromMs, this.spentMs - Math.max(0, this.#platform.nowMs() - atMs));
+      seenMs = atMs;
+      return this.spentMs - fromMs;
+    };
+  }
+}
+function inTime(platform, work, timeoutMs) {
+  const clock = new CallClock(platform, undefined);
+  const check = () => {
+    if (clock.spentMs < timeoutMs)
+      return timeoutMs - clock.spentMs;
+    throw new Error(`nothing came for ${timeoutMs} ms`);
+  };
+  return clock.wait((resolve, reject) => {
+    work.then(resolve, reject);
+    return { check };
+  });
+}
+
 // src/client/retry.ts
 var BUSY = new Set([
   "overloaded",
@@ -1784,21 +2008,20 @@ class Incoming {
   }
   #asStream() {
     const { signal } = this.#options;
-    let onAbort = () => {
+    let stopListening = () => {
       return;
     };
     const end = () => {
       this.#isOpen = false;
       this.#answer?.cancel();
-      signal?.removeEventListener("abort", onAbort);
+      stopListening();
     };
     return new ReadableStream({
       start(controller) {
-        onAbort = () => {
+        stopListening = whenAborted(signal, (reason) => {
           end();
-          controller.error(signal.reason);
-        };
-        signal?.addEventListener("abort", onAbort, { once: true });
+          controller.error(reason);
+        });
       },
       pull: async (controller) => {
         try {
@@ -1886,15 +2109,8 @@ class OpenAnswer {
     this.#surplusBytes = surplusBytes;
   }
   async read(platform, timeoutMs) {
-    let isSilent = false;
-    const giveUp = () => {
-      isSilent = true;
-      this.cancel();
-    };
-    const stopAlarm = timeoutMs > 0 ? platform.alarm(timeoutMs, giveUp) : undefined;
-    const read = await this.#reader?.read().finally(stopAlarm);
-    if (isSilent)
-      throw new Error(`nothing came for ${timeoutMs} ms`);
+    const reading = Promise.resolve(this.#reader?.read());
+    const read = await inTime(platform, reading, timeoutMs || Infinity);
     const dropped = Math.min(this.#surplusBytes, read?.value?.length ?? 0);
     this.#surplusBytes -= dropped;
     return read?.value?.subarray(dropped);
@@ -1960,7 +2176,7 @@ async function* linesIn(body, platform, signal) {
   const cancel = () => void reader.cancel().catch(() => {
     return;
   });
-  signal?.addEventListener("abort", cancel, { once: true });
+  const stopListening = whenAborted(signal, cancel);
   let rest = "";
   try {
     for (;; ) {
@@ -1983,7 +2199,7 @@ async function* linesIn(body, platform, signal) {
           yield lineOf(line);
     }
   } finally {
-    signal?.removeEventListener("abort", cancel);
+    stopListening();
     cancel();
   }
 }
@@ -2060,11 +2276,207 @@ function newIdempotencyKey() {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
+// src/client/call-queue.ts
+var WAITING_CALLS_MAX = 1e6;
+
+class CallQueue {
+  movedMs = -Infinity;
+  waitingCount = 0;
+  #runningCount = 0;
+  #first;
+  #last;
+  enter(runningMax) {
+    if (this.#runningCount >= runningMax)
+      return false;
+    this.#runningCount++;
+    return true;
+  }
+  wait(begin, isFirst) {
+    const waiter = { begin, next: isFirst ? this.#first : undefined };
+    if (this.#first === undefined)
+      this.#first = this.#last = waiter;
+    else if (isFirst)
+      this.#first = waiter;
+    else
+      this.#last = this.#last.next = waiter;
+    this.waitingCount++;
+    return () => void (waiter.begin = undefined);
+  }
+  leave() {
+    while (this.#first !== undefined) {
+      const { begin, next } = this.#first;
+      this.#first = next;
+      this.waitingCount--;
+      if (begin !== undefined)
+        return begin();
+    }
+    this.#runningCount--;
+  }
+}
+
+// src/client/write-order.ts
+var CALLBACK_MS_MAX = 1000;
+var CALLBACK_ALONE_MS_MAX = 1e4;
+var BEAT_MS = 20;
+var DROPPED_MS = 1000;
+
+class WriteOrder {
+  platform;
+  mayDrop;
+  lines = new Map;
+  constructor(platform, mayDrop) {
+    this.platform = platform;
+    this.mayDrop = mayDrop;
+  }
+  async run(places, commutes, write) {
+    if (this.mayDrop)
+      this.removeDropped(this.lines.values().next().value);
+    const turn = new Turn(this, places, commutes);
+    try {
+      return await write(turn);
+    } finally {
+      turn.leave();
+    }
+  }
+  removeDropped(line) {
+    for (const turn of line?.first.turns ?? [])
+      if (this.platform.nowMs() - turn.beatMs > DROPPED_MS)
+        turn.leave(true);
+  }
+}
+
+class Turn {
+  spentMs = 0;
+  beatMs = 0;
+  #order;
+  #seats = [];
+  #behindCount = 0;
+  #begin;
+  #stopBeat;
+  constructor(order, places, commutes) {
+    this.#order = order;
+    this.#join(places, commutes);
+    if (order.mayDrop)
+      this.#beat();
+  }
+  #join(places, commutes) {
+    const { lines } = this.#order;
+    for (const place of places) {
+      const own = { commutes, turns: new Set };
+      let line = lines.get(place);
+      if (line === undefined) {
+        line = { first: own, last: own, joinedCount: 0, leftCount: 0, movedMs: -Infinity };
+        lines.set(place, line);
+      } else if (!commutes || !line.last.commutes)
+        line.last = line.last.next = own;
+      line.last.turns.add(this);
+      line.joinedCount++;
+      if (line.last !== line.first)
+        this.#behindCount++;
+      this.#seats.push([line, line.last, place]);
+    }
+  }
+  #beat() {
+    const { platform } = this.#order;
+    this.beatMs = platform.nowMs();
+    this.#stopBeat = platform.alarm(DROPPED_MS / 4, () => this.#beat());
+  }
+  moved(atMs = this.#order.platform.nowMs()) {
+    for (const [line] of this.#seats)
+      line.movedMs = Math.max(line.movedMs, atMs);
+  }
+  async reached(timeoutMs, signal) {
+    this.spentMs = 0;
+    if (this.#behindCount === 0)
+      return;
+    const order = this.#order;
+    const lines = this.#seats.map(([line]) => line);
+    const clock = new CallClock(order.platform, signal);
+    const movedMs = () => lines.reduce((ms, line) => Math.max(ms, line.movedMs), -Infinity);
+    const idleMs = clock.idleTime(movedMs);
+    const isFull = lines.some((line) => line.joinedCount - line.leftCount > WAITING_CALLS_MAX);
+    const leftMs = () => {
+      this.spentMs = idleMs();
+      if (this.spentMs < timeoutMs && !isFull)
+        return timeoutMs - this.spentMs;
+      throw new RequestError("overloaded", `Cannot write "${this.#seats[0]?.[2]}": it was not sent, because earlier writes of the key did not end in time`, { retry: "safe" });
+    };
+    await clock.wait((resolve) => {
+      if (!order.mayDrop)
+        this.#begin = resolve;
+      const check = () => {
+        if (order.mayDrop)
+          for (const line of lines)
+            order.removeDropped(line);
+        if (this.#behindCount === 0)
+          resolve();
+        this.moved(movedMs());
+        return Math.min(leftMs(), order.mayDrop ? BEAT_MS / 4 : timeoutMs / 4);
+      };
+      return { check };
+    });
+    leftMs();
+  }
+  async calling(callback) {
+    const seats = this.#seats;
+    const joinedCount = () => seats.reduce((sum, [line]) => sum + line.joinedCount, 0);
+    const joinedBefore = joinedCount();
+    const result = Promise.resolve(callback());
+    const limitMs = joinedCount() > joinedBefore ? BEAT_MS : CALLBACK_MS_MAX;
+    const clock = new CallClock(this.#order.platform, undefined);
+    const check = () => {
+      this.moved();
+      if (clock.spentMs < (joinedCount() > joinedBefore ? limitMs : CALLBACK_ALONE_MS_MAX))
+        return BEAT_MS;
+      this.#leaveLines();
+      return Infinity;
+    };
+    const value = await clock.wait((resolve, reject) => {
+      result.then(resolve, reject);
+      return { check };
+    });
+    const places = seats.map(([, , place]) => place);
+    if (this.#seats !== seats)
+      this.#join(places, false);
+    return value;
+  }
+  leave(isDropped = false) {
+    if (isDropped)
+      this.moved();
+    else
+      this.#stopBeat?.();
+    this.#leaveLines();
+  }
+  #leaveLines() {
+    for (const [line, group, place] of this.#seats) {
+      group.turns.delete(this);
+      if (++line.leftCount === line.joinedCount)
+        this.#order.lines.delete(place);
+      else if (line.first.turns.size === 0) {
+        while (line.first.turns.size === 0)
+          line.first = line.first.next;
+        for (const turn of line.first.turns)
+          if (--turn.#behindCount === 0)
+            turn.#begin?.();
+      }
+    }
+    this.#seats = [];
+    this.#behindCount = 0;
+  }
+}
+
 // src/client/calls.ts
+var DURABLE_BUCKETS_MAX = 1024;
+var MOVED_BYTES_MAX = 64 * 1024;
+
 class Calls {
   #options;
+  #durableBuckets;
+  order;
   constructor(options) {
-    this.#options = options;
+    this.order = options.order ?? new WriteOrder(options.transport.options.platform, IS_WORKERD);
+    this.#durableBuckets = options.durableBuckets ?? new Set;
+    this.#options = { ...options, order: this.order, durableBuckets: this.#durableBuckets };
   }
   with(others) {
     return new Calls({ ...this.#options, ...others });
@@ -2096,13 +2508,19 @@ class Calls {
     };
     yield* watchLines(open, this.platform, since, signal);
   }
-  read(bucket, key, options, maxStalenessMs) {
-    const { recent, session, transport } = this.#options;
-    if (!maxStalenessMs || recent === undefined || session !== undefined)
-      return this.key(bucket, key, { method: "GET", path: keyPath(bucket, key) }, options, readRawEntry);
+  get allowsStaleness() {
+    return this.#options.session === undefined;
+  }
+  reached(turn, { timeoutMs, signal }) {
+    return turn.reached((timeoutMs ?? this.#options.transport.options.timeoutMs) || Infinity, signal);
+  }
+  read(bucket, key, options, maxStalenessMs, turn) {
+    const { recent, transport } = this.#options;
+    if (!maxStalenessMs || recent === undefined || !this.allowsStaleness)
+      return this.key(bucket, key, { method: "GET", path: keyPath(bucket, key) }, options, readRawEntry, turn);
     const { consistency = this.#options.consistency, timeoutMs, signal } = options;
     signal?.throwIfAborted();
-    const { token } = transport;
+    const { token } = transport.attempts;
     const load = (allowedMs) => {
       const headers = {
         Authorization: token && `Bearer ${token}`,
@@ -2121,28 +2539,54 @@ ${consistency}`;
   written(place) {
     this.#options.recent?.written(place);
   }
-  key(bucket, key, request, options, read) {
+  key(bucket, key, request, options, read, turn) {
     const { ring, session, transport, kind } = this.#options;
     const isWrite = request.method !== "GET" && request.method !== "HEAD";
+    const levelled = this.#levelled(request, options);
     const call = {
       isWrite,
       owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
       timeoutMs: options.timeoutMs,
       signal: options.signal,
       kind,
+      turn,
       lane: session?.laneOf(`${bucket}/${key}`),
-      isSmall: read !== readBegun && !isOutgoing(request.body)
+      isSmall: read !== readBegun && !isOutgoing(request.body),
+      mayMove: isWrite && this.#mayMove(bucket, levelled)
     };
-    const answer = transport.run(this.#levelled(request, options), call, read);
-    return isWrite ? answer.finally(() => this.written(`${bucket}/${key}`)) : answer;
+    if (!isWrite)
+      return transport.run(levelled, call, read);
+    const readNoting = (response) => {
+      this.#noteDurability(bucket, response.headers.get("X-Acks"));
+      return read(response);
+    };
+    return transport.run(levelled, call, readNoting).finally(() => this.written(`${bucket}/${key}`));
   }
-  any(request, isWrite, options, read) {
+  #mayMove(bucket, { method, headers = {}, body = "" }) {
+    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
+      return false;
+    const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
+    return headers["X-Consistency"] === "STRONG" || isPlain && this.#durableBuckets.has(bucket);
+  }
+  #noteDurability(bucket, acks) {
+    const buckets = this.#durableBuckets;
+    if (acks === null)
+      return;
+    if (buckets.size >= DURABLE_BUCKETS_MAX)
+      buckets.clear();
+    if (/durable=[1-9]/.test(acks))
+      buckets.add(bucket);
+    else
+      buckets.delete(bucket);
+  }
+  any(request, isWrite, options, read, turn) {
     const { transport, kind } = this.#options;
     const call = {
       isWrite,
       timeoutMs: options.timeoutMs,
       signal: options.signal,
-      kind
+      kind,
+      turn
     };
     return transport.run(this.#levelled(request, options), call, read);
   }
@@ -2283,6 +2727,14 @@ function flagOf([name, value]) {
   return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
 }
 
+// src/client/runtime.ts
+var IDLE_MS = 4000;
+function runtimeOf() {
+  const { process: runtime, navigator } = globalThis;
+  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
+  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
+}
+
 // src/client/node-send.ts
 var DECODERS = {
   gzip: "createGunzip",
@@ -2291,23 +2743,32 @@ var DECODERS = {
   zstd: "createZstdDecompress"
 };
 var STATUSES_WITHOUT_BODY = [204, 205, 304];
+var ENCODINGS_MAX = 5;
+var socketAgent;
 function withSockets(runtime, send) {
   return (url, request) => {
     const socket = socketOf(url);
     if (socket === undefined)
       return send(url, request);
-    if (runtime.versions.bun === undefined)
-      return nodeSend(runtime)(url, request);
+    if (runtime.versions.bun === undefined) {
+      const http = runtime.getBuiltinModule("node:http");
+      socketAgent ??= new http.Agent({ keepAlive: true, timeout: IDLE_MS });
+      return nodeSend(runtime, socketAgent)(url, request);
+    }
     return send(`http://localhost${socket.target}`, {
       ...request,
       unix: socket.path
     });
   };
 }
-function nodeSend(runtime, agent = false) {
+function nodeSend(runtime, agent) {
   return (url, { method = "GET", headers, body, signal }) => new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const options = { method, headers, agent };
+    const options = {
+      method,
+      headers: { "User-Agent": "node", ...headers },
+      agent
+    };
     const socket = socketOf(url);
     const request = socket === undefined ? runtime.getBuiltinModule("node:https").request(url, options) : runtime.getBuiltinModule("node:http").request({ ...options, socketPath: socket.path, path: socket.target });
     const abort = () => {
@@ -2356,16 +2817,29 @@ function responseOf(runtime, incoming, method) {
     incoming.resume();
     return new Response(null, { status, headers });
   }
-  const name = DECODERS[formatOf(headers.get("Content-Encoding") ?? "") ?? ""] ?? "";
-  const decoder = Reflect.get(runtime.getBuiltinModule("node:zlib"), name)?.();
-  if (decoder !== undefined)
-    runtime.getBuiltinModule("node:stream").pipeline(incoming, decoder, () => {
-      return;
-    });
-  return new Response(streamOf2(decoder ?? incoming), { status, headers });
+  const zlib = runtime.getBuiltinModule("node:zlib");
+  const encodings = (headers.get("Content-Encoding") ?? "").split(",");
+  const names = encodings.map((encoding) => DECODERS[formatOf(encoding.trim()) ?? ""] ?? "");
+  let chunks = incoming[Symbol.asyncIterator]();
+  if (names.length <= ENCODINGS_MAX && names.every((name) => name in zlib))
+    for (const name of names.reverse())
+      chunks = decoded(runtime, chunks, name);
+  return new Response(streamOf2(chunks, incoming), { status, headers });
 }
-function streamOf2(source) {
-  const chunks = source[Symbol.asyncIterator]();
+async function* decoded(runtime, chunks, name) {
+  const { done, value } = await chunks.next();
+  if (done === true)
+    return;
+  const isRaw = name === "createInflate" && (value[0] & 15) !== 8;
+  const zlib = runtime.getBuiltinModule("node:zlib");
+  const decoder = Reflect.get(zlib, isRaw ? `${name}Raw` : name)();
+  decoder.write(value);
+  runtime.getBuiltinModule("node:stream").pipeline(chunks, decoder, () => {
+    return;
+  });
+  yield* decoder;
+}
+function streamOf2(chunks, source) {
   return new ReadableStream({
     async pull(controller) {
       const { done, value } = await chunks.next();
@@ -2378,63 +2852,108 @@ function streamOf2(source) {
   });
 }
 
+// src/client/node-health.ts
+var BACKOFF_MS_MIN = 1000;
+var BACKOFF_MS_MAX = 8000;
+
+class NodeHealth {
+  state = "up";
+  heardMs = -Infinity;
+  #trialDueMs = Infinity;
+  #backoffMs = BACKOFF_MS_MIN;
+  responded(nowMs) {
+    this.state = "up";
+    this.heardMs = nowMs;
+    this.#trialDueMs = Infinity;
+    this.#backoffMs = BACKOFF_MS_MIN;
+  }
+  wasSilent(nowMs) {
+    if (this.state !== "up")
+      return;
+    this.state = "suspect";
+    this.#trialDueMs = nowMs;
+  }
+  failed(nowMs) {
+    if (this.state === "up")
+      this.#trialDueMs = nowMs + this.#backoffMs;
+    this.state = "down";
+  }
+  takeTrial(nowMs) {
+    if (nowMs < this.#trialDueMs)
+      return false;
+    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
+    this.#trialDueMs = nowMs + this.#backoffMs;
+    return true;
+  }
+}
+
 // src/client/node-pool.ts
-var BAD_MS_MIN = 1000;
-var BAD_MS_MAX = 16000;
 var NODES_MAX = 1024;
 
 class NodePool {
   #nodes;
   #order;
+  #probe;
   #next = 0;
-  constructor(urls, order, firstIndex = 0) {
+  constructor(urls, order, firstIndex = 0, probe) {
     this.#nodes = urls.map((url) => newNode(url, true));
     this.#order = order;
     this.#next = firstIndex;
+    this.#probe = probe;
   }
   get size() {
     return this.#nodes.length;
   }
   pick(owners, tried, nowMs) {
+    const nodes = this.#nodes;
+    if (nodes.length === 1)
+      return nodes[0];
+    const isFit = (node) => !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
     for (const owner of owners) {
-      const node = this.#nodes.find(({ id }) => id === owner);
-      if (node !== undefined && node.badUntilMs <= nowMs && !tried.includes(node))
+      const node = nodes.find(({ id }) => id === owner);
+      if (node !== undefined && isFit(node))
         return node;
     }
     const start = this.#next;
-    if (this.#order === "spread" && tried.length === 0)
-      this.#next = (this.#next + 1) % this.#nodes.length;
-    const due = this.#nodes[start];
-    if (tried.length === 0 && due.badUntilMs <= nowMs)
-      return due;
-    const inTurn = this.#nodes.map((_, i) => this.#nodes[(start + i) % this.#nodes.length]);
-    const untried = inTurn.filter((node) => !tried.includes(node));
-    const candidates = untried.length > 0 ? untried : inTurn;
-    return candidates.find(({ badUntilMs }) => badUntilMs <= nowMs) ?? candidates.reduce((best, node) => node.badUntilMs < best.badUntilMs ? node : best);
+    const hasTriedAll = tried.length === nodes.length;
+    if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
+      this.#next = (start + 1) % nodes.length;
+    if (isFit(nodes[start]))
+      return nodes[start];
+    const left = [...nodes.slice(start), ...nodes.slice(0, start)].filter((node) => hasTriedAll || !tried.includes(node));
+    const inState = (state) => left.find(({ health }) => health.state === state);
+    return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0];
   }
-  hasFresh(tried, nowMs) {
-    return this.#nodes.some((node) => node.badUntilMs <= nowMs && !tried.includes(node));
+  #isTried(node, tried, nowMs) {
+    if (this.#probe === undefined)
+      return tried.length === 0 && node.health.takeTrial(nowMs);
+    if (node.health.takeTrial(nowMs))
+      this.#probe(node);
+    return false;
   }
-  answered(node, id) {
-    node.badUntilMs = 0;
-    node.badMs = 0;
+  hasFresh(tried) {
+    return this.#nodes.some((node) => node.health.state === "up" && !tried.includes(node));
+  }
+  answered(node, id, nowMs) {
+    node.health.responded(nowMs);
     if (id !== null)
       node.id = id;
     if (this.#order === "sticky")
       this.#next = this.#nodes.indexOf(node);
   }
-  failed(node, nowMs) {
-    node.badMs = Math.min(Math.max(node.badMs * 2, BAD_MS_MIN), BAD_MS_MAX);
-    node.badUntilMs = nowMs + node.badMs;
+  wasSilent(node, nowMs) {
+    if (node.health.state !== "up")
+      return;
+    node.health.wasSilent(nowMs);
+    if (node.health.takeTrial(nowMs))
+      this.#probe?.(node);
   }
   brokeOff(id, nowMs) {
-    const node = this.#nodes.find((each) => each.id === id);
-    if (node !== undefined)
-      this.failed(node, nowMs);
+    this.#nodes.find((each) => each.id === id)?.health.failed(nowMs);
   }
   knows(id) {
     const node = this.#nodes.find((each) => each.id === id);
-    return node !== undefined && (node.isGiven || node.badMs === 0);
+    return node !== undefined && (node.isGiven || node.health.state === "up");
   }
   learn(id, url) {
     const known = this.#nodes.find((node) => node.id === id || node.url === url);
@@ -2449,7 +2968,27 @@ class NodePool {
   }
 }
 function newNode(url, isGiven) {
-  return { url: url.replace(/\/+$/, ""), isGiven, id: "", badUntilMs: 0, badMs: 0, queues: {} };
+  return { url: url.replace(/\/+$/, ""), isGiven, id: "", health: new NodeHealth, queues: {} };
+}
+
+// src/client/probe.ts
+var PROBE_MS = 2000;
+function probe(platform, url) {
+  const controller = new AbortController;
+  const ask = async () => {
+    const response = await platform.send(url, { signal: controller.signal, redirect: "manual" });
+    await response.arrayBuffer();
+    return response;
+  };
+  return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
+}
+async function probeHealth(platform, { url, health }) {
+  const { heardMs } = health;
+  const response = await probe(platform, `${url}/readyz`);
+  if (response !== undefined && response.status < 500)
+    health.responded(platform.nowMs());
+  else if (health.heardMs === heardMs)
+    health.failed(platform.nowMs());
 }
 
 // src/base/byte-reader.ts
@@ -2558,7 +3097,6 @@ function finishKeyHash(h1High, h1Low, h2High, h2Low, target) {
 // src/client/ring-view.ts
 var REFRESH_MS = 30000;
 var REFRESH_AGAIN_MS = 5000;
-var PROBE_MS = 2000;
 var PROBES_MAX = 16;
 var NO_OWNERS = [];
 var words = new Uint32Array(4);
@@ -2631,17 +3169,10 @@ class RingView {
     if (this.#pool.knows(id))
       return;
     this.#probes++;
-    const controller = new AbortController;
-    const cancel = this.#platform.alarm(PROBE_MS, () => controller.abort());
-    try {
-      const answer = await this.#platform.send(`${url}/healthz`, { signal: controller.signal });
-      await answer.arrayBuffer();
-      if (answer.headers.get("X-Node") === id)
-        this.#pool.learn(id, url);
-    } catch {} finally {
-      this.#probes--;
-      cancel();
-    }
+    const answer = await probe(this.#platform, `${url}/healthz`);
+    this.#probes--;
+    if (answer?.headers.get("X-Node") === id)
+      this.#pool.learn(id, url);
   }
 }
 function lookupIn(ring) {
@@ -2649,52 +3180,6 @@ function lookupIn(ring) {
     return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
   const { n, nodes, replicas } = ring;
   return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
-}
-
-// src/client/runtime.ts
-var IDLE_MS = 4000;
-function runtimeOf() {
-  const { process: runtime, navigator } = globalThis;
-  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
-  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
-}
-
-// src/client/call-queue.ts
-var WAITING_CALLS_MAX = 1e6;
-
-class CallQueue {
-  movedMs = -Infinity;
-  waitingCount = 0;
-  #runningCount = 0;
-  #first;
-  #last;
-  enter(runningMax) {
-    if (this.#runningCount >= runningMax)
-      return false;
-    this.#runningCount++;
-    return true;
-  }
-  wait(begin, isFirst) {
-    const waiter = { begin, next: isFirst ? this.#first : undefined };
-    if (this.#first === undefined)
-      this.#first = this.#last = waiter;
-    else if (isFirst)
-      this.#first = waiter;
-    else
-      this.#last = this.#last.next = waiter;
-    this.waitingCount++;
-    return () => void (waiter.begin = undefined);
-  }
-  leave() {
-    while (this.#first !== undefined) {
-      const { begin, next } = this.#first;
-      this.#first = next;
-      this.waitingCount--;
-      if (begin !== undefined)
-        return begin();
-    }
-    this.#runningCount--;
-  }
 }
 
 // src/client/session.ts
@@ -2723,23 +3208,6 @@ function hashOf(place) {
   return hash ^ hash >>> 16;
 }
 
-// src/client/certificate-errors.ts
-var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
-var REMEDIES = {
-  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
-  CERT_NOT_YET_VALID: "compare the clocks of both machines",
-  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
-};
-var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
-function codeOf(thrown) {
-  const { code, cause } = thrown;
-  return String(code ?? cause?.code);
-}
-function certificateRemedy(thrown) {
-  const code = codeOf(thrown);
-  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
-}
-
 // src/client/retry-budget.ts
 var SHARE = 0.2;
 var PER_SECOND = 10;
@@ -2766,248 +3234,33 @@ class RetryBudget {
   }
 }
 
-// src/client/transport.ts
-var PAUSE_MS_MIN4 = 50;
-var PAUSE_MS_MAX3 = 2000;
-var ATTEMPT_MS_MIN = 50;
-var NODE_TIMEOUT_MS = 2000;
-var NODE_TIMEOUT_MS_MAX = 60000;
-var ANSWER_MS_MAX = 100;
-var NEVER_SENT = /^(?:E(?:CONNREFUSED|NOTFOUND|AI_AGAIN|NOENT|ACCES)|ConnectionRefused|FailedToOpenSocket)$/;
-var CONCURRENCY_DEFAULT = 128;
-var CONCURRENCY_TOTAL = 2048;
-var SHARES = {
-  read: 1,
-  write: 1,
-  lease: 1,
-  upload: 1 / 8,
-  job: 1 / 32
+// src/client/certificate-errors.ts
+var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
+var REMEDIES = {
+  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
+  CERT_NOT_YET_VALID: "compare the clocks of both machines",
+  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
 };
-var OVERLOADS_MAX = 60;
+var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
+function codeOf(thrown) {
+  const { code, cause } = thrown;
+  return String(code ?? cause?.code);
+}
+function certificateRemedy(thrown) {
+  const code = codeOf(thrown);
+  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
+}
 
-class Transport {
-  options;
-  #budget;
-  #movedMs = -Infinity;
-  constructor(options) {
-    this.options = options;
-    this.#budget = new RetryBudget(options.platform.nowMs());
-  }
-  async run(request, call, read) {
-    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
-    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
-    const outgoing = isOutgoing(request.body) ? request.body : undefined;
-    const running = {
-      request,
-      call,
-      outgoing,
-      timeoutMs,
-      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
-      failedCount: 0,
-      overloadCount: 0,
-      deadlineMs: outgoing === undefined ? platform.nowMs() + timeoutMs : Infinity,
-      tried: [],
-      failures: [],
-      remedy: "",
-      isUncertain: false
-    };
-    call.signal?.throwIfAborted();
-    this.#budget.pay();
-    const lane = call.lane?.queue;
-    if (lane?.enter(1) === false)
-      await this.#wait(running, lane);
-    const kind = call.kind ?? (outgoing !== undefined ? "upload" : call.isWrite ? "write" : "read");
-    try {
-      for (;; ) {
-        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
-        const queue = node.queues[kind] ??= new CallQueue;
-        const isWaiting = !queue.enter(this.#runningMax(kind));
-        if (isWaiting)
-          await this.#wait(running, queue, node);
-        try {
-          const nowMs = isWaiting ? platform.nowMs() : Infinity;
-          if (node.badUntilMs > nowMs && pool.hasFresh(running.tried, nowMs))
-            continue;
-          const answer = await this.#attempt(running, node, read);
-          this.#moved(queue);
-          return answer;
-        } catch (thrown) {
-          await this.#afterFailure(running, node, queue, thrown);
-        } finally {
-          queue.leave();
-        }
-      }
-    } finally {
-      lane?.leave();
-    }
-  }
-  #runningMax(kind) {
-    const { pool, concurrency } = this.options;
-    return SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size));
-  }
-  #moved(queue) {
-    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
-  }
-  async #wait(running, queue, node) {
-    const { platform } = this.options;
-    const { outgoing, isChosen, timeoutMs } = running;
-    const sinceMs = platform.nowMs();
-    const leftMs = Math.min(running.deadlineMs - sinceMs, timeoutMs);
-    const deadlineMs = () => {
-      if (outgoing !== undefined && !node?.badMs)
-        return Infinity;
-      const movedMs = node === undefined ? this.#movedMs : queue.movedMs;
-      return leftMs + (isChosen ? sinceMs : Math.max(sinceMs, movedMs));
-    };
-    const late = () => finalError(running, notSentError(running, node));
-    if (queue.waitingCount >= WAITING_CALLS_MAX)
-      throw late();
-    await this.#within(running, leftMs, deadlineMs, late, (resolve) => queue.wait(resolve, running.failedCount > 0));
-    if (outgoing !== undefined)
-      return;
-    running.deadlineMs = deadlineMs();
-    if (platform.nowMs() < running.deadlineMs)
-      return;
-    queue.leave();
-    throw late();
-  }
-  #within({ call: { signal } }, stepMs, deadlineMs, late, work) {
-    const { platform } = this.options;
-    return new Promise((resolve, reject) => {
-      signal?.throwIfAborted();
-      let stopAlarm;
-      const ending = (settle) => (value) => {
-        stopAlarm?.();
-        signal?.removeEventListener("abort", onAbort);
-        settle(value);
-      };
-      const giveUp = (reason) => {
-        ending(reject)(reason);
-        cancel(reason);
-      };
-      const onAbort = () => giveUp(signal.reason);
-      const look = () => {
-        const leftMs = deadlineMs() - platform.nowMs();
-        if (leftMs > 0)
-          stopAlarm = platform.alarm(Math.min(leftMs, stepMs), look);
-        else
-          giveUp(late());
-      };
-      const cancel = work(ending(resolve), ending(reject));
-      if (stepMs < Infinity)
-        stopAlarm = platform.alarm(stepMs, look);
-      signal?.addEventListener("abort", onAbort);
-    });
-  }
-  async #afterFailure(running, node, queue, thrown) {
-    const { platform, pool, isRetryingProblems, isPatient } = this.options;
-    const { call, tried, outgoing } = running;
-    if (call.signal?.aborted)
-      throw thrown;
-    const error = asRequestError(thrown, running, node.url);
-    const nowMs = platform.nowMs();
-    if (error.status === 0 || error.code === "shutting-down")
-      pool.failed(node, nowMs);
-    if (!tried.includes(node))
-      tried.push(node);
-    const isOverload = error.code === "overloaded" && error.retry === "safe";
-    const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
-    const isBehindJobs = isFree && call.kind === "job" && !running.isChosen;
-    if (isBehindJobs)
-      running.deadlineMs = nowMs + running.timeoutMs;
-    if (isBehindJobs || error.status > 0 && error.status < 500)
-      this.#moved(queue);
-    const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
-    const isOver = !isFree && this.#isLast(running) || outgoing?.isRepeatable === false;
-    if (!isRetried || isOver)
-      throw finalError(running, error);
-    const pauseMs = isRetryingProblems ? this.#pauseMs(running, error) : 0;
-    if (nowMs + pauseMs >= running.deadlineMs)
-      throw finalError(running, error);
-    if (isRetryingProblems && !isFree && !this.#isAffordable(running, error))
-      throw finalError(running, error);
-    running.failedCount++;
-    if (isFree)
-      running.overloadCount++;
-    if (error.retry === "safe-with-idempotency-key")
-      running.isUncertain = call.isWrite;
-    if (pauseMs > 0)
-      await sleep(platform, pauseMs, call.signal);
-  }
-  #isLast({ failedCount, overloadCount }) {
-    return failedCount - overloadCount >= this.options.retries;
-  }
-  #isAffordable({ tried }, error) {
-    const { platform, pool } = this.options;
-    const nowMs = platform.nowMs();
-    return error.status === 0 && pool.hasFresh(tried, nowMs) || this.#budget.take(nowMs);
-  }
-  #pauseMs({ tried, failedCount }, error) {
-    const { platform, pool } = this.options;
-    const isElsewhere = pool.hasFresh(tried, platform.nowMs());
-    if (isElsewhere && error.status === 0)
-      return 0;
-    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** failedCount, PAUSE_MS_MAX3);
-    return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
-  }
-  #attempt(running, node, read) {
-    const { platform, pool } = this.options;
-    const { request, call, outgoing } = running;
-    const budgetMs = this.#budgetMs(running);
-    let cancel;
-    const send = (init) => {
-      if (budgetMs !== Infinity || call.signal !== undefined) {
-        const controller = new AbortController;
-        cancel = (reason) => controller.abort(reason);
-        init.signal = controller.signal;
-      }
-      return (outgoing ?? platform).send(addressOf(node.url, request), init);
-    };
-    const exchange = async () => {
-      const init = requestInit(request, this.#headers(running, budgetMs));
-      const small = call.isSmall ? platform.sendSmall?.(node.url, request.path, init, (own) => cancel = own) : undefined;
-      const response = checkedAnswer(await (small ?? send(init)), node.url);
-      pool.answered(node, response.headers.get("X-Node"));
-      if (call.lane)
-        call.lane.token = response.headers.get("X-Session") ?? call.lane.token;
-      return read(response);
-    };
-    const deadlineMs = () => (outgoing?.movedMs ?? -Infinity) + budgetMs;
-    const late = () => timeoutError(running, budgetMs);
-    return this.#within(running, budgetMs, deadlineMs, late, (resolve, reject) => {
-      exchange().then(resolve, reject);
-      return (reason) => cancel?.(reason);
-    });
-  }
-  #budgetMs(running) {
-    if (running.outgoing !== undefined)
-      return running.timeoutMs;
-    const leftMs = running.deadlineMs - this.options.platform.nowMs();
-    if (this.#isLast(running))
-      return Math.max(leftMs, 1);
-    return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
-  }
-  get token() {
-    const { token = "" } = this.options;
-    return (typeof token === "function" ? token() : token) ?? "";
-  }
-  #headers({ call, request, isChosen, failedCount }, budgetMs) {
-    const { token } = this;
-    const isTold = budgetMs < NODE_TIMEOUT_MS || isChosen && budgetMs !== Infinity;
-    return {
-      Authorization: token && `Bearer ${token}`,
-      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
-      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
-      "X-Session": call.lane?.token
-    };
-  }
-}
-function nodeTimeout(budgetMs) {
-  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
-  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
-}
-function notSentError({ request }, node) {
-  return new RequestError(node?.badMs ? "node-unreachable" : "overloaded", `Cannot ${request.method} ${request.path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
+// src/client/running-call.ts
+var NEVER_SENT = new Set([
+  ...["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "ENOENT", "EACCES", "EMFILE", "ENFILE"],
+  ...["ConnectionRefused", "FailedToOpenSocket", "connect", "getaddrinfo", "bad port"],
+  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"]
+]);
+function notSentError(running, node) {
+  const { method, path } = running.request;
+  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
+  return finalError(running, error);
 }
 function timeoutError({ request, call }, budgetMs) {
   const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
@@ -3031,10 +3284,13 @@ function reasonOf(thrown) {
   return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
 }
 function wasNeverSent(thrown) {
-  const { code, cause } = thrown;
-  if (certificateRemedy(thrown) !== "")
-    return true;
-  return NEVER_SENT.test(String(code)) || NEVER_SENT.test(String(cause?.code));
+  const { cause } = Object(thrown);
+  const signs = [thrown, cause, cause?.errors?.[0]].flatMap((error) => [
+    error?.code,
+    error?.syscall,
+    error?.message
+  ]);
+  return certificateRemedy(Object(thrown)) !== "" || signs.some((sign) => NEVER_SENT.has(sign));
 }
 function finalError({ isUncertain, request }, error) {
   if (!isUncertain || error.retry === "safe-with-idempotency-key")
@@ -3045,6 +3301,339 @@ function finalError({ isUncertain, request }, error) {
     retry: "safe-with-idempotency-key",
     cause: error
   });
+}
+
+// src/client/attempts.ts
+var SLOW_FACTOR = 4;
+var SLOW_MS_MIN = 250;
+var LATENCY_WEIGHT = 1 / 16;
+var HEDGES_MAX = 2;
+var MOVE_MS_MIN = 1000;
+var NODE_TIMEOUT_MS = 2000;
+var NODE_TIMEOUT_MS_MAX = 60000;
+var ANSWER_MS_MAX = 100;
+
+class Attempts {
+  #options;
+  #hedges;
+  #usualMs = [0, 0];
+  constructor(options) {
+    this.#options = options;
+    this.#hedges = new RetryBudget(options.platform.nowMs());
+  }
+  get token() {
+    const { token = "" } = this.#options;
+    try {
+      return (typeof token === "function" ? token() : token) ?? "";
+    } catch (cause) {
+      const detail = `Cannot get a token: ${messageOf(cause)}`;
+      throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
+    }
+  }
+  run(running, first, read) {
+    const { clock, call, outgoing, attemptMs: budgetMs } = running;
+    const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
+    const all = [];
+    const cancel = (reason, winner) => {
+      for (const sent of all)
+        if (sent !== winner)
+          sent.controller.abort(reason);
+    };
+    this.#hedges.pay();
+    return clock.wait((resolve, reject) => {
+      const send = (node) => {
+        const silentMs = clock.idleTime(() => node.health.heardMs);
+        const controller = new AbortController;
+        const sent = { node, controller, sinceMs: clock.spentMs, silentMs };
+        const end = (settle, value) => {
+          if (controller.signal.aborted)
+            return;
+          const { lane } = call;
+          if (lane)
+            lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
+          settle(value);
+          cancel(undefined, sent);
+        };
+        all.push(sent);
+        this.#exchange(running, sent, budgetMs - waitedMs(), read).then((answer) => end(resolve, answer), (thrown) => node === first ? end(reject, thrown) : this.#hedgeFailed(sent, thrown));
+      };
+      const check = () => {
+        const ms = waitedMs();
+        if (ms >= budgetMs)
+          throw timeoutError(running, budgetMs);
+        const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
+        if (hedge !== undefined)
+          send(hedge);
+        if (outgoing !== undefined)
+          call.turn?.moved(this.#options.platform.nowMs() - ms);
+        if (budgetMs === Infinity && !this.#hasChoice)
+          return Infinity;
+        return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
+      };
+      send(first);
+      return { check, cancel };
+    });
+  }
+  get #hasChoice() {
+    const { pool, isRetryingProblems } = this.#options;
+    return isRetryingProblems && pool.size > 1;
+  }
+  #slowMs({ call }) {
+    return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]);
+  }
+  #checkSlowness(running, all) {
+    const { pool, platform, retries } = this.#options;
+    const { call, clock, failedCount, outgoing } = running;
+    const last = all.at(-1);
+    const slowMs = this.#slowMs(running);
+    const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
+    if (!isSlow || !this.#hasChoice || outgoing !== undefined)
+      return;
+    const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
+    const wasSuspect = last.node.health.state !== "up";
+    if (silentMs >= slowMs)
+      pool.wasSilent(last.node, nowMs);
+    const used = [...running.tried, ...all.map(({ node }) => node)];
+    if (all.length > Math.min(HEDGES_MAX, retries) || !pool.hasFresh(used))
+      return;
+    const isHung = wasSuspect && silentMs >= 2 * slowMs;
+    if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
+      throw timeoutError(running, silentMs);
+    if (call.isWrite)
+      return;
+    const isHedged = call.isSmall ? silentMs >= slowMs || this.#hedges.take(nowMs) : isHung;
+    return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
+  }
+  #hedgeFailed({ node, controller }, thrown) {
+    if (!controller.signal.aborted && !(thrown instanceof HutchError))
+      node.health.failed(this.#options.platform.nowMs());
+  }
+  async #exchange(running, sent, budgetMs, read) {
+    const { platform, pool } = this.#options;
+    const { request, call, outgoing } = running;
+    const { node, controller } = sent;
+    const init = requestInit(request, this.#headers(running, budgetMs));
+    if (budgetMs !== Infinity || call.signal !== undefined || this.#hasChoice)
+      init.signal = controller.signal;
+    const startMs = platform.nowMs();
+    const onBegin = (abandon) => controller.signal.onabort = abandon;
+    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
+    const response = await (own || (outgoing ?? platform).send(addressOf(node.url, request), init));
+    sent.response = checkedAnswer(response, node.url);
+    const nowMs = platform.nowMs();
+    pool.answered(node, response.headers.get("X-Node"), nowMs);
+    if (call.isSmall) {
+      const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
+      this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
+    }
+    return read(response);
+  }
+  #headers({ call, request, isChosen, failedCount }, budgetMs) {
+    const { token } = this;
+    const mustTell = isChosen || call.lane !== undefined;
+    const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);
+    return {
+      Authorization: token && `Bearer ${token}`,
+      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
+      "X-Session": call.lane?.token
+    };
+  }
+}
+function nodeTimeout(budgetMs) {
+  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
+  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
+}
+
+// src/client/transport.ts
+var PAUSE_MS_MIN4 = 50;
+var PAUSE_MS_MAX3 = 2000;
+var ATTEMPT_MS_MIN = 50;
+var CONCURRENCY_DEFAULT = 128;
+var CONCURRENCY_TOTAL = 2048;
+var SHARES = {
+  read: 1,
+  write: 1,
+  lease: 1,
+  upload: 1 / 8,
+  stream: Infinity,
+  job: 1 / 32
+};
+var OVERLOADS_MAX = 60;
+var WAIT_STEP_MS_MAX = 2500;
+
+class Transport {
+  options;
+  attempts;
+  #budget;
+  #movedMs = -Infinity;
+  constructor(options) {
+    this.options = options;
+    this.attempts = new Attempts(options);
+    this.#budget = new RetryBudget(options.platform.nowMs());
+  }
+  async run(request, call, read) {
+    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
+    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
+    const outgoing = isOutgoing(request.body) ? request.body : undefined;
+    const running = {
+      request,
+      call,
+      clock: new CallClock(platform, call.signal),
+      outgoing,
+      timeoutMs,
+      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
+      attemptMs: 0,
+      failedCount: 0,
+      overloadCount: 0,
+      deadlineMs: outgoing === undefined ? timeoutMs - (call.turn?.spentMs ?? 0) : Infinity,
+      tried: [],
+      failures: [],
+      remedy: "",
+      isUncertain: false
+    };
+    call.signal?.throwIfAborted();
+    this.#budget.pay();
+    const lane = call.lane?.queue;
+    if (lane?.enter(1) === false)
+      await this.#wait(running, lane);
+    const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
+    try {
+      for (;; ) {
+        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
+        const queue = node.queues[kind] ??= new CallQueue;
+        const isWaiting = !queue.enter(this.#runningMax(kind));
+        if (isWaiting)
+          await this.#wait(running, queue, node);
+        try {
+          if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried))
+            continue;
+          running.attemptMs = this.#budgetMs(running);
+          const answer = await this.attempts.run(running, node, read);
+          this.#moved(running, queue);
+          return answer;
+        } catch (thrown) {
+          await this.#afterFailure(running, node, queue, thrown);
+        } finally {
+          queue.leave();
+        }
+      }
+    } finally {
+      lane?.leave();
+    }
+  }
+  #runningMax(kind) {
+    const { pool, concurrency } = this.options;
+    return SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size));
+  }
+  #moved({ call }, queue) {
+    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
+    call.turn?.moved();
+  }
+  async #wait(running, queue, node) {
+    const { platform, pool, concurrency } = this.options;
+    const { call, clock, outgoing, isChosen, timeoutMs } = running;
+    const hasFixedDeadline = isChosen && outgoing === undefined;
+    const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
+    const movedMs = () => {
+      if (outgoing !== undefined && node?.health.state !== "down")
+        return platform.nowMs();
+      return hasFixedDeadline ? -Infinity : node === undefined ? this.#movedMs : queue.movedMs;
+    };
+    const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
+    const idleMs = clock.idleTime(movedMs);
+    if (queue.waitingCount >= WAITING_CALLS_MAX)
+      throw notSentError(running, node);
+    await clock.wait((resolve) => {
+      const cancel = queue.wait(resolve, running.failedCount > 0);
+      const check = () => {
+        const ms = idleMs();
+        if (ms >= limitMs)
+          throw notSentError(running, node);
+        if (mayExceed && ms >= limitMs / 4 && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+          cancel();
+          resolve();
+        }
+        call.turn?.moved(movedMs());
+        return Math.min(limitMs - ms, limitMs / 4, WAIT_STEP_MS_MAX);
+      };
+      return { check, cancel };
+    });
+    call.turn?.moved(movedMs());
+    if (outgoing !== undefined)
+      return;
+    running.deadlineMs = clock.spentMs + limitMs - idleMs();
+    if (clock.spentMs < running.deadlineMs)
+      return;
+    queue.leave();
+    throw notSentError(running, node);
+  }
+  async #afterFailure(running, node, queue, thrown) {
+    const { platform, isRetryingProblems, isPatient } = this.options;
+    const { call, clock, tried, outgoing } = running;
+    if (call.signal?.aborted)
+      throw thrown;
+    const error = asRequestError(thrown, running, node.url);
+    if (isNodeAtFault(running, error))
+      node.health.failed(platform.nowMs());
+    if (!tried.includes(node))
+      tried.push(node);
+    const isOverload = error.code === "overloaded" && error.retry === "safe";
+    const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
+    const isBehindJobs = isFree && call.kind === "job" && !running.isChosen;
+    if (isBehindJobs)
+      running.deadlineMs = clock.spentMs + running.timeoutMs;
+    if (isBehindJobs || error.status > 0 && error.status < 500)
+      this.#moved(running, queue);
+    const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
+    const isOver = !isFree && this.#isLast(running) || outgoing?.isRepeatable === false;
+    if (!isRetried || isOver)
+      throw finalError(running, error);
+    const pauseMs = isRetryingProblems ? this.#pauseMs(running, error) : 0;
+    if (clock.spentMs + pauseMs >= running.deadlineMs)
+      throw finalError(running, error);
+    if (isRetryingProblems && !isFree && !this.#isAffordable(running, error))
+      throw finalError(running, error);
+    running.failedCount++;
+    if (isFree)
+      running.overloadCount++;
+    if (error.retry === "safe-with-idempotency-key")
+      running.isUncertain = call.isWrite;
+    if (pauseMs > 0)
+      await sleep(platform, pauseMs, call.signal);
+    clock.spentMs += pauseMs;
+  }
+  #isLast({ failedCount, overloadCount }) {
+    return failedCount - overloadCount >= this.options.retries;
+  }
+  #isAffordable({ tried, failedCount }, { status, cause }) {
+    const { platform, pool } = this.options;
+    const wasClosed = status === 408 || status === 0 && cause && !wasNeverSent(cause);
+    if (wasClosed && failedCount === 0 || status === 0 && pool.hasFresh(tried))
+      return true;
+    return this.#budget.take(platform.nowMs());
+  }
+  #pauseMs({ tried, failedCount }, error) {
+    const { platform, pool } = this.options;
+    const isElsewhere = pool.hasFresh(tried);
+    if (isElsewhere && error.status === 0)
+      return 0;
+    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** failedCount, PAUSE_MS_MAX3);
+    return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
+  }
+  #budgetMs(running) {
+    if (running.outgoing !== undefined)
+      return running.timeoutMs;
+    const leftMs = running.deadlineMs - running.clock.spentMs;
+    if (this.#isLast(running))
+      return Math.max(leftMs, 1);
+    return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
+  }
+}
+function isNodeAtFault({ attemptMs, timeoutMs }, error) {
+  if (error.status !== 0)
+    return error.code === "shutting-down";
+  return error.code === "node-unreachable" || error.retry !== "no" && attemptMs >= timeoutMs / 4;
 }
 
 // src/base/home.ts
@@ -3182,7 +3771,8 @@ function callsOf(options) {
     ...sendingOf(options, urls),
     ...options.platform
   };
-  const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length));
+  const probe = IS_WORKERD ? undefined : (node) => void probeHealth(platform, node);
+  const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length), probe);
   const transport = new Transport({
     platform,
     pool,

@@ -28,26 +28,6 @@ function joinBytes(parts) {
   return joined;
 }
 
-// src/base/errors.ts
-function messageOf(thrown) {
-  return thrown instanceof Error ? thrown.message : String(thrown);
-}
-
-// src/adapters/next/shared-store.ts
-import {
-  HutchClient,
-  HutchError
-} from "./client.js";
-
-// src/adapters/newest.ts
-import { bytes } from "./client.js";
-function newest(siblings) {
-  return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
-}
-function plainBucket(client, name) {
-  return client.bucket(name, { codec: bytes(), resolve: (siblings) => newest(siblings).value });
-}
-
 // src/adapters/next/packed.ts
 var LINE_END = 10;
 function pack({ head, parts }) {
@@ -65,6 +45,27 @@ function unpack(stored) {
   throw new Error(`Cannot read a cache entry: it has ${stored.length} bytes, want ${offset}`);
 }
 
+// src/base/errors.ts
+function messageOf(thrown) {
+  return thrown instanceof Error ? thrown.message : String(thrown);
+}
+
+// src/adapters/next/shared-store.ts
+import {
+  HutchClient,
+  HutchError
+} from "./client.js";
+
+// src/adapters/newest.ts
+import { bytes } from "./client.js";
+function newest(siblings) {
+  return siblings.reduce((a, b) => b.hlc > a.hlc ? b : a);
+}
+function plainBucket(client, name) {
+  const codec = { ...bytes(), encode: (value) => value };
+  return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
+}
+
 // src/adapters/next/shared-store.ts
 var LIFE_SECONDS = 30 * 86400;
 var PAUSE_MS = 2000;
@@ -76,6 +77,7 @@ class SharedStore {
   world;
   #options;
   #buckets;
+  #writes = new Map;
   #awayUntilMs = 0;
   #complaint = "";
   #silentUntilMs = 0;
@@ -132,16 +134,30 @@ class SharedStore {
     const stored = await this.#made.entries.get(await this.keyOf(kind, name));
     return stored === undefined ? undefined : unpack(stored);
   }
-  async write(kind, name, entry, seconds) {
-    const ttl = Math.ceil(Math.min(Math.max(seconds, 1), LIFE_SECONDS));
-    const { entries } = this.#made;
-    const key = await this.keyOf(kind, name);
+  async inOrder(id, prepare) {
+    const writes = this.#writes.get(id) ?? { called: 0, sent: 0, ended: 0 };
+    const own = ++writes.called;
+    this.#writes.set(id, writes);
+    const write = async (kind, name, entry, seconds) => {
+      const ttl = Math.ceil(Math.min(Math.max(seconds, 1), LIFE_SECONDS));
+      const { entries } = this.#made;
+      const key = await this.keyOf(kind, name);
+      if (writes.sent > own)
+        return;
+      writes.sent = own;
+      try {
+        await entries.put(key, entry, { context: "", ttl });
+      } catch (thrown) {
+        if (thrown instanceof HutchError && thrown.retry === "no" && writes.sent === own)
+          await entries.delete(key, { context: "" });
+        throw thrown;
+      }
+    };
     try {
-      await entries.put(key, pack(entry), { context: "", ttl });
-    } catch (thrown) {
-      if (thrown instanceof HutchError && thrown.retry === "no")
-        await entries.delete(key, { context: "" });
-      throw thrown;
+      await prepare(write);
+    } finally {
+      if (++writes.ended === writes.called)
+        this.#writes.delete(id);
     }
   }
   async keyOf(kind, name) {
@@ -185,11 +201,13 @@ class PageCache {
   async set(key, value, context = {}) {
     const { fetchCache: isFetch = false, cacheControl } = context;
     const lastModified = this.#store.world.nowMs();
-    await this.#store.ask(async () => {
-      const place = await this.#placeOf(key, isFetch);
-      const entry = entryOf({ lastModified, value, cacheControl });
-      await this.#store.write(...place, entry, cacheControl?.expire ?? LIFE_SECONDS);
-    }, undefined);
+    const seconds = cacheControl?.expire ?? LIFE_SECONDS;
+    const prepare = async (write) => {
+      const entry = pack(entryOf({ lastModified, value, cacheControl }));
+      await write(...await this.#placeOf(key, isFetch), entry, seconds);
+    };
+    const id = isFetch ? `fetch/${key}` : `page/${this.#server.serverDistDir}/${key}`;
+    await this.#store.ask(() => this.#store.inOrder(id, prepare), undefined);
   }
   revalidateTag(tags, durations) {
     return this.#tags.invalidate(typeof tags === "string" ? [tags] : tags, durations);
@@ -348,13 +366,13 @@ class UseCache {
     }, undefined);
   }
   async set(key, pending) {
-    const writing = this.#write(key, pending);
+    const writing = this.#store.inOrder(`use/${key}`, (write) => this.#write(key, pending, write));
     this.#writing.set(key, writing);
     await writing;
     if (this.#writing.get(key) === writing)
       this.#writing.delete(key);
   }
-  async #write(key, pending) {
+  async #write(key, pending, write) {
     try {
       const { value, ...head } = await pending;
       if (head.expire <= 0)
@@ -362,7 +380,7 @@ class UseCache {
       const part = new Uint8Array(await new Response(value).arrayBuffer());
       const entry = { head, parts: [part] };
       const seconds = Math.min(head.expire, LIFE_SECONDS);
-      await this.#store.ask(() => this.#store.write("use", key, entry, seconds), undefined);
+      await this.#store.ask(() => write("use", key, pack(entry), seconds), undefined);
     } catch {}
   }
   async getExpiration(tags) {

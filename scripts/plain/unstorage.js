@@ -16,7 +16,8 @@ function newest(siblings) {
 }
 var KEEP_SIBLINGS = { writeBack: false };
 function plainBucket(client, name) {
-  return client.bucket(name, { codec: bytes(), resolve: (siblings) => newest(siblings).value });
+  const codec = { ...bytes(), encode: (value) => value };
+  return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }
 
 // src/adapters/unstorage.ts
@@ -43,8 +44,8 @@ function hutchDriver(options) {
     getItemRaw: async (key) => await bucket.get(pathOf(key), KEEP_SIBLINGS) ?? null,
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
-      const ttl = item?.ttl;
-      await put(key, new Uint8Array(await new Response(value).arrayBuffer()), { ttl });
+      const reading = new Response(value).arrayBuffer();
+      await put(key, reading.then((buffer) => new Uint8Array(buffer)), { ttl: item?.ttl });
     },
     async removeItem(key) {
       await bucket.delete(pathOf(key), { context: "" });

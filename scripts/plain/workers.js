@@ -54,7 +54,8 @@ function newest(siblings) {
 }
 var KEEP_SIBLINGS = { writeBack: false };
 function plainBucket(client, name) {
-  return client.bucket(name, { codec: bytes(), resolve: (siblings) => newest(siblings).value });
+  const codec = { ...bytes(), encode: (value) => value };
+  return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }
 
 // src/adapters/workers/kv-namespace.ts
@@ -92,11 +93,11 @@ class KvNamespace {
     const { expirationTtl: ttl, expiration, metadata } = options;
     checkKey("PUT", key);
     const storedMetadata = metadata === undefined || metadata === null ? undefined : { [METADATA]: JSON.stringify(metadata) };
-    const stored = await bytesOf(value);
-    await asKv("PUT", () => this.#bucket.put(key, stored, {
+    const expiresAt = expiration === undefined ? undefined : instantOf(expiration);
+    await asKv("PUT", () => this.#bucket.put(key, bytesOf(value), {
       context: "",
       ttl,
-      expiresAt: expiration === undefined ? undefined : instantOf(expiration),
+      expiresAt,
       metadata: storedMetadata
     }));
   }
@@ -219,7 +220,7 @@ function limited() {
 }
 function checkLength(length) {
   if (length > VALUE_BYTES_MAX)
-    throw refusal("PUT", "value-too-large", 413, `Value length of ${length} exceeds limit of ${VALUE_BYTES_MAX}.`);
+    throw new RequestError("value-too-large", `Value length of ${length} exceeds limit of ${VALUE_BYTES_MAX}.`, { status: 413 });
 }
 // src/adapters/workers/kv-service.ts
 import { HutchClient, RequestError as RequestError2 } from "./client.js";

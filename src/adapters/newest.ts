@@ -9,7 +9,11 @@ export function newest<Value>(siblings: readonly Sibling<Value>[]): Sibling<Valu
 /** For reads: the older siblings stay, so that a read deletes nothing. The next write replaces them. */
 export const KEEP_SIBLINGS = { writeBack: false } as const;
 
+/** A value may be a promise, so that a write takes its place among the writes of its key before its bytes are read. */
+export type PlainBucket = Bucket<Uint8Array, Uint8Array | Promise<Uint8Array>>;
+
 /** A bucket of bytes in which each key resolves to its newest value. */
-export function plainBucket(client: HutchClient, name: string): Bucket<Uint8Array> {
-  return client.bucket(name, { codec: bytes(), resolve: (siblings) => newest(siblings).value });
+export function plainBucket(client: HutchClient, name: string): PlainBucket {
+  const codec = { ...bytes(), encode: (value: Uint8Array | Promise<Uint8Array>) => value };
+  return client.bucket(name, { codec, resolve: (siblings) => newest(siblings).value });
 }

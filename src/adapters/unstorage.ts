@@ -6,9 +6,9 @@
  * Keys lie in the bucket as with the http driver on `/unstorage/{bucket}`, so both may be used on the same one.
  */
 
-import { type Bucket, HutchClient, type HutchClientOptions } from "../client/index.ts";
+import { HutchClient, type HutchClientOptions } from "../client/index.ts";
 import { utf8 } from "../base/bytes.ts";
-import { KEEP_SIBLINGS, plainBucket } from "./newest.ts";
+import { KEEP_SIBLINGS, plainBucket, type PlainBucket } from "./newest.ts";
 
 /** The nodes are named by `urls`, with the other client options, or by an existing `client`. */
 export interface DriverOptions extends Partial<HutchClientOptions> {
@@ -49,7 +49,11 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
   const { separator = "/" } = options;
   const bucket = plainBucket(client, name);
   const pathOf = (key: string): string => key.replaceAll(":", separator);
-  const put = async (key: string, value: Uint8Array, item: ItemOptions = {}): Promise<void> => {
+  const put = async (
+    key: string,
+    value: Uint8Array | Promise<Uint8Array>,
+    item: ItemOptions = {},
+  ): Promise<void> => {
     const ttl = item.ttl ?? options.ttl;
     await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl });
   };
@@ -66,8 +70,12 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     setItem: (key, value, item) => put(key, utf8(value), item),
     async setItemRaw(key, value, item) {
       // Accepts any response body: bytes, a string, a Blob, a stream.
-      const ttl = item?.ttl;
-      await put(key, new Uint8Array(await new Response(value as Blob).arrayBuffer()), { ttl });
+      const reading = new Response(value as Blob).arrayBuffer();
+      await put(
+        key,
+        reading.then((buffer) => new Uint8Array(buffer)),
+        { ttl: item?.ttl },
+      );
     },
     async removeItem(key) {
       await bucket.delete(pathOf(key), { context: "" });
@@ -90,7 +98,7 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
   };
 }
 
-async function deleteAll(bucket: Bucket<Uint8Array>, keys: readonly string[]): Promise<void> {
+async function deleteAll(bucket: PlainBucket, keys: readonly string[]): Promise<void> {
   if (keys.length === 0) return;
   const results = await bucket.batch(keys.map((key) => ({ op: "delete", key })));
   for (const result of results) if (result.kind === "failed") throw result.error;

@@ -10,7 +10,7 @@ import { ValueError } from "./errors.ts";
 const INHERITED_OPTIONS = [
   ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
   ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
-  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches"],
+  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"],
 ];
 
 export function takeOptions<Options extends object>(options: Options): Options {

@@ -33,12 +33,16 @@ export async function batchBody<Value, Input>(
 export function batchResults<Value, Input>(
   answer: unknown,
   operations: readonly BatchOperation<Input>[],
-  codec: Codec<Value, Input>,
+  codecOf: (key: string) => Codec<Value, Input>,
 ): Promise<BatchResult<Value>[]> {
   const results = listIn<BatchResultJson>(answer, "results");
   if (results.length !== operations.length)
     throw unreadable(`${results.length} results of ${operations.length} operations`);
-  return Promise.all(results.map((result, index) => resultOf(result, operations[index]!, codec)));
+  return Promise.all(
+    operations.map((operation, index) =>
+      resultOf(results[index]!, operation, codecOf(operation.key)),
+    ),
+  );
 }
 
 async function resultOf<Value, Input>(

@@ -6,6 +6,8 @@
  *   await carts.put("7", { ...cart, note: "!" });    replaces exactly what was read
  *   await carts.update("7", (now) => ({ ...now, count: (now?.count ?? 0) + 1 }));
  *
+ * The writes of one client to a key take effect in the order of their calls (`write-order.ts`).
+ *
  * A handle remembers the causal contexts of its reads (`context-memory.ts`). It costs nothing to
  * make: take one for each unit of work where several of them may touch the same key at once, or use
  * `update`, which uses only the context of its own read.
@@ -16,12 +18,12 @@ import { HutchError } from "../base/errors.ts";
 import { takeBytes, takeOptions } from "./arguments.ts";
 import { batchBody, batchResults } from "./batch.ts";
 import type { Calls } from "./calls.ts";
-import { type Codec, bytes, encodedBy, text } from "./codecs.ts";
+import { type Codec, bytes, encodedBy, text, naming } from "./codecs.ts";
 import { encodeContent } from "./content-encoding.ts";
 import { ContextMemory } from "./context-memory.ts";
 import { RequestError, SiblingsError, isRefused } from "./errors.ts";
 import { keeping, keptOf } from "./kept.ts";
-import { Lease, type LeaseOptions } from "./lease.ts";
+import { Lease, type LeaseOptions, type LeaseTarget } from "./lease.ts";
 import { type PageJson, listedPage, listQuery, readPage } from "./listing.ts";
 import {
   type RawEntry,
@@ -75,6 +77,7 @@ import type {
 import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./upload.ts";
 import type { WatchLine } from "./watching.ts";
 import { type HeaderFields, type WireRequest, bucketPath, keyPath, writeHeaders } from "./wire.ts";
+import type { Turn } from "./write-order.ts";
 
 export const UPDATE_ATTEMPTS_MAX = 10;
 const UPDATE_PAUSE_MS_MIN = 10;
@@ -111,11 +114,8 @@ export class Bucket<Value, Input = Value> {
     options = takeOptions(options);
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
-    if (raw.kind === "value") {
-      // Looking through all headers for metadata is a third of what a read costs here.
-      this.#contexts.set(key, raw.headers.get("X-Causal-Context") ?? "");
-      return this.#options.codec.decode(raw.bytes);
-    }
+    // Looking through all headers for metadata is a third of what a read costs here.
+    if (raw.kind === "value") return this.#codecOf(key).decode(raw.bytes);
     const entry = await this.#entry(raw, key, options);
     if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
     return entry.value;
@@ -127,28 +127,47 @@ export class Bucket<Value, Input = Value> {
     return this.#entry(await this.#read(key, options), key, options);
   }
 
-  #read(key: string, options: ReadOptions<Value, Input>): RawEntry | Promise<RawEntry> {
+  #codecOf(key: string): Codec<Value, Input> {
+    return naming(this.#options.codec, this.name, key);
+  }
+
+  /** Reads the key, and remembers its context. */
+  #read(
+    key: string,
+    options: ReadOptions<Value, Input>,
+    turn?: Turn,
+  ): RawEntry | Promise<RawEntry> {
     const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
     if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
       throw new RequestError(
         "bad-request",
         `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`,
       );
-    const raw = this.#calls.read(this.name, key, options, maxStalenessMs);
-    if (maxStalenessMs === 0) return raw;
-    return "then" in raw ? raw.then(copyOf) : copyOf(raw);
+    const contexts = this.#contexts;
+    const since = contexts.writeCount;
+    const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness;
+    const remember = (raw: RawEntry): RawEntry => {
+      const context = raw.headers.get("X-Causal-Context") ?? "";
+      // A write with a stale context would become a sibling, except in a strong bucket, which refuses it.
+      const isUsable =
+        !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
+      contexts.set(key, isUsable ? context : "", since);
+      return isBounded ? copyOf(raw) : raw;
+    };
+    const raw = this.#calls.read(this.name, key, options, maxStalenessMs, turn);
+    return "then" in raw ? raw.then(remember) : remember(raw);
   }
 
   async #entry(
     raw: RawEntry,
     key: string,
     options: ReadOptions<Value, Input>,
+    turn?: Turn,
   ): Promise<Entry<Value>> {
-    const entry = await entryOf(raw, key, this.#options.codec);
-    this.#contexts.set(key, entry.context);
+    const entry = await entryOf(raw, key, this.#codecOf(key));
     const resolve = options.resolve ?? this.#options.resolve;
     return entry.kind === "siblings" && resolve !== undefined
-      ? this.#resolve(entry, resolve, options)
+      ? this.#resolve(entry, resolve, options, turn)
       : entry;
   }
 
@@ -160,8 +179,20 @@ export class Bucket<Value, Input = Value> {
   /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
     options = takeOptions(options);
-    const encoded = await encodedBy(this.#options.codec, value);
-    return this.#write("PUT", key, options, await encodeContent(encoded, options.contentEncoding));
+    const body = this.#bodyOf(value, options);
+    return this.#inTurn(key, (turn) => this.#write(key, options, body, turn));
+  }
+
+  async #bodyOf(value: Input, { contentEncoding }: WriteOptions): Promise<Uint8Array | string> {
+    return encodeContent(await encodedBy(this.#options.codec, value), contentEncoding);
+  }
+
+  #inTurn<Result>(
+    key: string,
+    write: (turn: Turn) => Promise<Result>,
+    isCommuting = false,
+  ): Promise<Result> {
+    return this.#calls.order.run([`${this.name}/${key}`], isCommuting, write);
   }
 
   /**
@@ -172,11 +203,12 @@ export class Bucket<Value, Input = Value> {
    *   await media.upload("video.mp4", file, { onProgress: (done, total) => show(done, total) });
    */
   async upload(key: string, source: UploadSource, options: UploadOptions = {}): Promise<Written> {
-    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...write } = options;
+    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = takeOptions(options);
     const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
+    const write = { ...others, timeoutMs, contentType };
     try {
-      return await this.#write("PUT", key, { ...write, timeoutMs, contentType }, body);
+      return await this.#inTurn(key, (turn) => this.#write(key, write, body, turn));
     } catch (thrown) {
       throw body.reasonFor(thrown, "a Blob, or a function that opens the stream again");
     }
@@ -192,22 +224,23 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
   async download(key: string, options: DownloadOptions = {}): Promise<Download | undefined> {
+    const since = this.#contexts.writeCount;
     const begun = await this.#calls.download(this.name, key, takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.set(key, entry.context);
+      this.#contexts.set(key, entry.context, since);
       if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
       return undefined;
     }
     const { headers, stream, sizeBytes } = begun;
     const facts = factsOf(headers);
-    this.#contexts.set(key, facts.context);
+    this.#contexts.set(key, facts.context, since);
     return { key, stream, sizeBytes, ...facts };
   }
 
   /** Deletes a key. An absent key is no error. */
   delete(key: string, options: WriteOptions = {}): Promise<Written> {
-    return this.#write("DELETE", key, options);
+    return this.#inTurn(key, (turn) => this.#write(key, takeOptions(options), undefined, turn));
   }
 
   /**
@@ -242,13 +275,19 @@ export class Bucket<Value, Input = Value> {
     change: Patch | NoInfer<Given>,
     options: PatchOptions = {},
   ): Promise<Value | undefined> {
+    options = takeOptions(options);
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
     const request = { method: "PATCH", path: keyPath(this.name, key), headers, body } as const;
-    const raw = await this.#calls.key(this.name, key, request, options, readRawEntry);
-    const entry = await entryOf(raw, key, this.#options.codec);
-    this.#contexts.set(key, entry.context);
+    const send = async (turn: Turn): Promise<RawEntry> => {
+      await this.#calls.reached(turn, options);
+      const raw = await this.#calls.key(this.name, key, request, options, readRawEntry, turn);
+      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true);
+      return raw;
+    };
+    const raw = await this.#inTurn(key, send, commutes(change, options));
+    const entry = await entryOf(raw, key, this.#codecOf(key));
     if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
     return entry.value;
   }
@@ -256,8 +295,7 @@ export class Bucket<Value, Input = Value> {
   /** Writes a value under a new key, which sorts by time. */
   async add(value: Input, options: WriteOptions = {}): Promise<Written> {
     options = takeOptions(options);
-    const encoded = await encodedBy(this.#options.codec, value);
-    const body = await encodeContent(encoded, options.contentEncoding);
+    const body = await this.#bodyOf(value, options);
     const headers = this.#writeHeaders(options, "");
     const path = bucketPath("kv", this.name);
     const request = { method: "POST", path, headers, body } as const;
@@ -279,26 +317,37 @@ export class Bucket<Value, Input = Value> {
    * siblings rare. An unknown outcome is thrown, never taken for a refusal: the change may have
    * been made already.
    */
-  async update(
+  update(
     key: string,
     change: Change<Value, Input>,
     options: UpdateOptions<Value, Input> = {},
   ): Promise<Updated<Value, Input>> {
-    options = takeOptions(options);
+    return this.#inTurn(key, (turn) => this.#update(key, change, takeOptions(options), turn));
+  }
+
+  async #update(
+    key: string,
+    change: Change<Value, Input>,
+    options: UpdateOptions<Value, Input>,
+    turn: Turn,
+  ): Promise<Updated<Value, Input>> {
     const { resolve: _, writeBack: __, ...write } = options;
     const { platform } = this.#calls;
     for (let attempt = 0; ; attempt++) {
-      const entry = await this.getEntry(key, { ...options, maxStalenessMs: 0 });
+      await this.#calls.reached(turn, options);
+      const raw = await this.#read(key, { ...options, maxStalenessMs: 0 }, turn);
+      const entry = await this.#entry(raw, key, options, turn);
       if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
-      const value = await change(entry.value);
+      const value = await turn.calling(() => change(entry.value));
       if (value === undefined) return { value: entry.value, written: undefined };
       const { context = entry.context } = options;
+      const conditional =
+        entry.kind === "value"
+          ? { ...keeping(entry, write), context, ifMatch: entry.etag }
+          : { ...write, context, ifNoneMatch: "*" };
       try {
-        const written =
-          entry.kind === "value"
-            ? this.put(key, value, { ...keeping(entry, write), context, ifMatch: entry.etag })
-            : this.put(key, value, { ...write, context, ifNoneMatch: "*" });
-        return { value, written: await written };
+        const body = this.#bodyOf(value, conditional);
+        return { value, written: await this.#write(key, conditional, body, turn) };
       } catch (thrown) {
         if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX) throw thrown;
       }
@@ -312,9 +361,14 @@ export class Bucket<Value, Input = Value> {
    * process holds it. The bucket has to be strong.
    */
   lease(key: string, options: LeaseOptions = {}): Promise<Lease | undefined> {
-    // A renewal does not wait behind a burst of other writes.
+    // A renewal waits neither behind a burst of other writes, nor behind the calls that compete for its key.
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
-    return Lease.take(texts, this.#calls.platform, key, options);
+    const target: LeaseTarget = {
+      put: (_, value, write) =>
+        write.ifMatch ? texts.#write(key, write, value) : texts.put(key, value, write),
+      delete: (_, write) => texts.delete(key, write),
+    };
+    return Lease.take(target, this.#calls.platform, key, takeOptions(options));
   }
 
   /** One page of keys in byte order. */
@@ -348,7 +402,7 @@ export class Bucket<Value, Input = Value> {
     for await (const page of this.#pages(options, true)) {
       const { keys } = listedPage(page);
       for (const [index, listed] of keys.entries()) {
-        const entry = await entryIn(page.keys[index]!, listed.key, this.#options.codec);
+        const entry = await entryIn(page.keys[index]!, listed.key, this.#codecOf(listed.key));
         yield { ...listed, entry };
       }
     }
@@ -370,14 +424,14 @@ export class Bucket<Value, Input = Value> {
     for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
       if (line.id !== undefined) marker = line.id;
       else if (line.ready === true) onReady?.();
-      else yield { ...(await changedOf(line, this.#options.codec)), marker };
+      else yield { ...(await changedOf(line, (key) => this.#codecOf(key))), marker };
     }
   }
 
   /**
    * Up to 1,000 operations in one request; not atomic, in order for each key. Results have the
    * indexes of their operations; one that failed is `{ kind: "failed", error }`. Outside of
-   * sessions, and it neither uses nor keeps contexts.
+   * sessions, and it does not use the handle's contexts.
    */
   async batch(
     operations: readonly BatchOperation<Input>[],
@@ -385,37 +439,52 @@ export class Bucket<Value, Input = Value> {
   ): Promise<BatchResult<Value>[]> {
     options = takeOptions(options);
     operations = operations.map(takeOptions);
-    const { codec } = this.#options;
-    const isWrite = operations.some(({ op }) => op !== "get");
-    const key = isWrite ? this.#calls.idempotencyKey(options.idempotencyKey) : "";
-    const request = {
-      method: "POST",
-      path: "/v1/batch",
-      headers: { "Content-Type": "application/json", "Idempotency-Key": key },
-      body: await batchBody(this.name, operations, codec),
-    } as const;
-    const answer = await this.#calls.any(request, isWrite, options, readJson).finally(() => {
-      for (const { op, key: written } of operations)
-        if (op !== "get") this.#calls.written(`${this.name}/${written}`);
+    const calls = this.#calls;
+    const writes = operations.filter(({ op }) => op !== "get");
+    const places = new Set(writes.map(({ key }) => `${this.name}/${key}`));
+    const isWrite = writes.length > 0;
+    const headers = {
+      "Content-Type": "application/json",
+      "Idempotency-Key": isWrite ? calls.idempotencyKey(options.idempotencyKey) : "",
+    };
+    const allCommute = writes.every(
+      (write) => write.op === "patch" && commutes(write.patch, write),
+    );
+    return calls.order.run(places, allCommute, async (turn) => {
+      const body = await batchBody(this.name, operations, this.#options.codec);
+      await calls.reached(turn, options);
+      const request = { method: "POST", path: "/v1/batch", headers, body } as const;
+      const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
+        for (const place of places) calls.written(place);
+      });
+      const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
+      for (const [index, result] of results.entries())
+        if (operations[index]!.op !== "get" && result.kind !== "failed")
+          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "");
+      return results;
     });
-    return batchResults(answer, operations, codec);
   }
 
+  /** Sends a PUT, or a DELETE if there is no value. */
   async #write(
-    method: "PUT" | "DELETE",
     key: string,
     options: WriteOptions,
-    body?: WireRequest["body"],
+    value: WireRequest["body"] | Promise<WireRequest["body"]>,
+    turn?: Turn,
   ): Promise<Written> {
-    const context = options.context ?? this.#contexts.get(key);
-    const headers = this.#writeHeaders(options, context, method === "PUT");
+    const contexts = this.#contexts;
+    const [remembered, since] = [contexts.get(key), contexts.writeCount];
+    const body = await value;
     const path = keyPath(this.name, key);
-    const hasNewKey = !options.idempotencyKey;
-    const request = { method, path, headers, hasNewKey, ...(body === undefined ? {} : { body }) };
-    const written = await this.#calls.key(this.name, key, request, options, (response) =>
-      readWritten(response, key),
-    );
-    this.#contexts.set(key, context === "" ? "" : written.context);
+    if (turn !== undefined) await this.#calls.reached(turn, options);
+    const context = options.context ?? contexts.continued(key, remembered, since);
+    const headers = this.#writeHeaders(options, context, body !== undefined);
+    const common = { path, headers, hasNewKey: !options.idempotencyKey };
+    const request: WireRequest =
+      body === undefined ? { method: "DELETE", ...common } : { method: "PUT", ...common, body };
+    const read = (response: Response): Promise<Written> => readWritten(response, key);
+    const written = await this.#calls.key(this.name, key, request, options, read, turn);
+    contexts.written(key, written.context, context !== "");
     return written;
   }
 
@@ -431,12 +500,13 @@ export class Bucket<Value, Input = Value> {
 
   /**
    * Resolves the siblings with the caller's function, and writes the result back over all of them
-   * if that is enabled.
+   * if that is enabled. That write replaces only those siblings, so it needs no turn of its own.
    */
   async #resolve(
     { key, siblings, context, etag }: SiblingsEntry<Value>,
     resolve: Resolve<Value, Input>,
     options: ReadOptions<Value, Input>,
+    turn: Turn | undefined,
   ): Promise<ValueEntry<Value> | AbsentEntry> {
     const { codec } = this.#options;
     // To `resolve`, a sibling whose value was omitted would look like a tombstone.
@@ -452,15 +522,16 @@ export class Bucket<Value, Input = Value> {
       }
       return { context, etag };
     };
-    const input = await resolve(siblings, key);
+    const resolving = (): ReturnType<typeof resolve> => resolve(siblings, key);
+    const input = await (turn === undefined ? resolving() : turn.calling(resolving));
     if (input === undefined) {
-      const deleted = await writeBack(() => this.delete(key, { ...options, context }));
+      const deleted = await writeBack(() => this.#write(key, { ...options, context }, undefined));
       return absentEntry(key, deleted.context);
     }
     const write = keeping(keptOf(siblings), { ...options, context });
     const encoded = await encodedBy(codec, input);
-    const written = await writeBack(async () =>
-      this.#write("PUT", key, write, await encodeContent(encoded, write.contentEncoding)),
+    const written = await writeBack(() =>
+      this.#write(key, write, encodeContent(encoded, write.contentEncoding)),
     );
     return {
       kind: "value",
@@ -497,13 +568,19 @@ export class Bucket<Value, Input = Value> {
   }
 }
 
+/** Increments and additions without a condition give the same value in any order. */
+function commutes(change: Patch, { ifMatch, ifNoneMatch }: PatchOptions): boolean {
+  // A JavaScript caller may pass anything, which the node refuses.
+  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
+}
+
 async function changedOf<Value, Input>(
   line: WatchLine,
-  codec: Codec<Value, Input>,
+  codecOf: (key: string) => Codec<Value, Input>,
 ): Promise<Omit<Changed<Value>, "marker">> {
   const { keyB64, deleted } = line;
   const key = line.key ?? keyB64 ?? "";
   const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
-  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codec);
+  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
   return { key, keyBytes, entry };
 }

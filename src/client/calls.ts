@@ -8,12 +8,19 @@ import { type Incoming, openDownload } from "./download.ts";
 import { type Platform, unlessAborted } from "./platform.ts";
 import { type RawEntry, readBegun, readRawEntry, readStream } from "./readings.ts";
 import type { RingView } from "./ring-view.ts";
+import type { CallKind, TransportCall } from "./running-call.ts";
 import type { Session } from "./session.ts";
-import type { CallKind, Transport, TransportCall } from "./transport.ts";
+import type { Transport } from "./transport.ts";
 import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "./types.ts";
 import { type WatchLine, watchLines } from "./watching.ts";
 import { IS_WORKERD } from "./web-platform.ts";
 import { type HeaderFields, type WireRequest, bucketPath, isOutgoing, keyPath } from "./wire.ts";
+import { type Turn, WriteOrder } from "./write-order.ts";
+
+/** One more clears `durableBuckets`, which the next writes fill again. */
+const DURABLE_BUCKETS_MAX = 1024;
+/** On a slow link, a longer body delays the probe of its node too, so it does not move early. */
+const MOVED_BYTES_MAX = 64 * 1024;
 
 export interface CallsOptions {
   readonly transport: Transport;
@@ -24,6 +31,10 @@ export interface CallsOptions {
   /** The results of reads with a staleness bound. Without it, a bound has no effect. */
   readonly recent?: RecentReads<RawEntry> | undefined;
   readonly kind?: CallKind | undefined;
+  /** Default: a new one, which `with` passes on. */
+  readonly order?: WriteOrder | undefined;
+  /** The buckets that have stored a write on disk. Unlike a cache, they recognise a retry. */
+  readonly durableBuckets?: Set<string>;
 }
 
 export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
@@ -35,9 +46,13 @@ export type Read<Answer> = (response: Response) => Promise<Answer>;
 
 export class Calls {
   readonly #options: CallsOptions;
+  readonly #durableBuckets: Set<string>;
+  readonly order: WriteOrder;
 
   constructor(options: CallsOptions) {
-    this.#options = options;
+    this.order = options.order ?? new WriteOrder(options.transport.options.platform, IS_WORKERD);
+    this.#durableBuckets = options.durableBuckets ?? new Set();
+    this.#options = { ...options, order: this.order, durableBuckets: this.#durableBuckets };
   }
 
   /** Returns a copy with the same nodes, and with these options overridden. */
@@ -92,27 +107,41 @@ export class Calls {
     yield* watchLines(open, this.platform, since, signal);
   }
 
+  /** Only a node can tell whether a result has all that a session has seen, so a session ignores a staleness bound. */
+  get allowsStaleness(): boolean {
+    return this.#options.session === undefined;
+  }
+
+  /** Resolves when the earlier writes of the turn's keys have ended. */
+  reached(turn: Turn, { timeoutMs, signal }: CallOptions): Promise<void> {
+    return turn.reached(
+      (timeoutMs ?? this.#options.transport.options.timeoutMs) || Infinity,
+      signal,
+    );
+  }
+
   /** Reads a key. The result may be shared with other reads, and must not be changed. */
   read(
     bucket: string,
     key: string,
     options: CallOptions,
     maxStalenessMs: number | undefined,
+    turn?: Turn,
   ): RawEntry | Promise<RawEntry> {
-    const { recent, session, transport } = this.#options;
-    // Only a node can tell whether a result has all that a session has seen.
-    if (!maxStalenessMs || recent === undefined || session !== undefined)
+    const { recent, transport } = this.#options;
+    if (!maxStalenessMs || recent === undefined || !this.allowsStaleness)
       return this.key(
         bucket,
         key,
         { method: "GET", path: keyPath(bucket, key) },
         options,
         readRawEntry,
+        turn,
       );
     const { consistency = this.#options.consistency, timeoutMs, signal } = options;
     signal?.throwIfAborted();
     // The result is cached under this token, so all attempts use it.
-    const { token } = transport;
+    const { token } = transport.attempts;
     // Other calls may wait for the same request, so the signal ends only this call's wait.
     const load = (allowedMs: number): Promise<Loaded<RawEntry>> => {
       const headers = {
@@ -146,20 +175,45 @@ export class Calls {
     request: WireRequest,
     options: CallOptions,
     read: Read<Answer>,
+    turn?: Turn,
   ): Promise<Answer> {
     const { ring, session, transport, kind } = this.#options;
     const isWrite = request.method !== "GET" && request.method !== "HEAD";
+    const levelled = this.#levelled(request, options);
     const call: TransportCall = {
       isWrite,
       owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
       timeoutMs: options.timeoutMs,
       signal: options.signal,
       kind,
+      turn,
       lane: session?.laneOf(`${bucket}/${key}`),
       isSmall: read !== readBegun && !isOutgoing(request.body),
+      mayMove: isWrite && this.#mayMove(bucket, levelled),
     };
-    const answer = transport.run(this.#levelled(request, options), call, read);
-    return isWrite ? answer.finally(() => this.written(`${bucket}/${key}`)) : answer;
+    if (!isWrite) return transport.run(levelled, call, read);
+    const readNoting = (response: Response): Promise<Answer> => {
+      this.#noteDurability(bucket, response.headers.get("X-Acks"));
+      return read(response);
+    };
+    return transport
+      .run(levelled, call, readNoting)
+      .finally(() => this.written(`${bucket}/${key}`));
+  }
+
+  /** Two concurrent attempts are harmless in a strong bucket, and for a plain PUT or DELETE of an ordinary one. */
+  #mayMove(bucket: string, { method, headers = {}, body = "" }: WireRequest): boolean {
+    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX) return false;
+    const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
+    return headers["X-Consistency"] === "STRONG" || (isPlain && this.#durableBuckets.has(bucket));
+  }
+
+  #noteDurability(bucket: string, acks: string | null): void {
+    const buckets = this.#durableBuckets;
+    if (acks === null) return;
+    if (buckets.size >= DURABLE_BUCKETS_MAX) buckets.clear();
+    if (/durable=[1-9]/.test(acks)) buckets.add(bucket);
+    else buckets.delete(bucket);
   }
 
   /** A request that is not about one key. */
@@ -168,6 +222,7 @@ export class Calls {
     isWrite: boolean,
     options: CallOptions,
     read: Read<Answer>,
+    turn?: Turn,
   ): Promise<Answer> {
     const { transport, kind } = this.#options;
     const call: TransportCall = {
@@ -175,6 +230,7 @@ export class Calls {
       timeoutMs: options.timeoutMs,
       signal: options.signal,
       kind,
+      turn,
     };
     return transport.run(this.#levelled(request, options), call, read);
   }

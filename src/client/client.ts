@@ -295,7 +295,7 @@ export class Client {
 
 async function readReading(response: Response): Promise<Reading> {
   const raw = await readRawEntry(response);
-  if (raw.kind === "absent") return raw;
+  if (raw.kind === "absent") return { kind: raw.kind, context: raw.context };
   const { context, contentType, etag, expiresAt = "" } = factsOf(raw.headers);
   // The OpenAPI document defines the fields.
   if (raw.kind === "siblings")

@@ -34,6 +34,27 @@ export async function encodedBy<Value, Input>(
   return typeof encoded === "string" ? wellFormed(encoded) : takeBody(encoded);
 }
 
+/** Returns a codec for reading one key, whose `ValueError` names that key. */
+export function naming<Value, Input>(
+  codec: Codec<Value, Input>,
+  bucket: string,
+  key: string,
+): Codec<Value, Input> {
+  const fail = (thrown: unknown): never => {
+    if (thrown instanceof ValueError) thrown.message += ` (key "${key}" of bucket "${bucket}")`;
+    throw thrown;
+  };
+  const decode = (stored: Uint8Array): Value | Promise<Value> => {
+    try {
+      const value = codec.decode(stored);
+      return value instanceof Promise ? value.catch(fail) : value;
+    } catch (thrown) {
+      return fail(thrown);
+    }
+  };
+  return { contentType: codec.contentType, encode: (value) => codec.encode(value), decode };
+}
+
 /** Values as they are. */
 export function bytes(contentType = "application/octet-stream"): Codec<Uint8Array> {
   return { contentType, encode: (value) => value, decode: (value) => value };

@@ -7,9 +7,10 @@
  */
 
 import { messageOf } from "../base/errors.ts";
+import { inTime } from "./call-clock.ts";
 import { formatOf } from "./content-encoding.ts";
 import { RequestError, ValueError } from "./errors.ts";
-import { type Platform, sleep } from "./platform.ts";
+import { type Platform, sleep, whenAborted } from "./platform.ts";
 import { isAwayOrBusy } from "./retry.ts";
 import { unreadable } from "./readings.ts";
 import type { Transport } from "./transport.ts";
@@ -123,20 +124,19 @@ export class Incoming {
 
   #asStream(): ReadableStream<Uint8Array> {
     const { signal } = this.#options;
-    let onAbort = (): void => undefined;
+    let stopListening = (): void => undefined;
     const end = (): void => {
       this.#isOpen = false;
       this.#answer?.cancel();
-      signal?.removeEventListener("abort", onAbort);
+      stopListening();
     };
     return new ReadableStream<Uint8Array>(
       {
         start(controller) {
-          onAbort = () => {
+          stopListening = whenAborted(signal, (reason) => {
             end();
-            controller.error(signal!.reason);
-          };
-          signal?.addEventListener("abort", onAbort, { once: true });
+            controller.error(reason);
+          });
         },
         pull: async (controller) => {
           try {
@@ -239,14 +239,8 @@ class OpenAnswer {
 
   /** `undefined` at its end; empty where nothing of a piece is wanted. */
   async read(platform: Platform, timeoutMs: number): Promise<Uint8Array | undefined> {
-    let isSilent = false;
-    const giveUp = (): void => {
-      isSilent = true;
-      this.cancel();
-    };
-    const stopAlarm = timeoutMs > 0 ? platform.alarm(timeoutMs, giveUp) : undefined;
-    const read = await this.#reader?.read().finally(stopAlarm);
-    if (isSilent) throw new Error(`nothing came for ${timeoutMs} ms`);
+    const reading = Promise.resolve(this.#reader?.read());
+    const read = await inTime(platform, reading, timeoutMs || Infinity);
     const dropped = Math.min(this.#surplusBytes, read?.value?.length ?? 0);
     this.#surplusBytes -= dropped;
     return read?.value?.subarray(dropped);

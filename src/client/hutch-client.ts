@@ -18,8 +18,9 @@ import { ensureBuckets } from "./ensure.ts";
 import { RequestError } from "./errors.ts";
 import { withSockets } from "./node-send.ts";
 import { nodeUrl } from "./node-url.ts";
-import { NodePool } from "./node-pool.ts";
+import { NodePool, type PoolNode } from "./node-pool.ts";
 import type { Platform } from "./platform.ts";
+import { probeHealth } from "./probe.ts";
 import { readJson } from "./readings.ts";
 import { RingView } from "./ring-view.ts";
 import { runtimeOf } from "./runtime.ts";
@@ -139,8 +140,10 @@ function callsOf(options: HutchClientOptions): Calls {
     ...sendingOf(options, urls),
     ...options.platform,
   };
+  // Workers have no background.
+  const probe = IS_WORKERD ? undefined : (node: PoolNode): void => void probeHealth(platform, node);
   // Many clients that start at once do not all begin with the first address.
-  const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length));
+  const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length), probe);
   const transport = new Transport({
     platform,
     pool,

@@ -1,17 +1,15 @@
 /**
- * The nodes that a client knows, which of them respond, and which one is tried next.
+ * The nodes that a client knows, and the choice of one for each attempt.
  *
- *   replicas of the key, as the ring has them -> other good nodes, in turn -> nodes that failed a moment ago
+ *   replicas of the key that are up -> other nodes that are up, in turn -> suspect nodes -> nodes that are down
  *
- * A node that did not respond is "bad" for a short time that doubles with each failure; one
- * response makes it good again. Bad is a preference, never a ban: where all are bad, the one whose
- * backoff ends first is tried.
+ * Health (`node-health.ts`) is a preference, never a ban. Probes are started by the calls that pass over a node, so an
+ * idle client has no timer.
  */
 
 import type { CallQueue } from "./call-queue.ts";
+import { NodeHealth } from "./node-health.ts";
 
-const BAD_MS_MIN = 1000;
-const BAD_MS_MAX = 16_000;
 /** Nodes beyond the given addresses come from the ring; more would be a ring that no cluster has. */
 const NODES_MAX = 1024;
 
@@ -21,8 +19,7 @@ export interface PoolNode {
   readonly isGiven: boolean;
   /** The name from `X-Node`; "" until the node has responded. */
   id: string;
-  badUntilMs: number;
-  badMs: number;
+  readonly health: NodeHealth;
   /** By the kind of call. */
   readonly queues: Record<string, CallQueue>;
 }
@@ -33,12 +30,20 @@ export type PoolOrder = "sticky" | "spread";
 export class NodePool {
   readonly #nodes: PoolNode[];
   readonly #order: PoolOrder;
+  readonly #probe: ((node: PoolNode) => void) | undefined;
   #next = 0;
 
-  constructor(urls: readonly string[], order: PoolOrder, firstIndex = 0) {
+  /** @param probe checks a node in the background; without it, a single call tries the node */
+  constructor(
+    urls: readonly string[],
+    order: PoolOrder,
+    firstIndex = 0,
+    probe?: (node: PoolNode) => void,
+  ) {
     this.#nodes = urls.map((url) => newNode(url, true));
     this.#order = order;
     this.#next = firstIndex;
+    this.#probe = probe;
   }
 
   get size(): number {
@@ -52,45 +57,55 @@ export class NodePool {
    * @param tried nodes of earlier attempts; where that is all of them, they come again
    */
   pick(owners: readonly string[], tried: readonly PoolNode[], nowMs: number): PoolNode {
+    const nodes = this.#nodes;
+    if (nodes.length === 1) return nodes[0]!;
+    const isFit = (node: PoolNode): boolean =>
+      !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
     for (const owner of owners) {
-      const node = this.#nodes.find(({ id }) => id === owner);
-      if (node !== undefined && node.badUntilMs <= nowMs && !tried.includes(node)) return node;
+      const node = nodes.find(({ id }) => id === owner);
+      if (node !== undefined && isFit(node)) return node;
     }
     const start = this.#next;
-    if (this.#order === "spread" && tried.length === 0)
-      this.#next = (this.#next + 1) % this.#nodes.length;
-    const due = this.#nodes[start]!;
-    if (tried.length === 0 && due.badUntilMs <= nowMs) return due;
-    const inTurn = this.#nodes.map((_, i) => this.#nodes[(start + i) % this.#nodes.length]!);
-    const untried = inTurn.filter((node) => !tried.includes(node));
-    const candidates = untried.length > 0 ? untried : inTurn;
-    return (
-      candidates.find(({ badUntilMs }) => badUntilMs <= nowMs) ??
-      candidates.reduce((best, node) => (node.badUntilMs < best.badUntilMs ? node : best))
+    const hasTriedAll = tried.length === nodes.length;
+    if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
+      this.#next = (start + 1) % nodes.length;
+    if (isFit(nodes[start]!)) return nodes[start]!;
+    const left = [...nodes.slice(start), ...nodes.slice(0, start)].filter(
+      (node) => hasTriedAll || !tried.includes(node),
     );
+    const inState = (state: string): PoolNode | undefined =>
+      left.find(({ health }) => health.state === state);
+    return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0]!;
   }
 
-  /** Whether a node is left that can be tried without waiting. */
-  hasFresh(tried: readonly PoolNode[], nowMs: number): boolean {
-    return this.#nodes.some((node) => node.badUntilMs <= nowMs && !tried.includes(node));
+  /** Begins the trial of a node that is not up, if one is due. Returns true if the call has to make it. */
+  #isTried(node: PoolNode, tried: readonly PoolNode[], nowMs: number): boolean {
+    if (this.#probe === undefined) return tried.length === 0 && node.health.takeTrial(nowMs);
+    if (node.health.takeTrial(nowMs)) this.#probe(node);
+    return false;
   }
 
-  answered(node: PoolNode, id: string | null): void {
-    node.badUntilMs = 0;
-    node.badMs = 0;
+  /** Whether a node is up that the call has not tried. */
+  hasFresh(tried: readonly PoolNode[]): boolean {
+    return this.#nodes.some((node) => node.health.state === "up" && !tried.includes(node));
+  }
+
+  answered(node: PoolNode, id: string | null, nowMs: number): void {
+    node.health.responded(nowMs);
     if (id !== null) node.id = id;
     if (this.#order === "sticky") this.#next = this.#nodes.indexOf(node);
   }
 
-  failed(node: PoolNode, nowMs: number): void {
-    node.badMs = Math.min(Math.max(node.badMs * 2, BAD_MS_MIN), BAD_MS_MAX);
-    node.badUntilMs = nowMs + node.badMs;
+  /** Marks a node that has not responded to any request for longer than usual. */
+  wasSilent(node: PoolNode, nowMs: number): void {
+    if (node.health.state !== "up") return;
+    node.health.wasSilent(nowMs);
+    if (node.health.takeTrial(nowMs)) this.#probe?.(node);
   }
 
-  /** Marks a node whose response was truncated. Others are preferred for a moment, as after no response. */
+  /** Marks a node whose response was truncated. */
   brokeOff(id: string, nowMs: number): void {
-    const node = this.#nodes.find((each) => each.id === id);
-    if (node !== undefined) this.failed(node, nowMs);
+    this.#nodes.find((each) => each.id === id)?.health.failed(nowMs);
   }
 
   /**
@@ -99,7 +114,7 @@ export class NodePool {
    */
   knows(id: string): boolean {
     const node = this.#nodes.find((each) => each.id === id);
-    return node !== undefined && (node.isGiven || node.badMs === 0);
+    return node !== undefined && (node.isGiven || node.health.state === "up");
   }
 
   /**
@@ -118,5 +133,5 @@ export class NodePool {
 }
 
 function newNode(url: string, isGiven: boolean): PoolNode {
-  return { url: url.replace(/\/+$/, ""), isGiven, id: "", badUntilMs: 0, badMs: 0, queues: {} };
+  return { url: url.replace(/\/+$/, ""), isGiven, id: "", health: new NodeHealth(), queues: {} };
 }

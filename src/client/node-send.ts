@@ -6,15 +6,12 @@
  * are not followed. An idle connection does not keep the process alive.
  */
 
-import type { ClientRequest, IncomingMessage } from "node:http";
-import type { Agent } from "node:https";
-import type { Readable, Transform } from "node:stream";
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
+import type { Transform } from "node:stream";
 import { formatOf } from "./content-encoding.ts";
 import { socketOf } from "./node-url.ts";
-import type { Runtime } from "./runtime.ts";
+import { IDLE_MS, type Runtime } from "./runtime.ts";
 import type { Send } from "./wire.ts";
-
-type Incoming = Readable & Pick<IncomingMessage, "statusCode" | "rawHeaders">;
 
 const DECODERS: Readonly<Record<string, string>> = {
   gzip: "createGunzip",
@@ -23,13 +20,22 @@ const DECODERS: Readonly<Record<string, string>> = {
   zstd: "createZstdDecompress",
 };
 const STATUSES_WITHOUT_BODY = [204, 205, 304];
+/** A value with more content encodings is returned as it is stored. */
+const ENCODINGS_MAX = 5;
+
+/** All clients of a process share their idle connections to sockets. */
+let socketAgent: Agent | undefined;
 
 /** Sends to a `unix:` address through its socket, and to any other through `send`. */
 export function withSockets(runtime: Runtime, send: Send): Send {
   return (url, request) => {
     const socket = socketOf(url);
     if (socket === undefined) return send(url, request);
-    if (runtime.versions.bun === undefined) return nodeSend(runtime)(url, request);
+    if (runtime.versions.bun === undefined) {
+      const http = runtime.getBuiltinModule("node:http");
+      socketAgent ??= new http.Agent({ keepAlive: true, timeout: IDLE_MS });
+      return nodeSend(runtime, socketAgent)(url, request);
+    }
     return send(`http://localhost${socket.target}`, {
       ...request,
       unix: socket.path,
@@ -37,13 +43,16 @@ export function withSockets(runtime: Runtime, send: Send): Send {
   };
 }
 
-/** @param agent for `https:`; a request to a socket has a connection of its own */
-export function nodeSend(runtime: Runtime, agent: Agent | false = false): Send {
+export function nodeSend(runtime: Runtime, agent: Agent): Send {
   return (url, { method = "GET", headers, body, signal }) =>
     new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       // `requestInit` makes the headers.
-      const options = { method, headers: headers as Record<string, string>, agent };
+      const options = {
+        method,
+        headers: { "User-Agent": "node", ...(headers as Record<string, string>) },
+        agent,
+      };
       const socket = socketOf(url);
       const request =
         socket === undefined
@@ -91,7 +100,7 @@ async function pump(body: ReadableStream<Uint8Array>, request: ClientRequest): P
   await Promise.all([send(), closed.then(() => (wake(), reader.cancel()))]);
 }
 
-export function responseOf(runtime: Runtime, incoming: Incoming, method: string): Response {
+function responseOf(runtime: Runtime, incoming: IncomingMessage, method: string): Response {
   const { statusCode: status = 0, rawHeaders } = incoming;
   const headers = new Headers();
   for (let index = 0; index < rawHeaders.length; index += 2)
@@ -100,20 +109,32 @@ export function responseOf(runtime: Runtime, incoming: Incoming, method: string)
     incoming.resume();
     return new Response(null, { status, headers });
   }
-  const name = DECODERS[formatOf(headers.get("Content-Encoding") ?? "") ?? ""] ?? "";
-  const decoder: Transform | undefined = Reflect.get(
-    runtime.getBuiltinModule("node:zlib"),
-    name,
-  )?.();
+  const zlib = runtime.getBuiltinModule("node:zlib");
+  const encodings = (headers.get("Content-Encoding") ?? "").split(",");
+  const names = encodings.map((encoding) => DECODERS[formatOf(encoding.trim()) ?? ""] ?? "");
+  let chunks: Chunks = incoming[Symbol.asyncIterator]();
+  if (names.length <= ENCODINGS_MAX && names.every((name) => name in zlib))
+    for (const name of names.reverse()) chunks = decoded(runtime, chunks, name);
+  return new Response(streamOf(chunks, incoming), { status, headers });
+}
+
+type Chunks = AsyncIterableIterator<Uint8Array>;
+
+/** Like `fetch`, it accepts an empty body, and `deflate` without the header of zlib. */
+async function* decoded(runtime: Runtime, chunks: Chunks, name: string): Chunks {
+  const { done, value } = await chunks.next();
+  if (done === true) return;
+  const isRaw = name === "createInflate" && (value[0]! & 0x0f) !== 8;
+  const zlib = runtime.getBuiltinModule("node:zlib");
+  const decoder: Transform = Reflect.get(zlib, isRaw ? `${name}Raw` : name)();
+  decoder.write(value);
   // The pipeline passes an error on to the decoder, where the reader gets it.
-  if (decoder !== undefined)
-    runtime.getBuiltinModule("node:stream").pipeline(incoming, decoder, () => undefined);
-  return new Response(streamOf(decoder ?? incoming), { status, headers });
+  runtime.getBuiltinModule("node:stream").pipeline(chunks, decoder, () => undefined);
+  yield* decoder;
 }
 
 /** `Readable.toWeb` of Node 20 buffers thousands of chunks, and throws after a cancellation. */
-function streamOf(source: Readable): ReadableStream<Uint8Array> {
-  const chunks: AsyncIterator<Uint8Array> = source[Symbol.asyncIterator]();
+function streamOf(chunks: Chunks, source: IncomingMessage): ReadableStream<Uint8Array> {
   return new ReadableStream({
     async pull(controller) {
       const { done, value } = await chunks.next();

@@ -33,7 +33,7 @@ export interface Platform {
    * applies
    */
   readonly sendWhole?: SendWhole | undefined;
-  /** A cheaper `send` for requests on one key, whose response is read whole. */
+  /** An application's own `send` for requests on one key, whose response is read whole. There is no default. */
   readonly sendSmall?: SendSmall | undefined;
   /** Unix time, which goes on during sleep. Default: `Date.now`. */
   readonly wallMs?: () => number;
@@ -47,6 +47,28 @@ export interface Platform {
   readonly newIdempotencyKey: () => string;
 }
 
+type AbortListener = (reason: unknown) => void;
+
+/** Node searches all listeners of a signal to add or remove one, so the calls that share a signal share a listener. */
+const abortListeners = new WeakMap<AbortSignal, Set<AbortListener>>();
+
+function tellAborted({ target }: Event): void {
+  const signal = target as AbortSignal; // only signals have this listener
+  for (const listener of abortListeners.get(signal) ?? []) listener(signal.reason);
+}
+
+/** Returns a function that removes the listener. */
+export function whenAborted(signal: AbortSignal | undefined, listener: AbortListener): () => void {
+  if (signal === undefined) return () => undefined;
+  const listeners = abortListeners.get(signal) ?? new Set();
+  if (listeners.size === 0) signal.addEventListener("abort", tellAborted);
+  abortListeners.set(signal, listeners.add(listener));
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0)
+      signal.removeEventListener("abort", tellAborted);
+  };
+}
+
 /** Settles as `work` does, but rejects with the reason of `signal` where that aborts first. */
 export function unlessAborted<Result>(
   work: Promise<Result>,
@@ -54,10 +76,8 @@ export function unlessAborted<Result>(
 ): Promise<Result> {
   if (signal === undefined) return work;
   return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason);
-    if (signal.aborted) onAbort();
-    signal.addEventListener("abort", onAbort, { once: true });
-    void work.then(resolve, reject).then(() => signal.removeEventListener("abort", onAbort));
+    if (signal.aborted) reject(signal.reason);
+    void work.then(resolve, reject).then(whenAborted(signal, reject));
   });
 }
 

@@ -37,7 +37,7 @@ export type RawEntry =
       readonly siblings: readonly SiblingJson[];
       readonly headers: Headers;
     }
-  | { readonly kind: "absent"; readonly context: string };
+  | { readonly kind: "absent"; readonly context: string; readonly headers: Headers };
 
 /** Throws the error of a problem document, except for an absent key. A CRDT update may have left no value. */
 export async function readRawEntry(response: Response): Promise<RawEntry> {
@@ -50,10 +50,10 @@ export async function readRawEntry(response: Response): Promise<RawEntry> {
     return { kind: "siblings", siblings: listIn(json, "siblings", 300), headers };
   }
   if (response.status === 204)
-    return { kind: "absent", context: headers.get("X-Causal-Context") ?? "" };
+    return { kind: "absent", context: headers.get("X-Causal-Context") ?? "", headers };
   const problem = await problemOf(response);
   if (problem.code !== "key-not-found") throw problem;
-  return { kind: "absent", context: problem.context };
+  return { kind: "absent", context: problem.context, headers };
 }
 
 /** For a cached entry, so that callers never share an object. Headers are only read. */

@@ -16,6 +16,7 @@ import { utf8 } from "../base/bytes.ts";
 import { hashKeyJs } from "../kernels/kernels-js.ts";
 import type { NodePool } from "./node-pool.ts";
 import type { Platform } from "./platform.ts";
+import { probe } from "./probe.ts";
 import { readJson } from "./readings.ts";
 import type { Transport } from "./transport.ts";
 
@@ -25,8 +26,6 @@ const REFRESH_MS = 30_000;
  * abandoned after it too.
  */
 const REFRESH_AGAIN_MS = 5000;
-/** An address that the cluster names is used once it has responded: it may be one that only nodes reach. */
-const PROBE_MS = 2000;
 /** Concurrent probes. The other nodes of a large cluster are probed when a key needs them. */
 const PROBES_MAX = 16;
 
@@ -119,25 +118,16 @@ export class RingView {
     this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
   }
 
-  /** Adds a node once it has confirmed its id. Never rejects. */
+  /** Adds a node once it has confirmed its id, because its address may be one that only nodes reach. Never rejects. */
   async #meet(id: string): Promise<void> {
     const url = this.#unprobed.get(id);
     if (url === undefined || this.#probes >= PROBES_MAX) return;
     this.#unprobed.delete(id);
     if (this.#pool.knows(id)) return;
     this.#probes++;
-    const controller = new AbortController();
-    const cancel = this.#platform.alarm(PROBE_MS, () => controller.abort());
-    try {
-      const answer = await this.#platform.send(`${url}/healthz`, { signal: controller.signal });
-      await answer.arrayBuffer();
-      if (answer.headers.get("X-Node") === id) this.#pool.learn(id, url);
-    } catch {
-      // Not reachable from here: the nodes that are will forward.
-    } finally {
-      this.#probes--;
-      cancel();
-    }
+    const answer = await probe(this.#platform, `${url}/healthz`);
+    this.#probes--;
+    if (answer?.headers.get("X-Node") === id) this.#pool.learn(id, url);
   }
 }
 

@@ -22,6 +22,8 @@ export type UploadSource =
 export const UPLOAD_SILENT_MS = 60_000;
 /** The size of each piece that is sent and reported as progress. */
 const PIECE_BYTES = 64 * 1024;
+/** A node takes a value up to this size as any other write. */
+const SMALL_BYTES_MAX = 1024 * 1024;
 
 export class Upload implements OutgoingBody {
   movedMs: number;
@@ -40,6 +42,12 @@ export class Upload implements OutgoingBody {
     this.#onProgress = onProgress;
     this.#sizeBytes = sizeOf(source);
     this.movedMs = platform.nowMs();
+  }
+
+  get kind(): NonNullable<OutgoingBody["kind"]> {
+    if (isWhole(this.#source))
+      return (this.#sizeBytes ?? 0) <= SMALL_BYTES_MAX ? "write" : "upload";
+    return typeof this.#source === "function" ? "upload" : "stream";
   }
 
   get isRepeatable(): boolean {

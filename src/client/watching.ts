@@ -5,7 +5,7 @@
 
 import { HutchError } from "../base/errors.ts";
 import type { ListedJson } from "./listing.ts";
-import { type Platform, sleep } from "./platform.ts";
+import { type Platform, sleep, whenAborted } from "./platform.ts";
 import { isAwayOrBusy } from "./retry.ts";
 
 /** An id comes every second, so a node that is silent for this long counts as dead. */
@@ -88,7 +88,7 @@ async function* linesIn(
   const reader = body.getReader();
   const decoder = new TextDecoder();
   const cancel = (): void => void reader.cancel().catch(() => undefined);
-  signal?.addEventListener("abort", cancel, { once: true });
+  const stopListening = whenAborted(signal, cancel);
   let rest = "";
   try {
     for (;;) {
@@ -106,7 +106,7 @@ async function* linesIn(
       for (const line of lines) if (line !== "") yield lineOf(line);
     }
   } finally {
-    signal?.removeEventListener("abort", cancel);
+    stopListening();
     cancel();
   }
 }

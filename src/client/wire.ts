@@ -22,6 +22,8 @@ export type HeaderFields = Readonly<Record<string, string | undefined>>;
 export interface OutgoingBody {
   /** In the place of `Send`: adds the body to the request. */
   send(url: string, request: RequestInit): Promise<Response>;
+  /** Selects its queue. Default: `write`. */
+  readonly kind?: "write" | "upload" | "stream";
   /** False where it has begun and cannot be read again. */
   readonly isRepeatable: boolean;
   /** When the last piece of it was taken, by `Platform.nowMs`. */
@@ -41,6 +43,7 @@ export interface WireRequest {
 const KNOWN_CODES: ReadonlySet<string> = new Set([...REST_CODES, ...PROCESS_CODES]);
 const RETRIES: ReadonlySet<unknown> = new Set(["safe", "safe-with-idempotency-key", "no"]);
 
+const CONTROL = /[\x00-\x08\n-\x1f]/;
 /** Nothing in it is escaped. */
 const PLAIN_KEY = /^[\w-]+$/;
 
@@ -49,6 +52,7 @@ const CODE_OF_STATUS: Readonly<Record<number, readonly [ErrorCode, Retry]>> = {
   401: ["unauthenticated", "no"],
   403: ["forbidden", "no"],
   404: ["key-not-found", "no"],
+  408: ["body-timeout", "safe"],
   412: ["precondition-failed", "no"],
   413: ["value-too-large", "no"],
   429: ["rate-limited", "safe"],
@@ -105,9 +109,19 @@ export function writeHeaders(options: WriteOptions): HeaderFields {
     "Content-Encoding": options.contentEncoding,
     "Idempotency-Key": options.idempotencyKey,
   };
-  for (const [name, value] of Object.entries(metadata ?? {}))
+  for (const [name, value] of Object.entries(metadata ?? {})) {
+    if (/[^\w!#$%&'*+.^`|~-]/.test(name))
+      throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
+    if (CONTROL.test(value))
+      throw unsendable(`metadata "${name}"`, "no line break or other control character");
     headers[`X-Meta-${name}`] = headerOfText(value);
+  }
   return headers;
+}
+
+/** The value is not shown, because it may be a secret. */
+function unsendable(what: string, wanted: string): RequestError {
+  return new RequestError("bad-request", `Cannot send the ${what}: want ${wanted}`);
 }
 
 export function addressOf(url: string, { path, query }: WireRequest): string {
@@ -149,12 +163,21 @@ export function isOutgoing(body: WireRequest["body"]): body is OutgoingBody {
 function addHeaders(target: Record<string, string>, headers: HeaderFields | undefined): void {
   for (const name in headers) {
     const value = headers[name];
-    if (value !== undefined && value !== "") target[name] = value;
+    if (value !== undefined && value !== "") target[name] = checkedHeader(name, value);
   }
 }
 
+/** `fetch` would refuse an invalid value with an error that looks like a broken connection, and quotes the value. */
+function checkedHeader(name: string, value: string): string {
+  if (!/[^ -~]/.test(value) || name.startsWith("X-Meta-")) return value;
+  // A token that is read from a file ends with a line break.
+  const trimmed = value.trim();
+  if (!(name === "Content-Type" ? /[^\t -\xff]/ : /[^\t -~]/).test(trimmed)) return trimmed;
+  throw unsendable(name === "Authorization" ? "token" : name, "ASCII without line breaks");
+}
+
 /** The statuses that a node's HTTP parser, or a proxy, returns by itself without the node's headers. */
-const FOREIGN_STATUSES: readonly number[] = [400, 413, 429, 431, 502, 503, 504];
+const FOREIGN_STATUSES: readonly number[] = [400, 408, 413, 429, 431, 502, 503, 504];
 
 /** Every response of a node names the node. Any other comes from a foreign server. */
 export function checkedAnswer(response: Response, url: string): Response {
@@ -200,7 +223,7 @@ export async function problemOf(response: Response): Promise<RequestError> {
 }
 
 function isBodiless(text: string, isNode: boolean, status: number): boolean {
-  return isNode ? text === "" : status === 503 || status === 429;
+  return isNode ? text === "" : status === 503 || status === 429 || status === 408;
 }
 
 /** Metadata outside of ASCII travels as UTF-8, whose bytes a header shows as characters. */

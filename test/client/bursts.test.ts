@@ -98,7 +98,7 @@ test("the calls that wait for a silent node go to another one", async () => {
   const answer = ({ url }: Sent) => (url.startsWith(A) ? never() : done());
   const { world, bucket } = clientOf(1, answer, { urls: [A, B], concurrency: 2 });
   expect(await outcomes(world, 100, (key) => bucket.put(key, "v"))).toEqual({ ok: 100 });
-  expect(world.sent.filter(({ url }) => url.startsWith(A))).toHaveLength(2);
+  expect(world.sent.filter(({ url }) => url.startsWith(`${A}/v1/`))).toHaveLength(2);
 });
 
 test("an explicit timeout and a signal end a waiting call, which is then never sent", async () => {

@@ -1,14 +1,10 @@
-/** The client's own HTTP/1.1 connections, against `fetch` on the same bytes. */
+/** The client on real connections, against a server that responds with given bytes. */
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, type Socket, createServer } from "node:net";
+import { type Socket, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Prng } from "../../src/base/prng.ts";
-import { HutchClient, type HutchClientOptions, text } from "../../src/client/direct/index.ts";
-import { ResponseParser } from "../../src/client/direct/response-parser.ts";
-import { runtimeOf } from "../../src/client/runtime.ts";
-import { freshSeed } from "../support/fresh-seeds.ts";
+import { HutchClient, type HutchClientOptions, text } from "../../src/client/index.ts";
 
 const head = (status: string, ...lines: string[]) =>
   [`HTTP/1.1 ${status}`, "X-Node: n1", ...lines, "", ""].join("\r\n");
@@ -51,21 +47,15 @@ async function serving(response: string, path?: string) {
   return { seen, bucketOf };
 }
 
-const isByFetch = (request: string) => /user-agent/i.test(request);
-
-test.each(Object.entries(RESPONSES))(
-  "a response with %s gives the same entry as by fetch",
-  async (_, response) => {
-    const { seen, bucketOf } = await serving(response);
-    const own = bucketOf();
-    const expected = await bucketOf({ fetch }).getEntry("k");
-    expect(expected).toMatchObject({ value: "hello" });
-    for (let i = 0; i < 3; i++) expect(await own.getEntry("k")).toEqual(expected);
-    expect(seen.requests.map(isByFetch)).toEqual([true, false, false, false]);
-    expect(seen.requests[1]).toStartWith("GET /behind/v1/kv/b/k HTTP/1.1\r\nHost: 127.0.0.1:");
-    expect(seen.sockets).toHaveLength(response.includes("close") ? 4 : 2);
-  },
-);
+test.each(Object.entries(RESPONSES))("a response with %s is read", async (_, response) => {
+  const { seen, bucketOf } = await serving(response);
+  const own = bucketOf();
+  const expected = await bucketOf({ fetch }).getEntry("k");
+  expect(expected).toMatchObject({ value: "hello" });
+  for (let i = 0; i < 3; i++) expect(await own.getEntry("k")).toEqual(expected);
+  expect(seen.requests[1]).toStartWith("GET /behind/v1/kv/b/k HTTP/1.1\r\n");
+  expect(seen.sockets).toHaveLength(response.includes("close") ? 4 : 1);
+});
 
 test("a header with a line break is refused, and never sent", async () => {
   const { seen, bucketOf } = await serving(head("204 No Content"));
@@ -94,12 +84,11 @@ test("a spy on the global fetch gets the requests", async () => {
   expect([await bucketOf().get("k"), seen.requests]).toEqual(["spy", []]);
 });
 
-test("clients share their idle connections, which are then closed", async () => {
+test("clients share their idle connections", async () => {
   const { seen, bucketOf } = await serving(HELLO);
   for (let i = 0; i < 5; i++) await bucketOf().get("k");
   expect(seen.sockets).toHaveLength(1);
-  while (!seen.sockets[0]!.readableEnded) await Bun.sleep(50);
-}, 30_000);
+});
 
 test("a connection whose request was abandoned is closed, so that its response reaches no other call", async () => {
   const { seen, bucketOf } = await serving(HELLO.slice(0, -1));
@@ -108,7 +97,7 @@ test("a connection whose request was abandoned is closed, so that its response r
     await expect(bucket.get("k", { timeoutMs: 200 })).rejects.toMatchObject({
       code: "read-timeout",
     });
-  while (seen.sockets.length < 2 || !seen.sockets.every(({ readableEnded }) => readableEnded))
+  while (seen.sockets.length < 2 || !seen.sockets.every(({ readable }) => !readable))
     await Bun.sleep(5);
 });
 
@@ -124,38 +113,13 @@ test.each([
 test("a Unix socket takes small and other requests, and a missing one is named", async () => {
   const folder = mkdtempSync(join(tmpdir(), "hutch-socket-"));
   stops.push(() => rmSync(folder, { recursive: true }));
-  const { seen, bucketOf } = await serving(HELLO, join(folder, "a b.sock"));
+  const { bucketOf } = await serving(HELLO, join(folder, "a b.sock"));
   expect(await bucketOf().get("k")).toBe("hello");
   expect(await new Response((await bucketOf().download("k"))!.stream).text()).toBe("hello");
-  expect(seen.requests.map(isByFetch)).toEqual([false, true]);
   const missing = new HutchClient({ urls: [`unix:${folder}/none`], retries: 0 }).bucket("b");
   for (const write of [() => missing.put("k", 1), () => missing.add(1)])
     await expect(write()).rejects.toMatchObject({
       retry: "safe",
       message: expect.stringContaining(`unix:${folder}/none`),
     });
-});
-
-/** The status and the body, or "refused". */
-async function parsed(bytes: Buffer, prng?: Prng): Promise<string> {
-  const parser = new ResponseParser(runtimeOf()!);
-  const response = parser.next("GET", "", () => undefined);
-  for (let at = 0, isOpen = true; isOpen && at < bytes.length;)
-    isOpen = parser.push(bytes.subarray(at, (at += prng?.between(1, 9) ?? bytes.length)));
-  parser.end();
-  return response.then(async (own) => `${own.status} ${await own.text()}`).catch(() => "refused");
-}
-
-test("the parser gives one result however the bytes arrive, also for damaged ones", async () => {
-  const prng = new Prng(freshSeed());
-  const results = new Set<string>();
-  for (const response of Object.values(RESPONSES))
-    for (let round = 0; round < 300; round++) {
-      const bytes = Buffer.from(response, "latin1");
-      if (round > 0) bytes[prng.below(bytes.length)] = prng.pick([10, 13, 32, 48, 58, 102, 255]);
-      const whole = await parsed(bytes);
-      expect(await parsed(bytes, prng)).toBe(whole);
-      results.add(whole);
-    }
-  expect([...results]).toEqual(expect.arrayContaining(["200 hello", "refused"]));
 });

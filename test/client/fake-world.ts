@@ -70,7 +70,7 @@ export class FakeWorld {
     const next = [...this.#alarms].reduce((a, b) => (b.atMs < a.atMs ? b : a));
     this.#alarms.delete(next);
     this.pausesMs.push(next.atMs - this.nowMs);
-    this.nowMs = next.atMs;
+    this.nowMs = Math.max(this.nowMs, next.atMs);
     next.ring();
   }
 }

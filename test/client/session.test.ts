@@ -96,7 +96,7 @@ describe("session", () => {
     const third = bucket.get("c");
     controller.abort(new Error("enough"));
     await expect(second).rejects.toThrow("enough");
-    world.nowMs = 400;
+    await world.run(new Promise<void>((ring) => world.platform.alarm(400, ring)));
     resolve();
     await Promise.all([first, third]);
     expect(world.sent).toHaveLength(2);

@@ -257,7 +257,7 @@ describe("deadlines and signals", () => {
         timeoutMs: 1000,
       },
     );
-    expect(await world.run(bucket.get("k"))).toBe("v");
+    expect(await world.run(bucket.patch("k", { increment: 1 }))).toBe("v");
     expect(world.nowMs).toBe(500);
   });
 

@@ -8,6 +8,7 @@
  */
 
 import { ABSENCES } from "./absence-bugs.ts";
+import { CLIENT } from "./client-bugs.ts";
 import { HORIZON_BUGS } from "./horizon-bugs.ts";
 import { OLD_VALUES } from "./old-value-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
@@ -54,6 +55,7 @@ export const OWN_RUN_NAMES = [
   "damaged index",
   "mirrors",
   "hot key",
+  "client",
   "staleness",
   "wrong clocks",
   "clock scenarios",
@@ -771,4 +773,5 @@ export const BUGS: readonly PlantedBug[] = [
   ...FAULTY_NODES,
   ...RECOVERY,
   ...STAGES,
+  ...CLIENT,
 ];

@@ -8,6 +8,7 @@ import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.t
 import { runCaches } from "../support/scenarios/cache-run.ts";
 import { runCacheScenarios } from "../support/scenarios/cache-scenarios.ts";
 import { runCatchUp } from "../support/scenarios/catch-up-run.ts";
+import { runClient } from "../support/scenarios/client-run.ts";
 import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
 import { runCopies } from "../support/scenarios/copies-run.ts";
 import { runCrashMaps } from "../support/scenarios/crash-maps-run.ts";
@@ -99,6 +100,7 @@ export const OWN_RUNS = {
   "damaged index": (seed) => runDamagedIndex(seed),
   mirrors: (seed) => new MirrorRun(seed).run(),
   "hot key": (seed) => runHotKey(seed),
+  client: (seed) => runClient(seed),
   staleness: (seed) => runStaleness(seed),
   "wrong clocks": (seed) => runWrongClocks(seed),
   "clock scenarios": (seed) => runClockScenario(seed),

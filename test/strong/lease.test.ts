@@ -8,7 +8,7 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 function leaseCluster(seed: string, options: { readonly timeoutMs: number }) {
   const cluster = new SimCluster(seed, { nodes: 3 }).form();
   cluster.request(0, "/v1/buckets/locks", { method: "PUT", body: `{"strong":true}` });
-  const network = { isCut: false, isLosingAnswers: false, delayMs: 0 };
+  const network = { isCut: false, isLosingAnswers: false, delayMs: 0, sleptMs: 0 };
   const send = async (url: string, init: RequestInit): Promise<Response> => {
     const { pathname } = new URL(url);
     if (network.isCut) return new Promise(() => undefined);
@@ -27,7 +27,8 @@ function leaseCluster(seed: string, options: { readonly timeoutMs: number }) {
   let keys = 0;
   const newIdempotencyKey = (): string => `key-${++keys}`;
   const nowMs = (): number => cluster.nowMs;
-  const platform = { send, alarm, nowMs, newIdempotencyKey, random: () => 0.5 };
+  const wallMs = (): number => cluster.nowMs + network.sleptMs;
+  const platform = { send, alarm, nowMs, wallMs, newIdempotencyKey, random: () => 0.5 };
   const locks = new HutchClient({ urls: ["http://n1"], platform, ...options }).bucket("locks");
   const take = (ttl = "30s") => cluster.world.runUntil(locks.lease("job", { ttl }));
   const release = (lease: Lease) => cluster.world.runUntil(lease.release());
@@ -84,7 +85,14 @@ test("who could not renew a lease in time has lost it, and takes nothing from th
 test("a lease whose time was over before its answer came is nobody's", () => {
   const { network, take } = leaseCluster("late", { timeoutMs: 10_000 });
   network.delayMs = 4800;
-  expect(take("5s")).toBeUndefined();
+  expect(() => take("5s")).toThrow("use a longer ttl");
   network.delayMs = 0;
   expect(take()?.signal.aborted).toBe(false);
+});
+
+test("a holder whose machine has slept for longer than the TTL sees at once that the lease is lost", () => {
+  const { network, take } = leaseCluster("sleep", { timeoutMs: 2000 });
+  const lease = take()!;
+  network.sleptMs = 60_000;
+  expect(lease.signal.reason).toMatchObject({ code: "lease-lost" });
 });

@@ -98,7 +98,6 @@ const REAL_WORLD_FILES = new Set([
   "src/client/web-platform.ts",
   "src/client/trust.ts",
   "src/client/runtime.ts",
-  "src/client/direct/connections.ts",
   "src/adapters/next/world.ts",
 ]);
 /** It writes and reads instants, and never asks what time it is. */

@@ -5,8 +5,8 @@
  * Pages belong to the build that made them, for they name its files. Fetched data outlives a build.
  */
 
-import type { Unpacked } from "./packed.ts";
-import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
+import { type Unpacked, pack } from "./packed.ts";
+import { LIFE_SECONDS, type SharedStore, type Write } from "./shared-store.ts";
 import type { Tags } from "./tags.ts";
 
 /** Fields are strings, JSON, bytes, or a `Map` of bytes; `null` remembers that there is no such page. */
@@ -78,11 +78,13 @@ export class PageCache {
   async set(key: string, value: PageValue, context: SetContext = {}): Promise<void> {
     const { fetchCache: isFetch = false, cacheControl } = context;
     const lastModified = this.#store.world.nowMs();
-    await this.#store.ask(async () => {
-      const place = await this.#placeOf(key, isFetch);
-      const entry = entryOf({ lastModified, value, cacheControl });
-      await this.#store.write(...place, entry, cacheControl?.expire ?? LIFE_SECONDS);
-    }, undefined);
+    const seconds = cacheControl?.expire ?? LIFE_SECONDS;
+    const prepare = async (write: Write): Promise<void> => {
+      const entry = pack(entryOf({ lastModified, value, cacheControl }));
+      await write(...(await this.#placeOf(key, isFetch)), entry, seconds);
+    };
+    const id = isFetch ? `fetch/${key}` : `page/${this.#server.serverDistDir}/${key}`;
+    await this.#store.ask(() => this.#store.inOrder(id, prepare), undefined);
   }
 
   revalidateTag(

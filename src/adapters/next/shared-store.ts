@@ -17,8 +17,8 @@ import {
   type HutchClientOptions,
   HutchError,
 } from "../../client/index.ts";
-import { plainBucket } from "../newest.ts";
-import { pack, unpack, type Unpacked } from "./packed.ts";
+import { plainBucket, type PlainBucket } from "../newest.ts";
+import { unpack, type Unpacked } from "./packed.ts";
 import type { World } from "./world.ts";
 
 export const LIFE_SECONDS: number = 30 * 86_400;
@@ -43,10 +43,20 @@ export interface NextCacheOptions extends Partial<HutchClientOptions> {
   readonly tagBucket?: string | undefined;
 }
 
+/** Stores a packed entry with a TTL in seconds. */
+export type Write = (
+  kind: string,
+  name: string,
+  entry: Uint8Array,
+  seconds: number,
+) => Promise<void>;
+
 export class SharedStore {
   readonly world: World;
   readonly #options: NextCacheOptions;
-  #buckets: { readonly entries: Bucket<Uint8Array>; readonly tags: Bucket<unknown> } | undefined;
+  #buckets: { readonly entries: PlainBucket; readonly tags: Bucket<unknown> } | undefined;
+  /** For each entry with a pending write: the numbers of the last call, of the last one sent, and of those ended. */
+  readonly #writes = new Map<string, { called: number; sent: number; ended: number }>();
   #awayUntilMs = 0;
   #complaint = "";
   #silentUntilMs = 0;
@@ -65,7 +75,7 @@ export class SharedStore {
     return this.#made.tags;
   }
 
-  get #made(): { readonly entries: Bucket<Uint8Array>; readonly tags: Bucket<unknown> } {
+  get #made(): { readonly entries: PlainBucket; readonly tags: Bucket<unknown> } {
     if (this.#buckets !== undefined) return this.#buckets;
     const { world } = this;
     const { bucket = "next", tagBucket = bucket, ...options } = this.#options;
@@ -113,26 +123,34 @@ export class SharedStore {
   }
 
   /**
+   * Runs `prepare`, which may take long before it writes. Its write is skipped if a later call for the same `id` has
+   * been sent by then, so the last call wins without waiting for an earlier render.
+   *
    * Where the entry is refused, the old one is deleted: it would be served for as long as the new
    * ones are refused.
-   *
-   * @param seconds the TTL of the entry
    */
-  async write<Head>(
-    kind: string,
-    name: string,
-    entry: Unpacked<Head>,
-    seconds: number,
-  ): Promise<void> {
-    const ttl = Math.ceil(Math.min(Math.max(seconds, 1), LIFE_SECONDS));
-    const { entries } = this.#made;
-    const key = await this.keyOf(kind, name);
+  async inOrder(id: string, prepare: (write: Write) => Promise<void>): Promise<void> {
+    const writes = this.#writes.get(id) ?? { called: 0, sent: 0, ended: 0 };
+    const own = ++writes.called;
+    this.#writes.set(id, writes);
+    const write: Write = async (kind, name, entry, seconds) => {
+      const ttl = Math.ceil(Math.min(Math.max(seconds, 1), LIFE_SECONDS));
+      const { entries } = this.#made;
+      const key = await this.keyOf(kind, name);
+      if (writes.sent > own) return;
+      writes.sent = own;
+      try {
+        await entries.put(key, entry, { context: "", ttl });
+      } catch (thrown) {
+        if (thrown instanceof HutchError && thrown.retry === "no" && writes.sent === own)
+          await entries.delete(key, { context: "" });
+        throw thrown;
+      }
+    };
     try {
-      await entries.put(key, pack(entry), { context: "", ttl });
-    } catch (thrown) {
-      if (thrown instanceof HutchError && thrown.retry === "no")
-        await entries.delete(key, { context: "" });
-      throw thrown;
+      await prepare(write);
+    } finally {
+      if (++writes.ended === writes.called) this.#writes.delete(id);
     }
   }
 

@@ -1,6 +1,7 @@
 /** The `cacheHandlers` of Next.js: the values of functions with `use cache`. */
 
-import { LIFE_SECONDS, type SharedStore } from "./shared-store.ts";
+import { pack } from "./packed.ts";
+import { LIFE_SECONDS, type SharedStore, type Write } from "./shared-store.ts";
 import type { Tags } from "./tags.ts";
 
 /** Times are in seconds, but for `timestamp`: milliseconds since 1970. */
@@ -51,13 +52,13 @@ export class UseCache {
   }
 
   async set(key: string, pending: Promise<UseCacheEntry>): Promise<void> {
-    const writing = this.#write(key, pending);
+    const writing = this.#store.inOrder(`use/${key}`, (write) => this.#write(key, pending, write));
     this.#writing.set(key, writing);
     await writing;
     if (this.#writing.get(key) === writing) this.#writing.delete(key);
   }
 
-  async #write(key: string, pending: Promise<UseCacheEntry>): Promise<void> {
+  async #write(key: string, pending: Promise<UseCacheEntry>, write: Write): Promise<void> {
     try {
       const { value, ...head } = await pending;
       // An entry that is regenerated for each request is never read again.
@@ -65,7 +66,7 @@ export class UseCache {
       const part = new Uint8Array(await new Response(value).arrayBuffer());
       const entry = { head, parts: [part] };
       const seconds = Math.min(head.expire, LIFE_SECONDS);
-      await this.#store.ask(() => this.#store.write("use", key, entry, seconds), undefined);
+      await this.#store.ask(() => write("use", key, pack(entry), seconds), undefined);
     } catch {
       // The rendering failed, which Next.js reports itself, so there is nothing to store.
     }

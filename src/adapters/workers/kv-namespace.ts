@@ -7,10 +7,10 @@
  * raise the limit.
  */
 
-import { type Bucket, type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
+import { type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { parseInstant, rfc3339 } from "../../base/dates.ts";
-import { KEEP_SIBLINGS, newest, plainBucket } from "../newest.ts";
+import { KEEP_SIBLINGS, newest, plainBucket, type PlainBucket } from "../newest.ts";
 
 export const KEY_BYTES_MAX: number = 512;
 export const VALUE_BYTES_MAX: number = 25 * 1024 * 1024;
@@ -81,7 +81,7 @@ export interface KvNamespaceOptions {
 }
 
 export class KvNamespace {
-  readonly #bucket: Bucket<Uint8Array>;
+  readonly #bucket: PlainBucket;
   readonly #usesCacheTtl: boolean;
 
   constructor(client: HutchClient, bucket: string, options: KvNamespaceOptions = {}) {
@@ -143,13 +143,13 @@ export class KvNamespace {
       metadata === undefined || metadata === null
         ? undefined
         : { [METADATA]: JSON.stringify(metadata) };
-    const stored = await bytesOf(value);
+    const expiresAt = expiration === undefined ? undefined : instantOf(expiration);
     await asKv("PUT", () =>
-      this.#bucket.put(key, stored, {
+      this.#bucket.put(key, bytesOf(value), {
         // KV has no contexts: the last write wins.
         context: "",
         ttl,
-        expiresAt: expiration === undefined ? undefined : instantOf(expiration),
+        expiresAt,
         metadata: storedMetadata,
       }),
     );
@@ -317,10 +317,9 @@ function limited(): TransformStream<Uint8Array, Uint8Array> {
 
 function checkLength(length: number): void {
   if (length > VALUE_BYTES_MAX)
-    throw refusal(
-      "PUT",
+    throw new RequestError(
       "value-too-large",
-      413,
       `Value length of ${length} exceeds limit of ${VALUE_BYTES_MAX}.`,
+      { status: 413 },
     );
 }

@@ -12,7 +12,6 @@ import { CommandProcesses } from "./command-processes.ts";
 
 const TTL_MS = { min: 5000, max: 24 * 3_600_000 };
 const WAIT_MS_MAX = 7 * 24 * 3_600_000;
-const LOOK_MS = 500;
 /** A command that ignores the request to stop is killed, because another holder has the lease by then. */
 const END_MS = 3000;
 
@@ -25,18 +24,13 @@ export async function runLeased(
   const ttl = duration(options, "ttl", TTL_MS.min, TTL_MS.max) / 1000;
   const waitMs = duration(options, "wait", 0, WAIT_MS_MAX);
   const client = new HutchClient({ urls: urlsFrom(options), fetch: sendAs(options, 0) });
-  const untilMs = performance.now() + waitMs;
-  for (;;) {
-    const lease = await client.bucket(bucket).lease(key, { ttl });
-    if (lease !== undefined)
-      try {
-        return await runWith(lease, address, command);
-      } finally {
-        await giveBack(lease, address);
-      }
-    if (performance.now() >= untilMs) break;
-    await Bun.sleep(LOOK_MS);
-  }
+  const lease = await client.bucket(bucket).lease(key, { ttl, wait: waitMs / 1000 });
+  if (lease !== undefined)
+    try {
+      return await runWith(lease, address, command);
+    } finally {
+      await giveBack(lease, address);
+    }
   note(`hutch: another client holds ${visible(address)}; --wait 5m retries for five minutes`);
   process.exitCode = EXIT.temporary;
 }

@@ -115,7 +115,7 @@ export declare class Bucket<
 	/**
 	* Up to 1,000 operations in one request; not atomic, in order for each key. Results have the
 	* indexes of their operations; one that failed is `{ kind: "failed", error }`. Outside of
-	* sessions, and it neither uses nor keeps contexts.
+	* sessions, and it does not use the handle's contexts.
 	*/
 	batch(operations: readonly BatchOperation<Input>[], options?: CallOptions & {
 		readonly idempotencyKey?: string;

@@ -7,11 +7,13 @@ import { type Incoming } from "./download.js";
 import { type Platform } from "./platform.js";
 import { type RawEntry } from "./readings.js";
 import type { RingView } from "./ring-view.js";
+import type { CallKind } from "./running-call.js";
 import type { Session } from "./session.js";
-import type { CallKind, Transport } from "./transport.js";
+import type { Transport } from "./transport.js";
 import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "./types.js";
 import { type WatchLine } from "./watching.js";
 import { type WireRequest } from "./wire.js";
+import { type Turn, WriteOrder } from "./write-order.js";
 export interface CallsOptions {
 	readonly transport: Transport;
 	/** Without it, requests go to any node. */
@@ -21,6 +23,10 @@ export interface CallsOptions {
 	/** The results of reads with a staleness bound. Without it, a bound has no effect. */
 	readonly recent?: RecentReads<RawEntry> | undefined;
 	readonly kind?: CallKind | undefined;
+	/** Default: a new one, which `with` passes on. */
+	readonly order?: WriteOrder | undefined;
+	/** The buckets that have stored a write on disk. Unlike a cache, they recognise a retry. */
+	readonly durableBuckets?: Set<string>;
 }
 export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
 	readonly prefix?: string | Uint8Array | undefined;
@@ -29,6 +35,7 @@ export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
 export type Read<Answer> = (response: Response) => Promise<Answer>;
 export declare class Calls {
 	#private;
+	readonly order: WriteOrder;
 	constructor(options: CallsOptions);
 	/** Returns a copy with the same nodes, and with these options overridden. */
 	with(others: Partial<CallsOptions>): Calls;
@@ -43,12 +50,16 @@ export declare class Calls {
 	download(bucket: string, key: string | Uint8Array, options: DownloadOptions): Promise<Incoming | Response>;
 	/** The lines of a watch, from whatever node has them. */
 	watch(bucket: string, { prefix, since, withValues, signal }: WatchedLines): AsyncGenerator<WatchLine, void, undefined>;
+	/** Only a node can tell whether a result has all that a session has seen, so a session ignores a staleness bound. */
+	get allowsStaleness(): boolean;
+	/** Resolves when the earlier writes of the turn's keys have ended. */
+	reached(turn: Turn, { timeoutMs, signal }: CallOptions): Promise<void>;
 	/** Reads a key. The result may be shared with other reads, and must not be changed. */
-	read(bucket: string, key: string, options: CallOptions, maxStalenessMs: number | undefined): RawEntry | Promise<RawEntry>;
+	read(bucket: string, key: string, options: CallOptions, maxStalenessMs: number | undefined, turn?: Turn): RawEntry | Promise<RawEntry>;
 	/** Drops the cached results of a key, or of all keys, after a write has ended. */
 	written(place?: string): void;
 	/** A request for one key. */
-	key<Answer>(bucket: string, key: string, request: WireRequest, options: CallOptions, read: Read<Answer>): Promise<Answer>;
+	key<Answer>(bucket: string, key: string, request: WireRequest, options: CallOptions, read: Read<Answer>, turn?: Turn): Promise<Answer>;
 	/** A request that is not about one key. */
-	any<Answer>(request: WireRequest, isWrite: boolean, options: CallOptions, read: Read<Answer>): Promise<Answer>;
+	any<Answer>(request: WireRequest, isWrite: boolean, options: CallOptions, read: Read<Answer>, turn?: Turn): Promise<Answer>;
 }

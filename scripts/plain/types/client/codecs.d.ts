@@ -14,6 +14,11 @@ export declare function encodedBy<
 	Value,
 	Input
 >(codec: Codec<Value, Input>, value: Input): Promise<Uint8Array | string>;
+/** Returns a codec for reading one key, whose `ValueError` names that key. */
+export declare function naming<
+	Value,
+	Input
+>(codec: Codec<Value, Input>, bucket: string, key: string): Codec<Value, Input>;
 /** Values as they are. */
 export declare function bytes(contentType?: string): Codec<Uint8Array>;
 /** UTF-8. Throws `ValueError` on reading invalid UTF-8. */

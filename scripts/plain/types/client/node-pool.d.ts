@@ -1,21 +1,20 @@
 /**
-* The nodes that a client knows, which of them respond, and which one is tried next.
+* The nodes that a client knows, and the choice of one for each attempt.
 *
-*   replicas of the key, as the ring has them -> other good nodes, in turn -> nodes that failed a moment ago
+*   replicas of the key that are up -> other nodes that are up, in turn -> suspect nodes -> nodes that are down
 *
-* A node that did not respond is "bad" for a short time that doubles with each failure; one
-* response makes it good again. Bad is a preference, never a ban: where all are bad, the one whose
-* backoff ends first is tried.
+* Health (`node-health.ts`) is a preference, never a ban. Probes are started by the calls that pass over a node, so an
+* idle client has no timer.
 */
 import type { CallQueue } from "./call-queue.js";
+import { NodeHealth } from "./node-health.js";
 export interface PoolNode {
 	url: string;
 	/** Whether the caller gave this address. The cluster's reports do not change it. */
 	readonly isGiven: boolean;
 	/** The name from `X-Node`; "" until the node has responded. */
 	id: string;
-	badUntilMs: number;
-	badMs: number;
+	readonly health: NodeHealth;
 	/** By the kind of call. */
 	readonly queues: Record<string, CallQueue>;
 }
@@ -23,7 +22,8 @@ export interface PoolNode {
 export type PoolOrder = "sticky" | "spread";
 export declare class NodePool {
 	#private;
-	constructor(urls: readonly string[], order: PoolOrder, firstIndex?: number);
+	/** @param probe checks a node in the background; without it, a single call tries the node */
+	constructor(urls: readonly string[], order: PoolOrder, firstIndex?: number, probe?: (node: PoolNode) => void);
 	get size(): number;
 	/**
 	* The node for the next attempt.
@@ -32,11 +32,12 @@ export declare class NodePool {
 	* @param tried nodes of earlier attempts; where that is all of them, they come again
 	*/
 	pick(owners: readonly string[], tried: readonly PoolNode[], nowMs: number): PoolNode;
-	/** Whether a node is left that can be tried without waiting. */
-	hasFresh(tried: readonly PoolNode[], nowMs: number): boolean;
-	answered(node: PoolNode, id: string | null): void;
-	failed(node: PoolNode, nowMs: number): void;
-	/** Marks a node whose response was truncated. Others are preferred for a moment, as after no response. */
+	/** Whether a node is up that the call has not tried. */
+	hasFresh(tried: readonly PoolNode[]): boolean;
+	answered(node: PoolNode, id: string | null, nowMs: number): void;
+	/** Marks a node that has not responded to any request for longer than usual. */
+	wasSilent(node: PoolNode, nowMs: number): void;
+	/** Marks a node whose response was truncated. */
 	brokeOff(id: string, nowMs: number): void;
 	/**
 	* True where its address is a given one, or one that responded; false for one that has moved or

@@ -20,7 +20,7 @@ export interface Platform {
 	* applies
 	*/
 	readonly sendWhole?: SendWhole | undefined;
-	/** A cheaper `send` for requests on one key, whose response is read whole. */
+	/** An application's own `send` for requests on one key, whose response is read whole. There is no default. */
 	readonly sendSmall?: SendSmall | undefined;
 	/** Unix time, which goes on during sleep. Default: `Date.now`. */
 	readonly wallMs?: () => number;
@@ -33,7 +33,11 @@ export interface Platform {
 	/** A fresh value for each write: at most 64 characters, never used twice. */
 	readonly newIdempotencyKey: () => string;
 }
+type AbortListener = (reason: unknown) => void;
+/** Returns a function that removes the listener. */
+export declare function whenAborted(signal: AbortSignal | undefined, listener: AbortListener): () => void;
 /** Settles as `work` does, but rejects with the reason of `signal` where that aborts first. */
 export declare function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal | undefined): Promise<Result>;
 /** Waits; rejects with the reason of `signal` where that aborts first. */
 export declare function sleep(platform: Platform, ms: number, signal: AbortSignal | undefined): Promise<void>;
+export {};

@@ -21,6 +21,7 @@ export type RawEntry = {
 } | {
 	readonly kind: "absent";
 	readonly context: string;
+	readonly headers: Headers;
 };
 /** Throws the error of a problem document, except for an absent key. A CRDT update may have left no value. */
 export declare function readRawEntry(response: Response): Promise<RawEntry>;

@@ -1,45 +1,38 @@
-import type { NodePool } from "./node-pool.js";
-import { type Platform } from "./platform.js";
-import type { SessionLane } from "./session.js";
+/**
+* One call: attempts on one node after the other until one responds, or trying again cannot help or
+* is not safe, or time is up.
+*
+*   attempt -> response                               done
+*           -> problem, retry "no"                    thrown
+*           -> problem, retry "safe..."; no response  another node at once where one is left, else after a pause; again
+*
+* - Retrying is safe: reads change nothing, writes carry an `Idempotency-Key`, under which all
+*   attempts are one write.
+* - Pauses are full jitter: evenly in [0, cap), the cap doubling; `Retry-After` is the least that
+*   is waited before the same node is asked again. ("Exponential Backoff And Jitter", AWS
+*   architecture blog, 2015)
+* - Retries have a budget (`retry-budget.ts`): a cluster in trouble is not given several times its
+*   load.
+* - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that
+*   a node that hangs leaves time for another.
+* - Time in which the event loop is blocked does not count (`call-clock.ts`).
+* - Each node has a queue for each kind of call (`call-queue.ts`). The default timeout of a waiting
+*   call does not run while the node responds to the calls ahead of it.
+* - `overloaded` had no effect, and is retried until the deadline. A call keeps its slot during the
+*   pause, so the slots bound the load of these retries instead of the budget.
+* - If one attempt of a write has an unknown outcome, the error says so, regardless of later
+*   attempts.
+* - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
+*/
+import { Attempts, type Reader } from "./attempts.js";
+import { type TransportCall, type TransportOptions } from "./running-call.js";
 import { type WireRequest } from "./wire.js";
 /** The default limit on the reads, and on the writes, that are in flight to one node ... */
 export declare const CONCURRENCY_DEFAULT: number;
-export type CallKind = "read" | "write" | "lease" | "upload" | "job";
-export interface TransportOptions {
-	readonly platform: Platform;
-	readonly pool: NodePool;
-	/** Attempts after the first one. */
-	readonly retries: number;
-	/** If false, only attempts without a response are retried, and without pauses. */
-	readonly isRetryingProblems: boolean;
-	/** Whether attempts that get `overloaded` are retried beyond `retries`. */
-	readonly isPatient?: boolean;
-	/** The reads, and the writes, in flight to one node. */
-	readonly concurrency?: number | undefined;
-	/** 0: none. */
-	readonly timeoutMs: number;
-	/**
-	* Whether the caller chose `timeoutMs`, so that it is sent to nodes even if it is longer than
-	* their own.
-	*/
-	readonly isTimeoutTold?: boolean;
-	readonly token?: string | (() => string) | undefined;
-}
-export interface TransportCall {
-	readonly isWrite: boolean;
-	/** Node ids, best first. */
-	readonly owners?: readonly string[];
-	readonly timeoutMs?: number | undefined;
-	readonly signal?: AbortSignal | undefined;
-	/** Selects the node's queue. Default: by `isWrite` and the body. */
-	readonly kind?: CallKind | undefined;
-	readonly lane?: SessionLane | undefined;
-	/** The response is about one key, and is read whole. */
-	readonly isSmall?: boolean;
-}
 export declare class Transport {
 	#private;
 	readonly options: TransportOptions;
+	readonly attempts: Attempts;
 	constructor(options: TransportOptions);
 	/**
 	* Retries until there is a response, and reads it.
@@ -47,7 +40,5 @@ export declare class Transport {
 	* @param read reads the response's body within the attempt, and throws the error of a problem
 	* document
 	*/
-	run<Answer>(request: WireRequest, call: TransportCall, read: (response: Response) => Answer | Promise<Answer>): Promise<Answer>;
-	/** The token of the next attempt; "" for none. */
-	get token(): string;
+	run<Answer>(request: WireRequest, call: TransportCall, read: Reader<Answer>): Promise<Answer>;
 }

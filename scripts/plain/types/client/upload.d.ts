@@ -9,6 +9,7 @@ export declare class Upload implements OutgoingBody {
 	#private;
 	movedMs: number;
 	constructor(source: UploadSource, platform: Platform, onProgress: Progress | undefined);
+	get kind(): NonNullable<OutgoingBody["kind"]>;
 	get isRepeatable(): boolean;
 	/**
 	* Converts the error that ended the upload into the one for the caller.

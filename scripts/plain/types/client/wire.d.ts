@@ -8,6 +8,8 @@ export type HeaderFields = Readonly<Record<string, string | undefined>>;
 export interface OutgoingBody {
 	/** In the place of `Send`: adds the body to the request. */
 	send(url: string, request: RequestInit): Promise<Response>;
+	/** Selects its queue. Default: `write`. */
+	readonly kind?: "write" | "upload" | "stream";
 	/** False where it has begun and cannot be read again. */
 	readonly isRepeatable: boolean;
 	/** When the last piece of it was taken, by `Platform.nowMs`. */

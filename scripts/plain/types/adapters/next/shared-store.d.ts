@@ -15,6 +15,8 @@ export interface NextCacheOptions extends Partial<HutchClientOptions> {
 	*/
 	readonly tagBucket?: string | undefined;
 }
+/** Stores a packed entry with a TTL in seconds. */
+export type Write = (kind: string, name: string, entry: Uint8Array, seconds: number) => Promise<void>;
 export declare class SharedStore {
 	#private;
 	readonly world: World;
@@ -28,12 +30,13 @@ export declare class SharedStore {
 	ask<Answer>(work: () => Promise<Answer>, otherwise: Answer): Promise<Answer>;
 	read<Head>(kind: string, name: string): Promise<Unpacked<Head> | undefined>;
 	/**
+	* Runs `prepare`, which may take long before it writes. Its write is skipped if a later call for the same `id` has
+	* been sent by then, so the last call wins without waiting for an earlier render.
+	*
 	* Where the entry is refused, the old one is deleted: it would be served for as long as the new
 	* ones are refused.
-	*
-	* @param seconds the TTL of the entry
 	*/
-	write<Head>(kind: string, name: string, entry: Unpacked<Head>, seconds: number): Promise<void>;
+	inOrder(id: string, prepare: (write: Write) => Promise<void>): Promise<void>;
 	/** Names that are too long for a key are hashed. */
 	keyOf(kind: string, name: string): Promise<string>;
 }

@@ -1,4 +1,3 @@
-/** The `cacheHandlers` of Next.js: the values of functions with `use cache`. */
 import { type SharedStore } from "./shared-store.js";
 import type { Tags } from "./tags.js";
 /** Times are in seconds, but for `timestamp`: milliseconds since 1970. */

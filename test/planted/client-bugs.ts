@@ -1,0 +1,53 @@
+/** Mistakes in the client, which its model test finds. */
+import type { PlantedBug } from "./bugs.ts";
+
+const bug = (
+  name: string,
+  what: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({
+  name,
+  what,
+  foundBy: "client",
+  edits: [{ file: `client/${file}`, find, replace }],
+});
+
+export const CLIENT: readonly PlantedBug[] = [
+  bug(
+    "client-writes-overtake",
+    "A write is sent before the earlier writes of its key have ended.",
+    "write-order.ts",
+    "if (this.#behindCount === 0) return;",
+    "return;",
+  ),
+  bug(
+    "client-batch-takes-no-turn",
+    "A batch overtakes the writes of its keys.",
+    "bucket.ts",
+    "order.run(places,",
+    "order.run([],",
+  ),
+  bug(
+    "client-keeps-the-buffer",
+    "A write reads the caller's buffer when it is sent.",
+    "arguments.ts",
+    "value.byteLength).slice();",
+    "value.byteLength);",
+  ),
+  bug(
+    "client-context-of-the-call",
+    "A write ignores the context of the write that it has waited for.",
+    "bucket.ts",
+    "contexts.continued(key, remembered, since)",
+    "remembered",
+  ),
+  bug(
+    "late-lease-counts-as-held",
+    "A lease whose response came late is reported as held by another.",
+    "lease.ts",
+    "      await lease.release();\n",
+    "      return undefined;\n",
+  ),
+];
