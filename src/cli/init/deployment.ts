@@ -2,7 +2,8 @@
  * What `hutch init` knows of a cluster, and its file `operator/cluster.json`.
  *
  *   version 1   has no field `version`; `machines` is one text, as `--machines` takes it
- *   version 2   `machines` is a list; adds `redisPort`, `hostNames`, `removed` and `replaces`
+ *   version 2   `machines` is a list; adds `redisPort`, `hostNames`, `removed` and `replaces`;
+ *               `certifiedNames` is optional
  */
 import { HutchError } from "../../base/errors.ts";
 import { parseSecretFile, writeSecretFile } from "../console/key-file.ts";
@@ -25,6 +26,11 @@ export interface Deployment {
   readonly partitions: number;
   /** The names and addresses under which clients reach any of the machines. */
   readonly hostNames: readonly string[];
+  /**
+   * The shared names that earlier runs may have put into certificates. They reveal a removal from `hostNames` by an
+   * edit of the file, or by a run that was interrupted.
+   */
+  readonly certifiedNames: readonly string[];
   /** The names of former machines. Their certificates stay valid, so no new machine gets one of these names. */
   readonly removed: readonly string[];
   /** The name of the lost machine, by the name of the machine that took its place. */
@@ -47,6 +53,7 @@ const FIELD_CHECKS: Readonly<Record<keyof Deployment, (value: unknown) => boolea
   redisPort: (value) => value === 0 || isCount(value),
   partitions: isCount,
   hostNames: isTexts,
+  certifiedNames: isTexts,
   removed: (value) => Array.isArray(value) && value.every(isMachineName),
   replaces: isTable,
   written: isTable,
@@ -56,7 +63,7 @@ const DEFAULTS_OF_VERSION_1 = { redisPort: 0, hostNames: [], removed: [], replac
 /** @throws HutchError `bad-config` */
 export function readDeployment(path: string): Deployment {
   return parseSecretFile(path, (text) => {
-    const stored = { ...DEFAULTS_OF_VERSION_1, ...JSON.parse(text) };
+    const stored = { ...DEFAULTS_OF_VERSION_1, certifiedNames: [], ...JSON.parse(text) };
     if (stored.version > VERSION)
       throw new HutchError("bad-config", "a later version of hutch wrote it; use that version");
     for (const [field, isValid] of Object.entries(FIELD_CHECKS))
@@ -71,10 +78,11 @@ export function readDeployment(path: string): Deployment {
 
 export function writeDeployment(path: string, deployment: Deployment): void {
   const { machines, founders, port, peerPort, redisPort, partitions } = deployment;
-  const { hostNames, removed, replaces, written } = deployment;
+  const { hostNames, certifiedNames, removed, replaces, written } = deployment;
   const stored = {
     ...{ version: VERSION, machines: machines.map(showMachine), founders },
-    ...{ port, peerPort, redisPort, partitions, hostNames, removed, replaces, written },
+    ...{ port, peerPort, redisPort, partitions },
+    ...{ hostNames, certifiedNames, removed, replaces, written },
   };
   writeSecretFile(path, `${JSON.stringify(stored, undefined, 2)}\n`);
 }

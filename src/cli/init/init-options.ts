@@ -31,6 +31,7 @@ export function newDeployment(options: Options): Deployment {
     redisPort: redisPortIn(options) ?? 0,
     partitions: partitionsFor(expected),
     hostNames: hostNamesIn(options) ?? [],
+    certifiedNames: [],
     removed: [],
     replaces: {},
     written: {},
@@ -54,6 +55,7 @@ export function changedDeployment(stored: Deployment, options: Options): Deploym
     founders: leaving.length === 0 ? stored.founders : machines.length,
     redisPort: redisPortIn(options) ?? stored.redisPort,
     hostNames: hostNamesIn(options) ?? stored.hostNames,
+    certifiedNames: [...new Set([...stored.certifiedNames, ...stored.hostNames])],
     removed: [...stored.removed, ...leaving],
     replaces: { ...stored.replaces, ...replacementIn(stored, options, asked) },
   });

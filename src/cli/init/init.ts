@@ -21,6 +21,7 @@ import { type Deployment, readDeployment, writeDeployment } from "./deployment.t
 import { BACKUP_FILE, derivedFiles } from "./derived-files.ts";
 import { changedDeployment, newDeployment } from "./init-options.ts";
 import { printOutcome } from "./init-report.ts";
+import { noteDroppedNames } from "./issuer.ts";
 import {
   createOperatorFolder,
   DEPLOYMENT_FILE,
@@ -47,9 +48,10 @@ export function init(directory: string, options: Options): void {
   const isRenewal = hasNewAuthority || options["renew"] === true;
   const secrets = readSecrets(directory, nowMs, hasNewAuthority);
   const { issuer } = secrets;
+  const { hostNames, certifiedNames } = after;
   const certificates = after.machines.map(({ name, host }) => ({
     name,
-    ...issuer.certify(join(directory, name), [name, host, ...after.hostNames], isRenewal),
+    ...issuer.certify(join(directory, name), [name, host, ...hostNames], certifiedNames, isRenewal),
   }));
 
   // An interrupted run must find its new machines in the file, or it would refuse their folders.
@@ -60,6 +62,7 @@ export function init(directory: string, options: Options): void {
   for (const { name, files } of certificates) {
     makeFolder(join(directory, name));
     for (const [file, text] of Object.entries(files)) {
+      if (file === "cert.pem") noteDroppedNames(join(directory, name, file), text);
       writeSecretFile(join(directory, name, file), text);
       changed.add(name);
     }
@@ -67,7 +70,7 @@ export function init(directory: string, options: Options): void {
   const files = derivedFiles(after, secrets, caPath);
   const written = writeDerived(directory, files, after.written, changed);
   for (const name of after.removed) retireMachine(directory, name, after, files);
-  writeDeployment(path, { ...after, written });
+  writeDeployment(path, { ...after, certifiedNames: hostNames, written });
   const expiresAtMs = Math.min(...certificates.map((certificate) => certificate.expiresAtMs));
   printOutcome({ directory, before, after, issuer, hasNewAuthority, expiresAtMs, nowMs, changed });
 }

@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
-import { HutchError } from "../../base/errors.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import {
   type Authority,
   certifyAuthority,
@@ -18,7 +18,7 @@ import {
 } from "../cluster/certificates.ts";
 import { AUTHORITY_NAME, authorityIn } from "../cluster/cluster-security.ts";
 import { parseSecretFile, readTextFile } from "../console/key-file.ts";
-import { note } from "../console/terminal.ts";
+import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 
 const OWN_SUBJECT = `CN=${AUTHORITY_NAME}`;
@@ -82,9 +82,15 @@ export class Issuer {
   /**
    * Keeps the certificate in `folder` if it is still right for the machine, and otherwise issues one.
    * @param names the node's name first, then its address and the shared names
+   * @param former the shared names of the previous run. Other additional names are the operator's, and may stay.
    * @throws HutchError `bad-config`
    */
-  certify(folder: string, names: readonly string[], isRenewal: boolean): MachineCertificate {
+  certify(
+    folder: string,
+    names: readonly string[],
+    former: readonly string[],
+    isRenewal: boolean,
+  ): MachineCertificate {
     const [keyPath, path] = [join(folder, "key.pem"), join(folder, "cert.pem")];
     if (!existsSync(keyPath)) {
       const keyPem = makeKeyPem();
@@ -95,8 +101,12 @@ export class Issuer {
     if (isRenewal || !existsSync(path)) return this.#issue(names, publicKey);
     const found = parseCertificate(path, readTextFile(path));
     const kept = { files: {}, expiresAtMs: Date.parse(found.validTo) };
-    if (found.issuer === OWN_SUBJECT)
-      return this.#isRight(found, names, publicKey) ? kept : this.#issue(names, publicKey);
+    if (found.issuer === OWN_SUBJECT) {
+      const wanted = withLocalNames(names);
+      const hasRemoved = former.some((name) => !wanted.includes(name) && hasName(found, name));
+      const isKept = !hasRemoved && this.#isRight(found, names, publicKey);
+      return isKept ? kept : this.#issue(names, publicKey);
+    }
     const lacking = names.filter((name) => !hasName(found, name));
     if (lacking.length > 0)
       note(`hutch: ${path} is of another authority and is kept, but lacks ${lacking.join(", ")}`);
@@ -104,10 +114,8 @@ export class Issuer {
   }
 
   #isRight(certificate: X509Certificate, names: readonly string[], key: KeyObject): boolean {
-    const wanted = withLocalNames(names);
     return (
-      certificate.subjectAltName?.split(", ").length === wanted.length &&
-      wanted.every((name) => hasName(certificate, name)) &&
+      withLocalNames(names).every((name) => hasName(certificate, name)) &&
       certificate.publicKey.equals(key) &&
       certificate.checkIssued(this.#certificate) &&
       certificate.verify(this.#certificate.publicKey)
@@ -148,6 +156,20 @@ export class Issuer {
         "check this computer's clock, and then run `hutch init` with --renew-authority",
     );
   }
+}
+
+/** Reports the names that the certificate at `path` has, and that its successor `pem` lacks. */
+export function noteDroppedNames(path: string, pem: string): void {
+  // A renewal also replaces a missing or damaged file, which has no names.
+  const before = attempt(HutchError, () => namesIn(parseCertificate(path, readTextFile(path))));
+  const after = namesIn(new X509Certificate(pem));
+  const dropped = before?.filter((name) => !after.includes(name)) ?? [];
+  if (dropped.length > 0) note(`hutch: the new ${path} drops ${visible(dropped.join(", "))}`);
+}
+
+function namesIn({ subjectAltName }: X509Certificate): readonly string[] {
+  const entries = subjectAltName?.split(", ") ?? [];
+  return entries.map((entry) => entry.replace(/^(DNS|IP Address):/, "").toLowerCase());
 }
 
 export function dayOf(timeMs: number): string {

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
   certifyAuthority,
+  certifyKey,
   DAY_MS,
   makeAuthority,
   makeCertificate,
@@ -211,6 +212,47 @@ test("shared names and the Redis port reach every machine, and can be taken back
   run({ hostNames: "", redisPort: "0" });
   expect(configOf("a")).toMatchObject({ hostNames: "", redisPort: 0 });
   expect(certificateOf("a/cert.pem").checkHost("kv.example.org")).toBeUndefined();
+});
+
+/** Signs the certificate of `a` again, as an operator does who needs more names. */
+function signAgain(...more: readonly string[]): void {
+  const authority = authorityIn((name) => at(`operator/${name}`), Date.now());
+  const names = ["a", "10.0.0.1", "localhost", "127.0.0.1", "::1", ...more];
+  const { publicKey } = certificateOf("a/cert.pem");
+  fs.writeFileSync(at("a/cert.pem"), certifyKey(authority, names, publicKey, Date.now()));
+}
+
+test.each([
+  [{ renew: true }, "own.test, 10.1.1.1"],
+  [{ hostNames: "kv.test,new.test" }, "own.test, 10.1.1.1"],
+  [{ hostNames: "" }, "kv.test, own.test, 10.1.1.1"],
+])("a certificate with more names is kept until %j, which prints them", (options, dropped) => {
+  run({ machines, hostNames: "kv.test" });
+  signAgain("kv.test", "own.test", "10.1.1.1");
+  expect(changedBy({})).toEqual([]);
+  expect(changedBy({ add: "d=10.0.0.4", remove: "c" })).not.toContain("a/cert.pem");
+  expect(run(options)).toContain(`a/cert.pem drops ${dropped}\n`);
+  expect(certificateOf("a/cert.pem").checkHost("own.test")).toBeUndefined();
+});
+
+test.each([
+  ["an edit of cluster.json", { hostNames: [] }, {}],
+  ["an option, in the directory of a release", { certifiedNames: undefined }, { hostNames: "" }],
+])("a shared name leaves the certificates after %s", (_, fields, options) => {
+  run({ machines, hostNames: "kv.test" });
+  const stored = JSON.parse(files()["operator/cluster.json"]!);
+  fs.writeFileSync(at("operator/cluster.json"), JSON.stringify({ ...stored, ...fields }));
+  run(options);
+  expect(certificateOf("a/cert.pem").checkHost("kv.test")).toBeUndefined();
+  signAgain("kv.test");
+  expect(changedBy({})).toEqual([]);
+});
+
+test("a renewal replaces a damaged certificate, and reports no dropped name", () => {
+  run({ machines });
+  fs.writeFileSync(at("a/cert.pem"), "damaged");
+  expect(run({ renew: true })).not.toContain("drops");
+  expect(certificateOf("a/cert.pem").checkHost("a")).toBe("a");
 });
 
 test("an edited configuration is told which lines it lacks", () => {
