@@ -86,12 +86,16 @@ test("`ls --from` lists complete, unfinished and damaged backups, and `rm` takes
   expectFailure(await snapshot("rm", damaged, "--from", place, "--yes"), "none of that name");
 });
 
-test("a selection that matches nothing fails, and a place of node snapshots leads to `fetch`", async () => {
+test("a missing key fails, an unmatched prefix is noted, and a place of node snapshots leads to `fetch`", async () => {
   const place = site.path("unmatched");
   await store.put("unmatched/eu", "1");
   await store.save(place);
   const restore = (...args: readonly string[]) => snapshot("restore", place, "--yes", ...args);
-  expectFailure(await restore("--bucket", "unmatched", "--prefix", "us"), 'begins with "us"');
+  for (const mode of [[], ["--overwrite"], ["--undelete", "--dry-run"]]) {
+    const run = await restore("--bucket", "unmatched", "--prefix", "us", ...mode);
+    expect(expectExit(run, 0).stderr.match(/begins with "us"/g)).toHaveLength(1);
+    expectExit(await restore("--key", "unmatched/e", ...mode), 1);
+  }
   expectFailure(await restore("--key", "unmatched/e", "--undelete"), 'key "unmatched/e"');
   expectExit(await snapshot("take", "monday", "--to", site.path("nodes")), 0);
   expectFailure(await snapshot("restore", site.path("nodes"), "--yes"), "hutch snapshot fetch");

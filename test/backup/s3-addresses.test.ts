@@ -3,7 +3,7 @@
  *
  *   command -> `Tunnel` (HTTPS_PROXY) -> `S3Proxy` (TLS, the service's rules) -> rclone (checks the signatures)
  *
- * All of them listen on loopback. The commands have dummy credentials and trust only the authority of the tests. They
+ * All of them listen on loopback. The commands have dummy credentials and trust the authority of the tests. They
  * get a host name only after a request for a loopback address has shown that they use the tunnel.
  */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { S3Place } from "../../src/cli/backup/s3-place.ts";
 import { s3SettingsIn } from "../../src/cli/backup/s3-settings.ts";
+import { makeAuthority } from "../../src/cli/cluster/certificates.ts";
 import { sliced } from "../support/long-run.ts";
 import { pageText } from "../support/pages.ts";
 import { type Fault, S3Proxy, refusal } from "../support/s3-proxy.ts";
@@ -165,6 +166,7 @@ describeUnless(WHY_NO_S3)("faults of the service", () => {
       "AWS_REGION=eu-west-1",
     ],
     [403, "SecondLevelDomainForbidden", {}, "bad-config", "AWS_S3_ADDRESSING_STYLE=virtual"],
+    [404, "NoSuchBucket", {}, "bad-config", "the bucket exists"],
     [507, "XMinioStorageFull", {}, "disk-full", "the storage is full"],
   ])("%d %s fails at once, and names the remedy", async (status, name, headers, code, advice) => {
     await using proxy = new S3Proxy(server.environment);
@@ -198,8 +200,42 @@ describeUnless(WHY_NO_S3)("faults of the service", () => {
     await expect(open("").write("f", BYTES)).rejects.toThrow("set AWS_CA_BUNDLE");
     writeFileSync(site.path("ca.pem"), ca);
     await open(site.path("ca.pem")).write("f", BYTES);
-    expect(() => open(site.path("none.pem"))).toThrow("AWS_CA_BUNDLE");
+    await expect(open(site.path("none.pem")).write("f", BYTES)).rejects.toMatchObject({
+      code: "bad-config",
+      message: expect.stringMatching(/AWS_CA_BUNDLE.*none.pem" is unusable.*ENOENT/),
+    });
   });
+
+  test.each([
+    ["foreign", makeAuthority("another tool", Date.now()).certificatePem],
+    ["missing", undefined],
+    ["empty", ""],
+    ["damaged", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"],
+  ])("the usual authorities are trusted beside an AWS_CA_BUNDLE that is %s", async (name, text) => {
+    const { ca, ...own } = testTls("127.0.0.1");
+    await using proxy = new S3Proxy(server.environment, own);
+    const [usual, AWS_CA_BUNDLE] = [site.path("usual.pem"), site.path(`${name}.pem`)];
+    writeFileSync(usual, ca);
+    if (text !== undefined) writeFileSync(AWS_CA_BUNDLE, text);
+    for (const variable of ["NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"]) {
+      const saver = store.with({ ...proxy.environment, AWS_CA_BUNDLE, [variable]: usual });
+      expectExit(await saver.run("snapshot", "save", `s3://backups/${name}/${variable}`), 0);
+    }
+  });
+
+  test.each(["", "<html><h1>Not Found<hr></html>", "<html><h1>Not Found</h1></html>"])(
+    "a 404 with the body %j is a missing object, but neither an upload nor a listing",
+    async (body) => {
+      await using proxy = new S3Proxy(server.environment);
+      proxy.fault = () => new Response(body, { status: 404 });
+      const place = S3Place.open("s3://backups/bare", proxy.environment);
+      expect(await place.read("f")).toBeUndefined();
+      await place.remove("f");
+      await expect(Array.fromAsync(place.stream("f"))).rejects.toThrow("the file is missing");
+      await expect(place.write("f", BYTES)).rejects.toThrow("the bucket exists");
+      await expect(Array.fromAsync(place.list())).rejects.toThrow("the bucket exists");
+    },
+  );
 });
 
 test.each([

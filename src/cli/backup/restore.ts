@@ -64,7 +64,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const isDone =
     planned !== undefined && selection.address !== undefined && writtenCount(planned.counts) === 0;
   if (planned !== undefined && !isDone) {
-    expectMatch(planned, selection, backup, search);
+    reportNoMatch(planned, selection, backup, search);
     const written = writtenCount(planned.counts);
     // A user who is offered no key declines, and would miss the advice at the end.
     if (written === 0 && search !== undefined) {
@@ -77,9 +77,10 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const result = isDone ? planned : await restore.run(isDryRun);
   if (options["json"] === true) print(JSON.stringify(result, null, 2));
   else print(countsText(result.counts, isDryRun));
-  expectMatch(result, selection, backup, search);
+  if (planned === undefined || isDone) reportNoMatch(result, selection, backup, search);
   for (const advice of adviceOn(result.counts)) note(advice);
-  const mayLackKeys = mode !== "merge" || result.counts.expired > 0;
+  const mayLackKeys =
+    mode !== "merge" || result.counts.expired > 0 || hasNoMatch(result, selection, backup);
   if (search !== undefined && mayLackKeys) note(search);
   if (!isDryRun) expectWhole(result);
 }
@@ -102,18 +103,28 @@ async function searchAdvice(place: Place, { address }: Selection): Promise<strin
   return `older backups may have values that this one lacks; \`${command}\` finds them`;
 }
 
-function expectMatch(
+function hasNoMatch(
   { buckets, counts, refused }: Result,
   selection: Selection,
-  { place, manifest }: Backup,
+  { manifest }: Backup,
+): boolean {
+  if (selection.hasAllKeys || refused.length > 0 || buckets.some(({ failed }) => failed > 0))
+    return false;
+  if (Object.values(counts).some((count) => count > 0)) return false;
+  // A cache has no saved keys, which the restore has said already.
+  return !manifest.buckets.some(({ name, cache }) => cache && selection.buckets.includes(name));
+}
+
+/** A prefix may have no keys, so only a missing `--key` throws. */
+function reportNoMatch(
+  result: Result,
+  selection: Selection,
+  backup: Backup,
   search: string | undefined,
 ): void {
-  if (selection.hasAllKeys || refused.length > 0 || buckets.some(({ failed }) => failed > 0))
-    return;
-  if (Object.values(counts).some((count) => count > 0)) return;
-  // A cache has no saved keys, which the restore has said already.
-  if (manifest.buckets.some(({ name, cache }) => cache && selection.buckets.includes(name))) return;
-  const message = `Cannot find ${selection.text} in "${place.shown}"`;
+  if (!hasNoMatch(result, selection, backup)) return;
+  if (selection.address === undefined) return note(`the backup does not have ${selection.text}`);
+  const message = `Cannot find ${selection.text} in "${backup.place.shown}"`;
   throw new HutchError("key-not-found", search === undefined ? message : `${message}; ${search}`);
 }
 

@@ -82,7 +82,7 @@ function timesOf(headers: Headers): string {
 }
 
 /** A request without a response. */
-export function failureOfNetwork(thrown: unknown): S3Failure {
+export function failureOfNetwork(thrown: unknown, bundleFault: string | undefined): S3Failure {
   const name = thrown instanceof Error && "code" in thrown ? String(thrown.code) : "";
   const said = messageOf(thrown).replace(/\.( For more information.*)?$/s, "");
   if (name === "ERR_TLS_CERT_ALTNAME_INVALID")
@@ -101,7 +101,7 @@ export function failureOfNetwork(thrown: unknown): S3Failure {
     return {
       code: "bad-config",
       said: `its certificate is not trusted (${said})`,
-      advice: "set AWS_CA_BUNDLE to the file of its authority",
+      advice: `set AWS_CA_BUNDLE to the file of its authority${bundleFault ? `: ${bundleFault}` : ""}`,
     };
   return { code: "unavailable", said, advice: REACHABLE };
 }

@@ -98,7 +98,7 @@ export class S3Requests {
     try {
       response = await this.#exchange(request);
     } catch (thrown) {
-      return failureOfNetwork(thrown);
+      return failureOfNetwork(thrown, this.#settings.bundleFault);
     }
     if (!this.#hasGivenUp) this.#patienceMs = S3_PATIENCE_MS;
     const { status, headers, bytes } = response;
@@ -112,7 +112,9 @@ export class S3Requests {
     const [name, message] = [error.Code, error.Message].map((text) =>
       typeof text === "string" ? text.slice(0, SAID_CHARACTERS_MAX) : "",
     ) as [string, string];
-    const isMissing = name === "NoSuchKey" && request.action !== "write";
+    // A proxy may replace the document. A listing still fails then, because a wrong address must not look empty.
+    const isBare = status === 404 && name === "" && request.action !== "list";
+    const isMissing = (name === "NoSuchKey" || isBare) && request.action !== "write";
     if (isMissing || status === 416) return response;
     return failureOfRefusal({ status, name, message, headers }, ACTIONS[request.action].permission);
   }

@@ -1,6 +1,8 @@
 /** Where a bucket of object storage is and how to sign for it, from the variables of the AWS command line. */
+import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { HutchError, messageOf } from "../../base/errors.ts";
+import { getCACertificates } from "node:tls";
+import { HutchError, attempt, messageOf } from "../../base/errors.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -11,11 +13,14 @@ export interface S3Settings {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken: string | undefined;
-  /** The trusted authorities as PEM, instead of those of the system. */
+  /** The authorities of `AWS_CA_BUNDLE` and the usual ones as PEM; `undefined` for the usual ones alone. */
   readonly authorities: string | undefined;
+  /** The reason why the file of `AWS_CA_BUNDLE` adds no authority. */
+  readonly bundleFault: string | undefined;
   readonly attemptsMax: number;
 }
 
+const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 /** A name with a dot would not match the service's wildcard certificate. */
 const HOST_LABEL = /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/;
 const AWS_HOST =
@@ -44,7 +49,7 @@ export function s3SettingsIn(variables: Variables, bucket: string, address: stri
     accessKeyId,
     secretAccessKey,
     sessionToken: first("AWS_SESSION_TOKEN", "S3_SESSION_TOKEN"),
-    authorities: authoritiesIn(first("AWS_CA_BUNDLE")),
+    ...authoritiesIn(first("AWS_CA_BUNDLE")),
     attemptsMax: attemptsIn(first("AWS_MAX_ATTEMPTS")),
   };
 }
@@ -77,16 +82,23 @@ function bucketUrlOf(
   throw badVariable("AWS_S3_ADDRESSING_STYLE", given, `"${bucket}.${host}" is no host name`);
 }
 
-function authoritiesIn(path: string | undefined): string | undefined {
-  if (path === undefined) return undefined;
-  let text: string;
+/** The variable may be meant for another tool, so an unusable file is reported only when a verification fails. */
+function authoritiesIn(path: string | undefined): Pick<S3Settings, "authorities" | "bundleFault"> {
+  if (path === undefined) return { authorities: undefined, bundleFault: undefined };
+  let why = "want a file of certificates in the PEM format";
   try {
-    text = readFileSync(path, "utf8");
+    const own = readFileSync(path, "utf8").match(CERTIFICATES)?.filter(isCertificate) ?? [];
+    if (own.length > 0)
+      return { authorities: [...own, ...getCACertificates()].join("\n"), bundleFault: undefined };
   } catch (thrown) {
-    throw badVariable("AWS_CA_BUNDLE", path, messageOf(thrown));
+    why = messageOf(thrown);
   }
-  if (text.includes("-----BEGIN CERTIFICATE-----")) return text;
-  throw badVariable("AWS_CA_BUNDLE", path, "want a file of certificates in the PEM format");
+  return { authorities: undefined, bundleFault: `"${path}" is unusable (${why})` };
+}
+
+/** A damaged certificate would make TLS refuse the whole list. */
+function isCertificate(pem: string): boolean {
+  return attempt(Error, () => new X509Certificate(pem)) !== undefined;
 }
 
 function attemptsIn(text: string | undefined): number {
