@@ -271,6 +271,8 @@ export interface WatchRequest {
   readonly prefix: Uint8Array;
   /** A marker or a time in Unix ms; "0" includes all existing keys, and "" only future changes. */
   readonly since: string;
+  /** `since` was given as a duration, so the watcher resumes nothing and has seen no earlier change. */
+  readonly isDuration?: boolean;
   /** Fill `state` of each key. */
   readonly withValues: boolean;
 }

@@ -55,6 +55,9 @@ describe("GET /v1/watch/{bucket}", () => {
     const id = "1770;0000000000000001=1000";
     expect((await askedBy(f, `?since=${id}`)).since).toBe(id);
     expect((await askedBy(f, "?since=0", { "Last-Event-ID": id })).since).toBe(id);
+    expect((await askedBy(f, "?since=10m")).isDuration).toBe(true);
+    expect((await askedBy(f, "?since=10m", { "Last-Event-ID": id })).isDuration).toBeFalsy();
+    expect((await askedBy(f, "?since=2026-01-01T00:00:00Z")).isDuration).toBeFalsy();
     await problemOf(await f.send(`${WATCH}?since=yesterday`), 400, "bad-request");
   });
 

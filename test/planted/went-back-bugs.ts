@@ -45,6 +45,16 @@ export const WENT_BACK: readonly PlantedBug[] = [
     find: "return ms < this.#recoveredMs;",
     replace: "return ms < 0;",
   }),
+  bug("duration-resumes", "A watch since a duration is refused for a loss before its start.", {
+    file: "cluster/watching/watch.ts",
+    find: "? nodes.nowMs : 0",
+    replace: "? 1 : 0",
+  }),
+  bug("duration-passes-restore", "A watch since a duration ignores a loss after its start.", {
+    file: LOST,
+    find: "const ms = exposedSinceMs(position);",
+    replace: "const ms = generation === 0 && sequence > 0 ? Infinity : exposedSinceMs(position);",
+  }),
   bug("one-restore-ends-watches", "One restored replica of three makes watchers start over.", {
     file: LOST,
     find: ">= quorumOf(set.length)",

@@ -31,6 +31,7 @@ import {
   type FeedPosition,
   CHANGES,
   CHANGES_QUESTION,
+  exposedSinceMs,
 } from "./changes-message.ts";
 import { ChangeScan } from "./change-scan.ts";
 import { LostHistory } from "./lost-history.ts";
@@ -143,7 +144,7 @@ export class ChangeFeed implements RecordObserver {
 
   #expectNothingLost({ prefix, since }: ChangesQuestion): Promise<void> {
     const bucket = bucketNameOf(internalKeyOf(0, prefix, EMPTY_BYTES));
-    return this.losses.expectHeldElsewhere(bucket, since.ms);
+    return this.losses.expectHeldElsewhere(bucket, exposedSinceMs(since));
   }
 
   #asked(): void {

@@ -28,6 +28,21 @@ const position = struct({
 /** A position in a node's feed: all changes up to it are known. */
 export type FeedPosition = ValueOf<typeof position>;
 
+/**
+ * The position of a watcher that knows only a time. No process has generation 0, so `sequence` is free to carry
+ * `openedMs`. Nodes before protocol 8 send 0 there, and ignore it.
+ *
+ * @param openedMs the watcher has received nothing before this time; 0 if it resumes an earlier watch
+ */
+export function positionAt(ms: number, openedMs: number): FeedPosition {
+  return { ms, generation: 0, sequence: openedMs };
+}
+
+/** A loss that ended by this time took no change that the watcher at this position has seen. */
+export function exposedSinceMs({ ms, generation, sequence }: FeedPosition): number {
+  return generation === 0 ? Math.max(ms, sequence) : ms;
+}
+
 const question = struct({
   /** Skip all earlier changes, and respond with the current position. */
   isFromNow: flag,

@@ -6,7 +6,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";
-import type { ChangesQuestion, FeedPosition } from "./changes-message.ts";
+import { type ChangesQuestion, type FeedPosition, positionAt } from "./changes-message.ts";
 import type { StateName } from "./told-states.ts";
 import type { ChangedName, Told } from "./watched-nodes.ts";
 
@@ -69,11 +69,11 @@ export class FeedFollower {
   private readonly open: OpenAnswer[] = [];
 
   /** @param isFromNow skip earlier changes; `sinceMs` then applies to a node that is unreachable now */
-  constructor(node: NodeId, sinceMs: number, isFromNow: boolean) {
+  constructor(node: NodeId, sinceMs: number, isFromNow: boolean, openedMs = 0) {
     this.node = node;
     this.toldMs = sinceMs;
     this.isFromNow = isFromNow;
-    this.position = { ms: sinceMs, generation: 0, sequence: 0 };
+    this.position = positionAt(sinceMs, openedMs);
   }
 
   /**

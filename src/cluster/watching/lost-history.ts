@@ -18,7 +18,7 @@ import { ownEntry } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { LOSSES_VERSION } from "../peers/peer-protocol.ts";
 import { hear, survey } from "../peers/topics.ts";
-import type { FeedPosition } from "./changes-message.ts";
+import { type FeedPosition, exposedSinceMs } from "./changes-message.ts";
 import { HOURS, type SequenceClock } from "./sequence-clock.ts";
 
 const KEY = HOURS.key("lost");
@@ -90,8 +90,10 @@ export class LostHistory {
   }
 
   /** Whether this node has lost data that it held after the position. */
-  follows({ ms, generation, sequence }: FeedPosition): boolean {
+  follows(position: FeedPosition): boolean {
+    const { generation, sequence } = position;
     if (generation === this.#node.identity.generation) return sequence < this.#lostSequence;
+    const ms = exposedSinceMs(position);
     return ms < this.#recoveredMs;
   }
 

@@ -47,6 +47,8 @@ export class Watch implements WatchEvents {
   readonly #nodes: WatchedNodes;
   readonly #name: string;
   readonly #request: WatchRequest;
+  /** The start of a watch since a duration, to which earlier losses do not matter; otherwise 0. */
+  readonly #openedMs: number;
   readonly #watcher: Watcher;
   readonly #followers = new Map<NodeId, FeedFollower>();
   readonly #waiting = new Map<string, NamedKey>();
@@ -68,6 +70,7 @@ export class Watch implements WatchEvents {
     this.#nodes = nodes;
     this.#name = bucket.name;
     this.#request = request;
+    this.#openedMs = request.isDuration === true ? nodes.nowMs : 0;
     const prefix = concatBytes(bucketPrefix(bucket.name), request.prefix);
     this.#watcher = { bucket: bucket.name, prefix };
     this.#events = this.#tell();
@@ -259,7 +262,7 @@ export class Watch implements WatchEvents {
     const { nowMs, oldestMs } = this.#nodes;
     const { driftMaxMs } = this.#nodes.node.config;
     const from = sinceMs === undefined ? nowMs - driftMaxMs : Math.max(sinceMs, oldestMs);
-    const follower = new FeedFollower(node, from, sinceMs === undefined);
+    const follower = new FeedFollower(node, from, sinceMs === undefined, this.#openedMs);
     this.#followers.set(node, follower);
     this.#run(follower).catch((thrown: unknown) => {
       this.#failure = thrown instanceof HutchError ? thrown : internal(thrown);

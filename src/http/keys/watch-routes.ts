@@ -14,7 +14,7 @@ import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/spellings.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { WatchEvent, WatchEvents } from "../../quorum/operation.ts";
+import type { WatchEvent, WatchEvents, WatchRequest } from "../../quorum/operation.ts";
 import { eventHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { checkOptions } from "../exchange/headers.ts";
@@ -60,7 +60,7 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   const { query } = exchange;
   const prefix = query.bytes("prefix") ?? EMPTY_BYTES;
   const withValues = query.flag("values");
-  const since = sinceOf(exchange);
+  const start = sinceOf(exchange);
   exchange.grant?.requirePrefix(bucket, prefix);
   const headers = eventHeaders(exchange, type);
   if (exchange.request.method === "HEAD") return new Response(null, { headers });
@@ -68,7 +68,7 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   const release = watchers.take(exchange.grant?.id);
   let events: WatchEvents;
   try {
-    events = await kv.watch(bucket, { prefix, since, withValues });
+    events = await kv.watch(bucket, { prefix, ...start, withValues });
   } catch (thrown) {
     release();
     throw thrown;
@@ -84,13 +84,14 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
 }
 
 /** The position in the node's format: "" for now, "0" for all, else Unix ms or an id. */
-function sinceOf(exchange: Exchange): string {
+function sinceOf(exchange: Exchange): Pick<WatchRequest, "since" | "isDuration"> {
   const { query, services } = exchange;
   const text = (exchange.header("last-event-id") || query.text("since") || "").trim();
-  if (text === "" || /^\d+(;|$)/.test(text)) return text;
+  if (text === "" || /^\d+(;|$)/.test(text)) return { since: text };
   const agoMs = parseDurationMs(text);
   const wallMs = agoMs === undefined ? parseInstant(text) : services.clock.wallMs() - agoMs;
-  if (wallMs !== undefined && wallMs > 0) return String(Math.floor(wallMs));
+  if (wallMs !== undefined && wallMs > 0)
+    return { since: String(Math.floor(wallMs)), isDuration: agoMs !== undefined };
   throw new HutchError(
     "bad-request",
     `Cannot watch since "${text.slice(0, 64)}": want 10m, an instant such as ` +

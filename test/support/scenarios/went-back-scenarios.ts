@@ -229,6 +229,30 @@ const SCENARIOS: Readonly<Record<string, (name: string) => void>> = {
       scene.expectResumed(0, next);
     }
   },
+  "a watch since a duration is served after all nodes were restored": (name) => {
+    for (const nodes of [[0], [0, 1, 2]]) {
+      const scene = new Scene(name, nodes.length, {});
+      scene.token(0, "saved");
+      scene.snapshot();
+      scene.token(0, "lost");
+      scene.restore(nodes);
+      const { keys, failure, id } = scene.watch(0, "10m");
+      ensure([...keys].join() === "saved", `the watcher has "${[...keys].join()}" ${failure}`);
+      scene.expectResumed(0, id);
+    }
+  },
+  "a watch since a duration is ended by a later restore of a node that it has not heard": (
+    name,
+  ) => {
+    const scene = new Scene(name, 3, {});
+    scene.snapshot();
+    for (const node of [1, 2]) scene.sim.crash(node);
+    const watcher = scene.watch(0, "10m");
+    ensure(!watcher.hasEnded, `the watch does not begin: ${watcher.failure}`);
+    scene.restore([1, 2]);
+    scene.run(3000);
+    ensure(watcher.hasEnded, "the watch goes on");
+  },
   "a watcher goes on when one of three replicas was restored": (name) => {
     const scene = new Scene(name, 3, {});
     const watcher = scene.watchLaterKeys(0);
