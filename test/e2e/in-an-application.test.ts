@@ -66,6 +66,34 @@ test("a question names the address that .env has chosen", async () => {
   }
 });
 
+test.each([
+  ["env = false", false],
+  ["[env]\nfile = false # in production", false],
+  ["env = { file = false }", false],
+  ["env = true", true],
+  ["# env = false\n[serve.static]\nenv = false", true],
+  ["env = [", true],
+])("with %j in bunfig.toml, the reading of .env is %p", (setting, isRead) =>
+  withDirectory(async (folder) => {
+    writeFileSync(join(folder, "bunfig.toml"), `preload = ["${home}/preload.js"]\n${setting}\n`);
+    writeFileSync(join(folder, ".env"), "AWS_MAX_ATTEMPTS=from-the-file\n");
+    using storage = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      fetch: () => new Response(null, { status: 403 }),
+    });
+    const variables = [
+      "AWS_ACCESS_KEY_ID=a",
+      "AWS_SECRET_ACCESS_KEY=s",
+      `AWS_ENDPOINT_URL_S3=${storage.url}`,
+    ];
+    const command = ["env", "-u", "AWS_MAX_ATTEMPTS", ...variables, HUTCH];
+    const { stderr } = await run([...command, "snapshot", "verify", "s3://backups"], folder);
+    expect(stderr).toContain(isRead ? "from-the-file" : "HTTP 403");
+    expect(readdirSync(folder)).not.toContain("preloaded");
+  }),
+);
+
 const WITH_PORTS = `
 import { start } from "hutch/dev";
 const node = await start({ port: Number(process.argv[2]), redisPort: 0 });
