@@ -121,3 +121,16 @@ test("every patch that a release took compiles, and PatchOf checks one against a
       .join("\n")}`;
   expect(await typeErrorsOf(program, { lib: ["ESNext"], customConditions: ["bun"] })).toBe("");
 });
+
+test("a DevNode needs no redisUrl, and a node that was started with a Redis port has one", async () => {
+  const program = `
+    import { type DevNode, start } from "hutch/dev";
+    const stop = async () => {};
+    const external: DevNode = { url: "", stop, [Symbol.asyncDispose]: stop };
+    export const explicit: DevNode = { ...external, redisUrl: undefined };
+    export const inferred: Awaited<ReturnType<typeof start>> = external;
+    export const url: string = (await start({ redisPort: 0 })).redisUrl;
+    // @ts-expect-error
+    export const none: string = (await start()).redisUrl;`;
+  expect(await typeErrorsOf(program, { lib: ["ESNext"], customConditions: ["bun"] })).toBe("");
+});

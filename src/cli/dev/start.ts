@@ -36,6 +36,11 @@ const logger: Logger = {
  * await using node = await start();
  * const client = new HutchClient({ urls: [node.url] });
  */
+export function start(
+  options: DevOptions & { readonly redisPort: number },
+): Promise<DevNode & { readonly redisUrl: string }>;
+/** Starts a node for development and tests. It has a `redisUrl` only with `redisPort`. */
+export function start(options?: DevOptions): Promise<DevNode>;
 export function start(options: DevOptions = {}): Promise<DevNode> {
   return runningOr(options, async (dataDir) => {
     if (dataDir === undefined) return startTemporary(options);
