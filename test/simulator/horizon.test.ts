@@ -16,6 +16,26 @@ test.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))("%s",
   expect(() => scenario(1)).not.toThrow(),
 );
 
+test.each([0, 2 * GC_DELAY_MS])(
+  "a refused import of an export that is %d ms old names a remedy that works",
+  (ageMs) => {
+    const run = new HorizonRun("remedy", 5);
+    const { cluster, replicas, fallbacks } = run;
+    run.write(replicas[0]!, "PUT", "ALL");
+    const body = cluster.request(replicas[0]!, "/v1/export/plain").text;
+    const init = { method: "POST", body, headers: { "Content-Type": "application/x-ndjson" } };
+    const imported = (): string =>
+      cluster.request(fallbacks[0]!, "/v1/import/plain?mode=merge", init).text;
+    cluster.world.run(ageMs);
+    for (const index of replicas.slice(1)) cluster.crash(index);
+    cluster.world.run(3000);
+    expect(imported()).toMatch(/quorum of primary replicas.*start the nodes that are down/);
+    for (const index of replicas.slice(1)) cluster.restart(index);
+    cluster.quiesce();
+    expect(JSON.parse(imported())).toMatchObject({ imported: 1, failed: 0 });
+  },
+);
+
 function heldUpAt({ cluster }: HorizonRun, index: number) {
   const report: FindingsReport = JSON.parse(cluster.request(index, "/v1/cluster/findings").text);
   return report.findings.find(({ code }) => code === "collection-held-up");

@@ -1,6 +1,6 @@
 /** Imports the lines of an export into a bucket of any kind, either merged with their versions or as new writes. */
 import { readSent } from "../../base/byte-reader.ts";
-import { HutchError } from "../../base/errors.ts";
+import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import { recordFromJson } from "../../causality/record-json.ts";
 import type { Record } from "../../causality/record.ts";
 import { isLive, liveValues } from "../../causality/restore-plan.ts";
@@ -19,8 +19,16 @@ import type { LocalNode } from "../node/local-node.ts";
 import { importState, mayBeDeleted, untilReached } from "../replicated/import-state.ts";
 import { isReadOnly } from "../request/impossible-write.ts";
 import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
-import { levelConsistency } from "../../quorum/parse-consistency.ts";
+import { levelConsistency, quorumOf } from "../../quorum/parse-consistency.ts";
 import { importedWrite } from "../request/imported-write.ts";
+
+/** The errors of a read or a write that has reached too few replicas. */
+const OUTAGES: ReadonlySet<ErrorCode> = new Set([
+  "unavailable",
+  "absence-unproven",
+  "read-timeout",
+  "write-indeterminate",
+]);
 
 /** The operations of clients. */
 interface ClientKeys {
@@ -52,13 +60,32 @@ export class KeyImport {
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
     // The wait is not counted as a write in flight, so it delays neither a layout change nor a shutdown.
     await untilReached(this.#node, exported);
-    const verified = await this.#restore.verified(bucket, key, exported);
-    return this.#parts.gate.counted(() => {
-      const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
-      const state =
-        verified === undefined ? { record: exported } : { record: verified, isVerified: true };
-      return importState(this.#parts.shared, { place, ...state });
-    });
+    try {
+      const verified = await this.#restore.verified(bucket, key, exported);
+      return await this.#parts.gate.counted(() => {
+        const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
+        const state =
+          verified === undefined ? { record: exported } : { record: verified, isVerified: true };
+        return importState(this.#parts.shared, { place, ...state });
+      });
+    } catch (thrown) {
+      const isOutage = thrown instanceof HutchError && OUTAGES.has(thrown.code);
+      if (!isOutage || !this.#node.horizon.mayHavePassed(exported)) throw thrown;
+      throw this.#withRemedy(thrown, bucket, key);
+    }
+  }
+
+  /** Explains why an old version is refused while fallback nodes acknowledge the writes of clients. */
+  #withRemedy(cause: HutchError, bucket: string, key: Uint8Array): HutchError {
+    const node = this.#node;
+    const set = node.replicaSets.of(node.placeOf(node.bucket(bucket), key));
+    if (set.countPossible(false).primary >= quorumOf(set.owners.length)) return cause;
+    return new HutchError(
+      cause.code,
+      `${cause.message}; an import of older versions needs a quorum of primary replicas, because a hint could ` +
+        "be mistaken for a deleted value; start the nodes that are down, or `hutch remove` lost ones, and import again",
+      { retry: cause.retry, data: cause.data, cause },
+    );
   }
 
   /** The live values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
