@@ -48,3 +48,22 @@ if ! python3 -c 'import requests' 2>/dev/null; then
     export HUTCH_PYTHON="$tools/bin/python3"
   fi
 fi
+
+# The tests behind a proxy need nginx: Debian's, or else that of conda-forge. Debian's package is only
+# unpacked, because installing it would start a service on port 80.
+if ! command -v nginx >/dev/null; then
+  tools="${XDG_CACHE_HOME:-$HOME/.cache}/hutch/nginx"
+  unpack_nginx() (
+    # Without names, this only refreshes the lists. Those of the machine may do if it cannot.
+    install_package || true
+    mkdir -p "$tools/debian" && cd "$tools/debian" && apt-get download -qq nginx &&
+      dpkg-deb -x nginx_*.deb . && usr/sbin/nginx -v
+  )
+  if "$tools/debian/usr/sbin/nginx" -v 2>/dev/null || unpack_nginx >/dev/null 2>&1; then
+    PATH="$PATH:$tools/debian/usr/sbin"
+  else
+    [ -x "$tools/conda/bin/nginx" ] || micromamba create -q -y -p "$tools/conda" -c conda-forge nginx ||
+      echo "nginx could not be installed" >&2
+    PATH="$PATH:$tools/conda/sbin:$tools/conda/bin"
+  fi
+fi
