@@ -6,7 +6,7 @@
  * `--routing` adds the comparison of requests to a replica with requests to each node in turn.
  */
 import { parseArgs } from "node:util";
-import { HutchClient, bytes } from "../src/client/direct/index.ts";
+import { HutchClient, bytes } from "../src/client/index.ts";
 import { startHutchCluster } from "./support/clusters.ts";
 import { asRatio, printTable, quantile, rangeText } from "./support/figures.ts";
 import { ROUND_OPTIONS, orderIn, repeatFor } from "./support/timed-rounds.ts";

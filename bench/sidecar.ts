@@ -1,28 +1,41 @@
 /**
- * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,bursts] [--other CHECKOUT]
+ * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,bursts,hung] [--other CHECKOUT]
  *
  * Hot keys with a staleness bound, the CPU time of a call, and bursts, each beside its peer in the same rounds.
+ * `hung` stops one of three nodes for `--hang SECONDS`. `--scale 0.01` shrinks the bursts for a quick trial.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
  */
 import { Database } from "bun:sqlite";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { HutchClient } from "../src/client/direct/index.ts";
+import { HutchClient } from "../src/client/index.ts";
 import type { ExplainAnswer } from "../src/quorum/administration.ts";
-import { removeDirectory, temporaryDirectory } from "./support/cleanup.ts";
+import { removeDirectory, spawnServer, temporaryDirectory } from "./support/cleanup.ts";
+import { type ClientCluster, startClientCluster } from "./support/client-cluster.ts";
 import { type Cluster, startHutchCluster } from "./support/clusters.ts";
-import { asRatio, median, perSecond, printTable, rangeText } from "./support/figures.ts";
+import {
+  asRatio,
+  inMs,
+  median,
+  perSecond,
+  printTable,
+  quantile,
+  rangeText,
+} from "./support/figures.ts";
 import { wrk } from "./support/load.ts";
 import { type RatePair, type RatioRow, medianRow, printRatios } from "./support/ratios.ts";
 import { freePort, startBareHono, startHutch } from "./support/servers.ts";
+import type { SteadyCall } from "./support/steady-calls.ts";
 import { ROUND_OPTIONS, orderIn, repeatFor } from "./support/timed-rounds.ts";
 import { compareVersions } from "./support/two-versions.ts";
 
 const { values: options } = parseArgs({
   options: {
     ...ROUND_OPTIONS,
-    only: { type: "string", default: "hot,calls,bursts" },
+    only: { type: "string", default: "hot,calls,bursts,hung" },
     other: { type: "string" },
+    hang: { type: "string", default: "120" },
+    scale: { type: "string", default: "1" },
   },
 });
 const ROUNDS = Number(options.rounds);
@@ -139,88 +152,172 @@ async function hotKeys(): Promise<void> {
   await cluster.stop();
 }
 
-/** Returns a function that runs the program of `support/` on a runtime, and gives the JSON that it prints. */
-async function program<Printed>(
-  name: string,
-): Promise<(runtime: string, ...args: unknown[]) => Promise<Printed>> {
+/** Bundles a program of `support/` for both runtimes, and returns its path. */
+async function bundled(name: string): Promise<string> {
   const path = join(directory, `${name}.mjs`);
   const { outputs } = await Bun.build({
     entrypoints: [join(import.meta.dir, "support", `${name}.ts`)],
     target: "node",
   });
   await Bun.write(path, outputs[0]!);
-  return async (runtime, ...args) => {
-    const child = Bun.spawn([runtime, path, ...args.map(String)], {
-      stdout: "pipe",
-      stderr: "inherit",
-    });
-    if ((await child.exited) !== 0) throw new Error(`${name} failed on ${runtime}`);
-    return (await child.stdout.json()) as Printed;
-  };
+  return path;
+}
+
+type Application = Bun.Subprocess<"pipe", "pipe", "inherit">;
+
+const start = (...words: unknown[]): Application =>
+  Bun.spawn(words.map(String), { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
+
+/** The JSON that an application prints until it ends. */
+async function printedBy<Printed>({ stdout, exited }: Application): Promise<Printed> {
+  const pieces = await Array.fromAsync(stdout);
+  if ((await exited) !== 0) throw new Error(`The application ended with ${await exited}`);
+  return JSON.parse(Buffer.concat(pieces).toString());
 }
 
 async function calls(): Promise<void> {
-  const redisPort = freePort();
-  const node = await startHutch(["--redis-port", `${redisPort}`]);
-  const run = await program<[own: number, peer: number][]>("sequential-gets");
+  const [redisPort, socket] = [freePort(), join(directory, "node.sock")];
+  const node = await startHutch(["--redis-port", `${redisPort}`, "--socket", socket]);
+  const path = await bundled("sequential-gets");
   const rows: object[] = [];
-  for (const [name, runtime] of Object.entries(RUNTIMES)) {
-    const pairs = await run(runtime, node.url, redisPort, ROUNDS, SECONDS);
-    const us = (side: 0 | 1): string =>
-      rangeText(
-        pairs.map((pair) => pair[side]),
-        (figure) => figure.toFixed(1),
-      );
-    const ratios = pairs.map(([own, peer]) => own / peer);
-    const reached = median(ratios) <= 2 ? "yes" : "MISSED";
-    rows.push({
-      on: name,
-      "hutch/client": us(0),
-      ioredis: us(1),
-      ratio: rangeText(ratios, asRatio),
-      goal: "at most 2x",
-      reached,
-    });
+  for (const [on, runtime] of Object.entries(RUNTIMES)) {
+    const costs = await printedBy<Record<string, number[]>>(
+      start(runtime, path, node.url, socket, redisPort, ROUNDS, SECONDS),
+    );
+    for (const [through, rounds] of Object.entries(costs)) {
+      const against = (peer: string): string =>
+        peer === through
+          ? ""
+          : rangeText(
+              rounds.map((us, round) => us / costs[peer]![round]!),
+              asRatio,
+            );
+      rows.push({
+        on,
+        through,
+        "CPU µs": rangeText(rounds, (us) => us.toFixed(1)),
+        "against fetch": against("fetch"),
+        "against ioredis": against("ioredis"),
+      });
+    }
   }
-  printTable("CPU time of a sequential get in the application, µs", rows);
+  printTable("CPU time of a sequential get in the application", rows);
   await node.stop();
 }
 
-async function bursts(): Promise<void> {
-  const cluster = await startHutchCluster(3);
-  const run = await program<{ rate: number; failed: number }>("client-bursts");
+interface Burst {
+  readonly on: keyof typeof RUNTIMES;
+  readonly kind: "put" | "upload" | "deletePrefix";
+  readonly count: number;
+  readonly runs?: number;
+  /** Each run is compared with the same calls at 64 at a time. */
+  readonly isPaired?: boolean;
+  readonly busyCount?: number;
+}
+
+/** A run on Node takes many seconds. */
+const BURST_RUNS = Math.min(ROUNDS, 3);
+const BURSTS: readonly Burst[] = [
+  ...(["Bun", "Node"] as const).flatMap((on): Burst[] => [
+    { on, kind: "put", count: 10_000, runs: BURST_RUNS, isPaired: true },
+    { on, kind: "put", count: 100_000 },
+    { on, kind: "upload", count: 100 },
+    { on, kind: "deletePrefix", count: 40 },
+  ]),
+  { on: "Node", kind: "put", count: 10_000, runs: BURST_RUNS, busyCount: 2 },
+];
+
+async function burstRow(path: string, { urls, ca }: ClientCluster, burst: Burst): Promise<object> {
+  const { on, kind, runs = 1, isPaired = false, busyCount = 0 } = burst;
+  const count = Math.ceil(burst.count * Number(options.scale));
+  const busy = Array.from({ length: busyCount }, () =>
+    spawnServer([process.execPath, "-e", "for (;;);"], join(directory, "busy.log")),
+  );
+  const [atOnce, limited]: [number[], number[]] = [[], []];
   let failedCount = 0;
-  const rateOf = async (runtime: string, ...args: unknown[]): Promise<number> => {
-    const { rate, failed } = await run(runtime, urlsOf(cluster).join(), ...args);
-    failedCount += failed;
-    return rate;
+  for (let run = 0; run < runs; run++)
+    for (const rates of orderIn(run, isPaired ? [atOnce, limited] : [atOnce])) {
+      const { rate, failed } = await printedBy<{ rate: number; failed: number }>(
+        start(RUNTIMES[on], path, urls, ca, kind, count, rates === atOnce ? count : 64),
+      );
+      rates.push(rate);
+      failedCount += failed;
+    }
+  for (const child of busy) child.kill("SIGKILL");
+  const ratios = limited.map((rate, run) => atOnce[run]! / rate);
+  return {
+    burst: `${perSecond(count)} of ${kind} on ${on}${busyCount > 0 ? `, beside ${busyCount} busy processes` : ""}`,
+    runs,
+    "a second": runs > 1 ? rangeText(atOnce, perSecond) : perSecond(atOnce[0]!),
+    "against 64 at a time": isPaired ? rangeText(ratios, asRatio) : "",
+    failed: failedCount,
+    reached: failedCount === 0 && (!isPaired || median(ratios) >= 0.9) ? "yes" : "MISSED",
   };
-  const rows: object[] = [];
-  for (const [on, kind, count] of [
-    ["Bun", "put", 10_000],
-    ["Node", "put", 3000],
-    ["Bun", "put", 100_000],
-    ["Bun", "upload", 100],
-    ["Bun", "deletePrefix", 40],
-  ] as const) {
-    failedCount = 0;
-    const atOnce = (): Promise<number> => rateOf(RUNTIMES[on], kind, count);
-    const pairs =
-      kind === "put"
-        ? await paired(atOnce, () => rateOf(RUNTIMES[on], kind, count, 64))
-        : undefined;
-    const rates = pairs?.map(([own]) => own) ?? [await atOnce()];
-    const ratios = pairs?.map(([own, peer]) => own / peer);
-    rows.push({
-      burst: `${perSecond(count)} of ${kind} on ${on}`,
-      "a second": rangeText(rates, perSecond),
-      "against 64 at a time": ratios === undefined ? "" : rangeText(ratios, asRatio),
-      failed: failedCount,
-      reached: failedCount === 0 && median(ratios ?? [1]) >= 0.9 ? "yes" : "MISSED",
-    });
+}
+
+async function bursts(): Promise<void> {
+  const path = await bundled("client-bursts");
+  for (const protocol of ["http", "https"] as const) {
+    const cluster = await startClientCluster(protocol);
+    // This burst warms up the nodes.
+    await burstRow(path, cluster, { on: "Bun", kind: "put", count: 10_000 });
+    const rows: object[] = [];
+    for (const burst of BURSTS) rows.push(await burstRow(path, cluster, burst));
+    printTable(
+      `calls that begin at once, on three nodes over ${protocol.toUpperCase()} (goal: no failure, and 0.9x)`,
+      rows,
+    );
+    await cluster.processes.stop();
   }
-  printTable("calls that begin at once, on three nodes (goal: no failure, and 0.9x)", rows);
-  await cluster.stop();
+}
+
+function hungRows(on: string, all: readonly SteadyCall[]): object[] {
+  const longest = (some: readonly SteadyCall[]): string =>
+    some.length === 0
+      ? ""
+      : inMs(
+          quantile(
+            some.map(({ tookMs }) => tookMs),
+            1,
+          ),
+        );
+  return [...Map.groupBy(all, ({ kind }) => kind)].map(([kind, made]) => {
+    const failures = made.map(({ failure }) => failure).filter(Boolean);
+    return {
+      on,
+      kind,
+      calls: made.length,
+      failed: failures.length,
+      "longest ms": longest(made),
+      "longest from 10 s on": longest(made.filter(({ dueMs }) => dueMs >= 10_000)),
+      errors: [...new Set(failures)].join(", "),
+    };
+  });
+}
+
+async function hung(): Promise<void> {
+  const { urls, processes } = await startClientCluster("http");
+  const path = await bundled("steady-calls");
+  const applications = Object.entries(RUNTIMES).map(([on, runtime]) => ({
+    on,
+    child: start(runtime, path, urls, options.hang),
+  }));
+  // Each prints a line when it has warmed up.
+  for (const { child } of applications) {
+    const reader = child.stdout.getReader();
+    await reader.read();
+    reader.releaseLock();
+  }
+  process.kill(processes.pid(1), "SIGSTOP");
+  const rows = await Promise.all(
+    applications.map(async ({ on, child }) => {
+      await child.stdin.end();
+      return hungRows(on, await printedBy(child));
+    }),
+  );
+  process.kill(processes.pid(1), "SIGCONT");
+  printTable(`an open loop while one of three nodes is stopped for ${options.hang} s`, rows.flat());
+  await processes.stop();
 }
 
 async function unboundedReads(other: string): Promise<void> {
@@ -239,7 +336,7 @@ async function unboundedReads(other: string): Promise<void> {
   );
 }
 
-for (const [name, measure] of Object.entries({ hot: hotKeys, calls, bursts }))
+for (const [name, measure] of Object.entries({ hot: hotKeys, calls, bursts, hung }))
   if (options.only.split(",").includes(name)) await measure();
 if (options.other !== undefined) await unboundedReads(options.other);
 removeDirectory(directory);

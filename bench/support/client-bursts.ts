@@ -1,16 +1,17 @@
 /**
- * Bursts of an application, bundled for Node and Bun: PROGRAM URLS KIND COUNT [AT-A-TIME]. It prints the rate and the
- * number of failed calls as JSON.
+ * Bursts of an application, bundled for Node and Bun: PROGRAM URLS CA KIND COUNT [AT-A-TIME]. It prints the rate and the
+ * number of failed calls as JSON. CA is the path of an authority, or empty.
  */
-import { HutchClient, bytes } from "../../src/client/direct/index.ts";
+import { HutchClient, bytes } from "../../src/client/index.ts";
 
-const [urls, kind, count, atATime = count] = process.argv.slice(2) as [
+const [urls, ca, kind, count, atATime = count] = process.argv.slice(2) as [
+  string,
   string,
   string,
   string,
   string?,
 ];
-const client = new HutchClient({ urls: urls.split(",") });
+const client = new HutchClient({ urls: urls.split(","), ca });
 await client.ensure({ uploads: { valueBytesMax: "32MiB" } });
 const [small, uploads] = ["burst", "uploads"].map((name) =>
   client.bucket(name, { codec: bytes() }),
