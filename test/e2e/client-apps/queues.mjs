@@ -67,6 +67,7 @@ export const scenes = {
       await files.upload("small", small);
     for (const source of sources) source.close();
     await slow;
+    assert.equal(sources.length, 16, "The small values waited until slow uploads were retried");
   },
 
   async "40 one-shot streams of 2 MB are uploaded at once"(given) {
