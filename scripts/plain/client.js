@@ -266,7 +266,7 @@ function socketUrl(path) {
 // src/client/wire.ts
 var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
 var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
-var CONTROL = /[\x00-\x08\n-\x1f]/;
+var CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
 var PLAIN_KEY = /^[\w-]+$/;
 var CODE_OF_STATUS = {
   401: ["unauthenticated", "no"],
@@ -825,7 +825,9 @@ class ContextMemory {
     const last = this.#writes.get(key);
     return context !== "" && last !== undefined && last[0] > since ? last[1] : context;
   }
-  written(key, context, isKept) {
+  written(key, context, isKept, since = this.writeCount) {
+    if (this.continued(key, context, since) !== context)
+      context = "";
     keep(this.#writes, key, [++this.writeCount, context]);
     this.set(key, isKept ? context : "");
   }
@@ -1412,6 +1414,7 @@ function unfinished(status) {
 var UPLOAD_SILENT_MS = 60000;
 var PIECE_BYTES = 64 * 1024;
 var SMALL_BYTES_MAX = 1024 * 1024;
+var STARVED_MS = 1000;
 
 class Upload {
   movedMs;
@@ -1420,6 +1423,9 @@ class Upload {
   #onProgress;
   #sizeBytes;
   #hasBegun = false;
+  #askedMs = Infinity;
+  #readAhead;
+  #isShort = false;
   #failure = undefined;
   constructor(source, platform, onProgress) {
     this.#source = source;
@@ -1429,9 +1435,34 @@ class Upload {
     this.movedMs = platform.nowMs();
   }
   get kind() {
-    if (isWhole(this.#source))
-      return (this.#sizeBytes ?? 0) <= SMALL_BYTES_MAX ? "write" : "upload";
-    return typeof this.#source === "function" ? "upload" : "stream";
+    return isWhole(this.#source) && (this.#sizeBytes ?? 0) <= SMALL_BYTES_MAX ? "write" : "upload";
+  }
+  get isStarved() {
+    return this.#platform.nowMs() - this.#askedMs >= STARVED_MS;
+  }
+  mustPass(running) {
+    if (isWhole(this.#source) || typeof this.#source === "function")
+      return false;
+    (this.#readAhead ??= this.#readStart()).catch(() => this.#isShort = true);
+    const bodies = [...running];
+    return this.#isShort || bodies.length > 0 && bodies.every(({ isStarved }) => isStarved);
+  }
+  async #readStart() {
+    const pieces = (await this.#open())[Symbol.asyncIterator]();
+    const start = [];
+    for (let bytes = 0;bytes < PIECE_BYTES && !this.#isShort && !this.#hasBegun; ) {
+      const { done, value } = await pieces.next();
+      this.#isShort = done === true;
+      start.push({
+        done: this.#isShort,
+        value: value instanceof Uint8Array ? new Uint8Array(value) : value
+      });
+      bytes += value?.length || 1;
+    }
+    return {
+      next: async () => start.shift() ?? pieces.next(),
+      return: async () => await pieces.return?.() ?? { done: true, value: undefined }
+    };
   }
   get isRepeatable() {
     if (this.#failure !== undefined)
@@ -1473,10 +1504,12 @@ class Upload {
     const pull = async (controller) => {
       try {
         this.#hasBegun = true;
-        pieces ??= (await this.#open())[Symbol.asyncIterator]();
+        this.#askedMs = this.#platform.nowMs();
+        pieces ??= await this.#readAhead ?? (await this.#open())[Symbol.asyncIterator]();
         if (!isWanted)
           return void await pieces.return?.();
         const { done, value } = await pieces.next();
+        this.#askedMs = Infinity;
         if (done !== true && !(value instanceof Uint8Array))
           throw new Error("it gives something else than bytes");
         sentBytes += value?.length ?? 0;
@@ -1634,8 +1667,9 @@ class Bucket {
     const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
     const send = async (turn) => {
       await this.#calls.reached(turn, options);
+      const since = this.#contexts.writeCount;
       const raw = await this.#calls.key(this.name, key, request, options, readRawEntry, turn);
-      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true);
+      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, since);
       return raw;
     };
     const raw = await this.#inTurn(key, send, commutes(change, options));
@@ -1744,6 +1778,7 @@ class Bucket {
     return calls.order.run(places, allCommute, async (turn) => {
       const body = await batchBody(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
+      const since = this.#contexts.writeCount;
       const request = { method: "POST", path: "/v1/batch", headers, body };
       const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
         for (const place of places)
@@ -1752,7 +1787,7 @@ class Bucket {
       const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
       for (const [index, result] of results.entries())
         if (operations[index].op !== "get" && result.kind !== "failed")
-          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "");
+          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "", since);
       return results;
     });
   }
@@ -2282,6 +2317,7 @@ var WAITING_CALLS_MAX = 1e6;
 class CallQueue {
   movedMs = -Infinity;
   waitingCount = 0;
+  bodies = new Set;
   #runningCount = 0;
   #first;
   #last;
@@ -3255,7 +3291,8 @@ function certificateRemedy(thrown) {
 var NEVER_SENT = new Set([
   ...["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "ENOENT", "EACCES", "EMFILE", "ENFILE"],
   ...["ConnectionRefused", "FailedToOpenSocket", "connect", "getaddrinfo", "bad port"],
-  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"]
+  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
+  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
 ]);
 function notSentError(running, node) {
   const { method, path } = running.request;
@@ -3456,11 +3493,11 @@ var SHARES = {
   write: 1,
   lease: 1,
   upload: 1 / 8,
-  stream: Infinity,
   job: 1 / 32
 };
 var OVERLOADS_MAX = 60;
 var WAIT_STEP_MS_MAX = 2500;
+var UPLOAD_STEP_MS = 50;
 
 class Transport {
   options;
@@ -3490,6 +3527,7 @@ class Transport {
       tried: [],
       failures: [],
       remedy: "",
+      isHurried: false,
       isUncertain: false
     };
     call.signal?.throwIfAborted();
@@ -3508,6 +3546,8 @@ class Transport {
         try {
           if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried))
             continue;
+          if (outgoing)
+            queue.bodies.add(outgoing);
           running.attemptMs = this.#budgetMs(running);
           const answer = await this.attempts.run(running, node, read);
           this.#moved(running, queue);
@@ -3515,6 +3555,8 @@ class Transport {
         } catch (thrown) {
           await this.#afterFailure(running, node, queue, thrown);
         } finally {
+          if (outgoing)
+            queue.bodies.delete(outgoing);
           queue.leave();
         }
       }
@@ -3550,12 +3592,14 @@ class Transport {
         const ms = idleMs();
         if (ms >= limitMs)
           throw notSentError(running, node);
-        if (mayExceed && ms >= limitMs / 4 && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+        running.isHurried = mayExceed === true && ms >= limitMs / 4;
+        const mustPass = running.isHurried || node && outgoing?.mustPass?.(queue.bodies);
+        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
           cancel();
           resolve();
         }
         call.turn?.moved(movedMs());
-        return Math.min(limitMs - ms, limitMs / 4, WAIT_STEP_MS_MAX);
+        return Math.min(limitMs - ms, limitMs / 4, WAIT_STEP_MS_MAX, outgoing ? UPLOAD_STEP_MS + clock.spentMs / 4 : Infinity);
       };
       return { check, cancel };
     });
@@ -3625,7 +3669,7 @@ class Transport {
     if (running.outgoing !== undefined)
       return running.timeoutMs;
     const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (this.#isLast(running))
+    if (this.#isLast(running) || running.isHurried)
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }

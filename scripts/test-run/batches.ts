@@ -12,8 +12,11 @@ const BATCH_SECONDS_MAX = 40;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
-/** These files keep cores busy on purpose, which must not slow down other tests. */
-export const RUN_ALONE: readonly string[] = ["test/e2e/import-busy.test.ts"];
+/** These files keep the cores busy on purpose, or need them for themselves. */
+export const RUN_ALONE: readonly string[] = [
+  "test/e2e/import-busy.test.ts",
+  "test/e2e/client-distant.test.ts",
+];
 
 export interface Batch {
   readonly files: readonly string[];

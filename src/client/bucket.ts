@@ -282,8 +282,9 @@ export class Bucket<Value, Input = Value> {
     const request = { method: "PATCH", path: keyPath(this.name, key), headers, body } as const;
     const send = async (turn: Turn): Promise<RawEntry> => {
       await this.#calls.reached(turn, options);
+      const since = this.#contexts.writeCount;
       const raw = await this.#calls.key(this.name, key, request, options, readRawEntry, turn);
-      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true);
+      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, since);
       return raw;
     };
     const raw = await this.#inTurn(key, send, commutes(change, options));
@@ -453,6 +454,7 @@ export class Bucket<Value, Input = Value> {
     return calls.order.run(places, allCommute, async (turn) => {
       const body = await batchBody(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
+      const since = this.#contexts.writeCount;
       const request = { method: "POST", path: "/v1/batch", headers, body } as const;
       const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
         for (const place of places) calls.written(place);
@@ -460,7 +462,12 @@ export class Bucket<Value, Input = Value> {
       const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
       for (const [index, result] of results.entries())
         if (operations[index]!.op !== "get" && result.kind !== "failed")
-          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "");
+          this.#contexts.written(
+            result.key,
+            result.context,
+            this.#contexts.get(result.key) !== "",
+            since,
+          );
       return results;
     });
   }

@@ -5,6 +5,8 @@
  * Invariant: each call that has entered, or whose `begin` was called, leaves once.
  */
 
+import type { OutgoingBody } from "./wire.ts";
+
 /** A call that would wait behind more than this fails at once. */
 export const WAITING_CALLS_MAX: number = 1_000_000;
 
@@ -18,6 +20,8 @@ export class CallQueue {
   /** The time of the last response to one of its calls, other than `overloaded`. */
   movedMs: number = -Infinity;
   waitingCount = 0;
+  /** The streamed bodies of the running calls. */
+  readonly bodies: Set<OutgoingBody> = new Set();
   #runningCount = 0;
   #first: Waiter | undefined;
   #last: Waiter | undefined;

@@ -37,7 +37,9 @@ export class ContextMemory {
     return context !== "" && last !== undefined && last[0] > since ? last[1] : context;
   }
 
-  written(key: string, context: string, isKept: boolean): void {
+  /** @param since `writeCount` when a write was sent that may overlap others; neither context covers both writes */
+  written(key: string, context: string, isKept: boolean, since: number = this.writeCount): void {
+    if (this.continued(key, context, since) !== context) context = "";
     keep(this.#writes, key, [++this.writeCount, context]);
     this.set(key, isKept ? context : "");
   }

@@ -16,9 +16,10 @@ const NEVER_SENT: ReadonlySet<unknown> = new Set([
   ...["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "ENOENT", "EACCES", "EMFILE", "ENFILE"],
   ...["ConnectionRefused", "FailedToOpenSocket", "connect", "getaddrinfo", "bad port"],
   ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
+  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"],
 ]);
 
-export type CallKind = "read" | "write" | "lease" | "upload" | "stream" | "job";
+export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 
 export interface TransportOptions {
   readonly platform: Platform;
@@ -77,6 +78,8 @@ export interface Running {
   overloadCount: number;
   readonly tried: PoolNode[];
   readonly failures: string[];
+  /** The call has left its queue early, and has too little time left to divide it. */
+  isHurried: boolean;
   /** An attempt of a write ended with an unknown outcome. */
   isUncertain: boolean;
   /** What to do about a certificate that an attempt could not verify; "" if there was none. */

@@ -58,14 +58,14 @@ const SHARES: Readonly<Record<CallKind, number>> = {
   write: 1,
   lease: 1,
   upload: 1 / 8,
-  // One source may feed several streams, which then cannot wait for each other.
-  stream: Infinity,
   job: 1 / 32,
 };
 /** A call without a deadline retries `overloaded` this often, with pauses of about a second. */
 const OVERLOADS_MAX = 60;
 /** A waiting call checks its queue this often, and at each quarter of its timeout. */
 const WAIT_STEP_MS_MAX = 2500;
+/** An upload begins with shorter steps, because it may turn out to be short. */
+const UPLOAD_STEP_MS = 50;
 
 export class Transport {
   readonly options: TransportOptions;
@@ -108,6 +108,7 @@ export class Transport {
       tried: [],
       failures: [],
       remedy: "",
+      isHurried: false,
       isUncertain: false,
     };
     call.signal?.throwIfAborted();
@@ -124,6 +125,7 @@ export class Transport {
         try {
           // The node may have failed during the wait.
           if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried)) continue;
+          if (outgoing) queue.bodies.add(outgoing);
           running.attemptMs = this.#budgetMs(running);
           const answer = await this.attempts.run(running, node, read);
           this.#moved(running, queue);
@@ -131,6 +133,7 @@ export class Transport {
         } catch (thrown) {
           await this.#afterFailure(running, node, queue, thrown);
         } finally {
+          if (outgoing) queue.bodies.delete(outgoing);
           queue.leave();
         }
       }
@@ -171,12 +174,19 @@ export class Transport {
         const ms = idleMs();
         if (ms >= limitMs) throw notSentError(running, node);
         // The default limit must not make a call miss a timeout that its caller has chosen.
-        if (mayExceed && ms >= limitMs / 4 && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+        running.isHurried = mayExceed === true && ms >= limitMs / 4;
+        const mustPass = running.isHurried || (node && outgoing?.mustPass?.(queue.bodies));
+        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
           cancel();
           resolve();
         }
         call.turn?.moved(movedMs());
-        return Math.min(limitMs - ms, limitMs / 4, WAIT_STEP_MS_MAX);
+        return Math.min(
+          limitMs - ms,
+          limitMs / 4,
+          WAIT_STEP_MS_MAX,
+          outgoing ? UPLOAD_STEP_MS + clock.spentMs / 4 : Infinity,
+        );
       };
       return { check, cancel };
     });
@@ -253,7 +263,7 @@ export class Transport {
   #budgetMs(running: Running): number {
     if (running.outgoing !== undefined) return running.timeoutMs;
     const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (this.#isLast(running)) return Math.max(leftMs, 1);
+    if (this.#isLast(running) || running.isHurried) return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
 }

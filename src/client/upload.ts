@@ -24,6 +24,7 @@ export const UPLOAD_SILENT_MS = 60_000;
 const PIECE_BYTES = 64 * 1024;
 /** A node takes a value up to this size as any other write. */
 const SMALL_BYTES_MAX = 1024 * 1024;
+const STARVED_MS = 1000;
 
 export class Upload implements OutgoingBody {
   movedMs: number;
@@ -33,6 +34,11 @@ export class Upload implements OutgoingBody {
   /** `undefined` if the size is unknown until the end. */
   readonly #sizeBytes: number | undefined;
   #hasBegun = false;
+  /** When the source was asked for the piece that is pending. */
+  #askedMs = Infinity;
+  /** The pieces of a stream whose start was read while it waited. */
+  #readAhead: Promise<AsyncIterator<Uint8Array>> | undefined;
+  #isShort = false;
   /** Why the source could not be read: no fault of a node. */
   #failure: ValueError | undefined = undefined;
 
@@ -45,9 +51,42 @@ export class Upload implements OutgoingBody {
   }
 
   get kind(): NonNullable<OutgoingBody["kind"]> {
-    if (isWhole(this.#source))
-      return (this.#sizeBytes ?? 0) <= SMALL_BYTES_MAX ? "write" : "upload";
-    return typeof this.#source === "function" ? "upload" : "stream";
+    return isWhole(this.#source) && (this.#sizeBytes ?? 0) <= SMALL_BYTES_MAX ? "write" : "upload";
+  }
+
+  get isStarved(): boolean {
+    return this.#platform.nowMs() - this.#askedMs >= STARVED_MS;
+  }
+
+  /**
+   * A node may refuse an upload beside too many others, and a stream cannot be sent again, so it waits. It passes if it
+   * is short, or if the running uploads are starved, because their source may have to feed this stream first.
+   */
+  mustPass(running: Iterable<OutgoingBody>): boolean {
+    if (isWhole(this.#source) || typeof this.#source === "function") return false;
+    // `#stream` reports a failure of the source.
+    (this.#readAhead ??= this.#readStart()).catch(() => (this.#isShort = true));
+    const bodies = [...running];
+    return this.#isShort || (bodies.length > 0 && bodies.every(({ isStarved }) => isStarved));
+  }
+
+  async #readStart(): Promise<AsyncIterator<Uint8Array>> {
+    const pieces = (await this.#open())[Symbol.asyncIterator]();
+    const start: IteratorResult<Uint8Array>[] = [];
+    for (let bytes = 0; bytes < PIECE_BYTES && !this.#isShort && !this.#hasBegun;) {
+      const { done, value } = await pieces.next();
+      this.#isShort = done === true;
+      // The source may refill its buffer.
+      start.push({
+        done: this.#isShort,
+        value: value instanceof Uint8Array ? new Uint8Array(value) : value,
+      });
+      bytes += value?.length || 1;
+    }
+    return {
+      next: async () => start.shift() ?? pieces.next(),
+      return: async () => (await pieces.return?.()) ?? { done: true, value: undefined },
+    };
   }
 
   get isRepeatable(): boolean {
@@ -103,9 +142,11 @@ export class Upload implements OutgoingBody {
     const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
       try {
         this.#hasBegun = true;
-        pieces ??= (await this.#open())[Symbol.asyncIterator]();
+        this.#askedMs = this.#platform.nowMs();
+        pieces ??= (await this.#readAhead) ?? (await this.#open())[Symbol.asyncIterator]();
         if (!isWanted) return void (await pieces.return?.());
         const { done, value } = await pieces.next();
+        this.#askedMs = Infinity;
         if (done !== true && !(value instanceof Uint8Array))
           throw new Error("it gives something else than bytes");
         sentBytes += value?.length ?? 0;

@@ -23,7 +23,11 @@ export interface OutgoingBody {
   /** In the place of `Send`: adds the body to the request. */
   send(url: string, request: RequestInit): Promise<Response>;
   /** Selects its queue. Default: `write`. */
-  readonly kind?: "write" | "upload" | "stream";
+  readonly kind?: "write" | "upload";
+  /** Its source has given nothing for a while. */
+  readonly isStarved?: boolean;
+  /** Whether it has to pass these uploads instead of waiting for them. */
+  mustPass?(running: Iterable<OutgoingBody>): boolean;
   /** False where it has begun and cannot be read again. */
   readonly isRepeatable: boolean;
   /** When the last piece of it was taken, by `Platform.nowMs`. */
@@ -43,7 +47,7 @@ export interface WireRequest {
 const KNOWN_CODES: ReadonlySet<string> = new Set([...REST_CODES, ...PROCESS_CODES]);
 const RETRIES: ReadonlySet<unknown> = new Set(["safe", "safe-with-idempotency-key", "no"]);
 
-const CONTROL = /[\x00-\x08\n-\x1f]/;
+const CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
 /** Nothing in it is escaped. */
 const PLAIN_KEY = /^[\w-]+$/;
 

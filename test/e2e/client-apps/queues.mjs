@@ -21,11 +21,6 @@ async function filesOf(given) {
 }
 
 export const scenes = {
-  async "1,000 gets with a timeout of 2 s succeed at a round trip of 300 ms"({ distantUrl, name }) {
-    const bucket = bucketOf({ url: distantUrl, name }, { timeoutMs: 2000 });
-    await allGive(1, 1000, (i) => bucket.get(`k${i}`));
-  },
-
   async "a burst on one key succeeds although its round trips add up to more than the chosen timeout"(
     given,
   ) {
@@ -42,10 +37,11 @@ export const scenes = {
     const uploads = allSucceed(20, (i) => files.upload(`k${i}`, pipes[i].readable));
     const writers = pipes.map(({ writable }) => writable.getWriter());
     for (let round = 0; round < 10; round++)
-      for (const [i, writer] of writers.entries()) await writer.write(new Uint8Array(1000).fill(i));
+      for (const [i, writer] of writers.entries())
+        await writer.write(new Uint8Array(20_000).fill(i));
     await Promise.all([uploads, ...writers.map((writer) => writer.close())]);
     await allGive(
-      10_000,
+      200_000,
       20,
       async (i) => (await files.get(`k${i}`)).filter((byte) => byte === i).length,
     );

@@ -4,6 +4,7 @@
 *
 * Invariant: each call that has entered, or whose `begin` was called, leaves once.
 */
+import type { OutgoingBody } from "./wire.js";
 /** A call that would wait behind more than this fails at once. */
 export declare const WAITING_CALLS_MAX: number;
 export declare class CallQueue {
@@ -11,6 +12,8 @@ export declare class CallQueue {
 	/** The time of the last response to one of its calls, other than `overloaded`. */
 	movedMs: number;
 	waitingCount: number;
+	/** The streamed bodies of the running calls. */
+	readonly bodies: Set<OutgoingBody>;
 	/** Returns false if the call has to `wait`. */
 	enter(runningMax: number): boolean;
 	/**

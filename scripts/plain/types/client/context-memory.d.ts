@@ -22,5 +22,6 @@ export declare class ContextMemory {
 	set(key: string, context: string, since?: number): void;
 	/** Returns the context of the key's last write if that has ended `since` a count, and otherwise `context`. */
 	continued(key: string, context: string, since: number): string;
-	written(key: string, context: string, isKept: boolean): void;
+	/** @param since `writeCount` when a write was sent that may overlap others; neither context covers both writes */
+	written(key: string, context: string, isKept: boolean, since?: number): void;
 }

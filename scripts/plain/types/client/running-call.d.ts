@@ -5,7 +5,7 @@ import type { Platform } from "./platform.js";
 import type { SessionLane } from "./session.js";
 import type { OutgoingBody, WireRequest } from "./wire.js";
 import type { Turn } from "./write-order.js";
-export type CallKind = "read" | "write" | "lease" | "upload" | "stream" | "job";
+export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 export interface TransportOptions {
 	readonly platform: Platform;
 	readonly pool: NodePool;
@@ -61,6 +61,8 @@ export interface Running {
 	overloadCount: number;
 	readonly tried: PoolNode[];
 	readonly failures: string[];
+	/** The call has left its queue early, and has too little time left to divide it. */
+	isHurried: boolean;
 	/** An attempt of a write ended with an unknown outcome. */
 	isUncertain: boolean;
 	/** What to do about a certificate that an attempt could not verify; "" if there was none. */

@@ -10,6 +10,12 @@ export declare class Upload implements OutgoingBody {
 	movedMs: number;
 	constructor(source: UploadSource, platform: Platform, onProgress: Progress | undefined);
 	get kind(): NonNullable<OutgoingBody["kind"]>;
+	get isStarved(): boolean;
+	/**
+	* A node may refuse an upload beside too many others, and a stream cannot be sent again, so it waits. It passes if it
+	* is short, or if the running uploads are starved, because their source may have to feed this stream first.
+	*/
+	mustPass(running: Iterable<OutgoingBody>): boolean;
 	get isRepeatable(): boolean;
 	/**
 	* Converts the error that ended the upload into the one for the caller.

@@ -9,7 +9,11 @@ export interface OutgoingBody {
 	/** In the place of `Send`: adds the body to the request. */
 	send(url: string, request: RequestInit): Promise<Response>;
 	/** Selects its queue. Default: `write`. */
-	readonly kind?: "write" | "upload" | "stream";
+	readonly kind?: "write" | "upload";
+	/** Its source has given nothing for a while. */
+	readonly isStarved?: boolean;
+	/** Whether it has to pass these uploads instead of waiting for them. */
+	mustPass?(running: Iterable<OutgoingBody>): boolean;
 	/** False where it has begun and cannot be read again. */
 	readonly isRepeatable: boolean;
 	/** When the last piece of it was taken, by `Platform.nowMs`. */

@@ -13,7 +13,7 @@ export interface DevNode {
 	/** For `urls` of a client. */
 	readonly url: string;
 	/** For a Redis client, such as `redis://127.0.0.1:6379`, if the node was started with `redisPort`. */
-	readonly redisUrl: string | undefined;
+	readonly redisUrl?: string | undefined;
 	/** Ends the node, and its folder where that was not named; so does `await using`. */
 	stop(): Promise<void>;
 	[Symbol.asyncDispose](): Promise<void>;

@@ -7,4 +7,10 @@ export type { DevNode, DevOptions } from "./dev-node.js";
 * await using node = await start();
 * const client = new HutchClient({ urls: [node.url] });
 */
+export declare function start(options: DevOptions & {
+	readonly redisPort: number;
+}): Promise<DevNode & {
+	readonly redisUrl: string;
+}>;
+/** Starts a node for development and tests. It has a `redisUrl` only with `redisPort`. */
 export declare function start(options?: DevOptions): Promise<DevNode>;

@@ -1,0 +1,9 @@
+/** The default limit on concurrency does not make a call miss its chosen timeout. */
+import { allGive, bucketOf } from "./tools.mjs";
+
+export const scenes = {
+  async "1,000 gets with a timeout of 2 s succeed at a round trip of 300 ms"({ distantUrl, name }) {
+    const bucket = bucketOf({ url: distantUrl, name }, { timeoutMs: 2000 });
+    await allGive(1, 1000, (i) => bucket.get(`k${i}`));
+  },
+};
