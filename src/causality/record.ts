@@ -31,6 +31,7 @@ import { decodeMemo, expectPart } from "./parts.ts";
 import {
   type NewPayload,
   type Payload,
+  HAS_EXPIRY,
   TOMBSTONE_KIND,
   plainValue,
   readPayloadHead,
@@ -255,7 +256,18 @@ export function isPlainValue(bytes: Uint8Array): boolean {
 
 /** True for a record of version 1 whose first value is live and never expires. Reads no further. */
 export function beginsForever(bytes: Uint8Array): boolean {
-  if (bytes[0] !== ANY_STATE) return false;
+  const first = bytes[0] === ANY_STATE ? firstPayloadHead(bytes) : undefined;
+  return first !== undefined && !first.isTombstone && first.expiresAtMs === 0;
+}
+
+/** True for a record of version 2 without an expiry. Reads only the flags. */
+export function isSingleWithoutExpiry(bytes: Uint8Array): boolean {
+  return bytes[0] === ONE_VALUE && (bytes[FLAGS_AT]! & HAS_EXPIRY) === 0;
+}
+
+/** The first payload of a record, possibly without its value. Reads no further. */
+export function firstPayloadHead(bytes: Uint8Array): Payload | undefined {
+  if (bytes[0] !== ANY_STATE) return decodeSingle(bytes)?.payload;
   const reader = new ByteReader(bytes, 1);
   for (let groups = reader.varint(); groups > 0; groups--) {
     readNode(reader);
@@ -263,11 +275,10 @@ export function beginsForever(bytes: Uint8Array): boolean {
       readIncarnation(reader);
       const counterMax = reader.varint();
       if (reader.varint() === 0) continue;
-      const { isTombstone, expiresAtMs } = readPayloadHead(reader, counterMax - reader.varint());
-      return !isTombstone && expiresAtMs === 0;
+      return readPayloadHead(reader, counterMax - reader.varint());
     }
   }
-  return false;
+  return undefined;
 }
 
 /** True for a record of version 2 that holds a tombstone. Reads only the flags. */

@@ -96,11 +96,10 @@ function deathOfRecord(record: Record): number {
 
 /**
  * A tombstone dies when it is written. A value dies when it expires, but not before it is written. A memo may carry the
- * expiry of the parts beside it (`fold.ts`).
+ * expiry of the parts beside it (`fold.ts`), and a trimmed value keeps its own (`expired.ts`).
  */
 function diedAtMs(payload: Payload): number {
   const writtenMs = wallMsOfHlc(payload.hlc);
-  if (payload.piece === "memo") return Math.max(writtenMs, payload.expiresAtMs);
-  if (payload.isTombstone) return writtenMs;
+  if (payload.isTombstone) return Math.max(writtenMs, payload.expiresAtMs);
   return payload.expiresAtMs === 0 ? Infinity : Math.max(payload.expiresAtMs, writtenMs);
 }

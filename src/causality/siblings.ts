@@ -12,7 +12,7 @@
  * - `discard` drops what a context covers; `append` adds one new dot. A put is discard + append.
  * - Entries sorted by actor, values by counter, all distinct; every counter is in 1..counterMax. States are immutable.
  *
- * This module is generic in the payload.
+ * This module is generic in the payload, of which it reads only `isTombstone`.
  */
 import { assert } from "../base/assert.ts";
 import type { Actor } from "./actor.ts";
@@ -65,8 +65,7 @@ function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
     const left = i < x.values.length ? x.values[i]!.counter : Infinity;
     const right = j < y.values.length ? y.values[j]!.counter : Infinity;
     if (left === right) {
-      values.push(x.values[i++]!);
-      j++;
+      values.push(ofSameDot(x.values[i++]!, y.values[j++]!));
     } else if (left < right) {
       if (left > y.counterMax) values.push(x.values[i]!);
       i++;
@@ -76,6 +75,15 @@ function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
     }
   }
   return { actor: x.actor, counterMax: Math.max(x.counterMax, y.counterMax), values };
+}
+
+/** One dot has two payloads only if its value has expired and was trimmed (`expired.ts`). The tombstone wins. */
+function ofSameDot<P>(x: DottedValue<P>, y: DottedValue<P>): DottedValue<P> {
+  return isTombstone(y.payload) && !isTombstone(x.payload) ? y : x;
+}
+
+function isTombstone(payload: unknown): boolean {
+  return (payload as { readonly isTombstone?: boolean } | undefined)?.isTombstone === true;
 }
 
 /** Removes the values that `context` covers. The vector does not change. */

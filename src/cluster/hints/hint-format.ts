@@ -72,6 +72,11 @@ export function hintKey(target: NodeId, internalKey: Uint8Array): Uint8Array {
   return key;
 }
 
+/** The internal key inside the key of a hint; `undefined` for any other key. */
+export function hintedKeyIn(key: Uint8Array): Uint8Array | undefined {
+  return key[MARK_AT] === HINT_KEY_MARK ? key.subarray(INTERNAL_KEY_AT) : undefined;
+}
+
 /** The `stored at` of an encoded hint, without decoding the rest. */
 export function storedAtMsOf(value: Uint8Array): number {
   return readU32(value, STORED_AT_AT + 4) * 4294967296 + readU32(value, STORED_AT_AT);

@@ -29,6 +29,7 @@ import {
   WriteBatch,
   type Store,
 } from "../../storage/store.ts";
+import { indexExpiry } from "../keyspace/expiry-index.ts";
 import { type HintAccount, HintAccounts } from "./hint-accounts.ts";
 import {
   HINTS,
@@ -145,16 +146,29 @@ export class HintStore {
     const account = this.accounts.of(target);
     const key = hintKey(target, internalKey);
     const stored = this.readOrLose(target, key);
-    const hint = stored === undefined ? incoming : mergeHints(decodeHint(stored.value), incoming);
+    const before = stored && decodeHint(stored.value);
+    const hint = before === undefined ? incoming : mergeHints(before, incoming);
     const value = encodeHint(hint);
     const count = stored === undefined ? 1 : 0;
     const bytes = value.length + (stored === undefined ? key.length : -stored.value.length);
     const refusal = this.refusalOf(account, bytes, value.length, nowMs);
     if (refusal !== undefined) return this.refuse(target, refusal);
     batch.put(key, value);
+    indexExpiry(batch, key, before?.record, hint.record);
     this.counters.stored++;
     this.undoWith(batch, this.accounts.stored(account, count, bytes, hint.storedAtMs));
     return "added";
+  }
+
+  /** Gives the stored hint `value` another record with the same versions. The batch is treated as for `addTo`. */
+  replaceIn(batch: WriteBatch, key: Uint8Array, value: Uint8Array, record: Uint8Array): void {
+    const before = decodeHint(value);
+    const after = encodeHint({ ...before, record });
+    const account = this.accounts.of(nodeAt(key, HINTS.start.length));
+    batch.put(key, after);
+    indexExpiry(batch, key, before.record, record);
+    const bytes = after.length - value.length;
+    this.undoWith(batch, this.accounts.stored(account, 0, bytes, before.storedAtMs));
   }
 
   /**
@@ -375,12 +389,13 @@ export class HintStore {
   }
 
   /** Removes a hint that `target` has stored durably. Does nothing if the hint has changed since. */
-  async remove(target: NodeId, { internalKey, value }: StoredHint): Promise<void> {
+  async remove(target: NodeId, { internalKey, value, hint }: StoredHint): Promise<void> {
     const key = hintKey(target, internalKey);
     const fetching = this.store.whenCached(key);
     if (fetching !== undefined) await fetching;
     if (!this.isUnchanged(key, value)) return;
     const batch = new WriteBatch().delete(key);
+    indexExpiry(batch, key, hint.record, undefined);
     const account = this.accounts.of(target);
     this.undoWith(batch, this.accounts.removed(account, key.length + value.length));
     this.counters.removed++;
@@ -456,9 +471,10 @@ export class HintStore {
     const account = this.accounts.of(target);
     const batch = new WriteBatch();
     this.undoWith(batch, this.needsRepair.markIn(batch, target, "too-old"));
-    for (const { internalKey, value } of hints) {
+    for (const { internalKey, value, hint } of hints) {
       const key = hintKey(target, internalKey);
       batch.delete(key);
+      indexExpiry(batch, key, hint.record, undefined);
       this.undoWith(batch, this.accounts.removed(account, key.length + value.length));
     }
     this.counters.dropped += hints.length;

@@ -79,6 +79,8 @@ export const LOSSES_VERSION = 7;
 export const REMOVAL_NOTICE_VERSION = 7;
 /** The first protocol version whose reply to a forwarded write may omit the value. The batch format is unchanged. */
 export const SHORT_REPLY_VERSION = 8;
+/** The first protocol version that merges the tombstone of a trimmed value. The batch format is unchanged. */
+export const TRIMMING_VERSION = 8;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

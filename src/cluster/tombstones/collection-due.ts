@@ -6,7 +6,13 @@
 import { deathOf } from "../../causality/retention.ts";
 import type { RecordObserver } from "../replica/record-writer.ts";
 
+/** Each write of a record that will die pays for this many collections, which also works off a backlog. */
+const CREDIT_PER_WRITE = 2;
+const CREDIT_MAX = 65_536;
+
 export class CollectionDue implements RecordObserver {
+  /** The records that may be collected without a rest, so that collection keeps up at any rate of writes. */
+  credit = 0;
   private readonly gcDelayMs: number;
   /** Unix ms. */
   private readonly due: Float64Array;
@@ -47,6 +53,9 @@ export class CollectionDue implements RecordObserver {
     _before: Uint8Array | undefined,
     after: Uint8Array | undefined,
   ): void {
-    if (after !== undefined) this.noteDeath(partition, deathOf(after));
+    const diesAtMs = after === undefined ? Infinity : deathOf(after);
+    if (diesAtMs === Infinity) return;
+    this.noteDeath(partition, diesAtMs);
+    this.credit = Math.min(this.credit + CREDIT_PER_WRITE, CREDIT_MAX);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Tells whether a record is quiet: it has been stored here for so long that no message which was in flight between
+ * Tells for how long this process has held a record. A record is quiet when no message that was in flight between
  * clusters at its arrival can still be delivered.
  *
  * The store's sequence number is sampled periodically. A record at or below a sufficiently old sample is quiet. A new
@@ -7,8 +7,8 @@
  */
 import type { LocalNode } from "../node/local-node.ts";
 
-/** Samples per quiet period. */
-const NOTES = 8;
+/** An age is underestimated by a second, or by this share of it. A year then takes about 500 samples. */
+const PRECISION = 1 / 16;
 /** Extra clock skew to allow for, because the handshake cannot measure it more precisely. */
 const MEASURE_MS = 3000;
 
@@ -20,8 +20,8 @@ interface Sample {
 export class QuietMark {
   readonly #node: LocalNode;
   readonly #quietMs: number;
-  /** In order of time. The first is the newest sample that is old enough, once there is one. */
-  #notes: Sample[] = [];
+  /** In order of time. */
+  readonly #notes: Sample[] = [];
 
   constructor(node: LocalNode) {
     const { linkTimeoutMs, driftMaxMs } = node.config;
@@ -36,19 +36,25 @@ export class QuietMark {
    */
   async note(): Promise<void> {
     const { clock, store } = this.#node;
-    const last = this.#notes.at(-1);
-    if (last !== undefined && clock.monoMs() - last.monoMs < this.#quietMs / NOTES) return;
     const sequence = store.lastSequence;
+    if (this.#notes.at(-1)?.sequence === sequence) return;
     await store.whenComplete(sequence);
     const monoMs = clock.monoMs();
-    this.#notes.push({ monoMs, sequence });
-    while (this.#notes.length > 1 && monoMs - this.#notes[1]!.monoMs >= this.#quietMs)
-      this.#notes.shift();
+    const notes = this.#notes;
+    notes.push({ monoMs, sequence });
+    for (let at = notes.length - 2; at > 0; at--) {
+      const laterMs = notes[at + 1]!.monoMs;
+      if (laterMs - notes[at - 1]!.monoMs <= PRECISION * (monoMs - laterMs)) notes.splice(at, 1);
+    }
+  }
+
+  /** A lower bound, by the monotonic clock. */
+  heldMs(sequence: number): number {
+    const first = this.#notes.find((sample) => sample.sequence >= sequence);
+    return first === undefined ? 0 : this.#node.clock.monoMs() - first.monoMs;
   }
 
   isQuiet(sequence: number): boolean {
-    const [oldest] = this.#notes;
-    if (oldest === undefined || sequence > oldest.sequence) return false;
-    return this.#node.clock.monoMs() - oldest.monoMs >= this.#quietMs;
+    return this.heldMs(sequence) >= this.#quietMs;
   }
 }

@@ -29,6 +29,7 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { LocalNode } from "../node/local-node.ts";
+import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import type { CollectAnswers } from "./collect-answers.ts";
 import type { CollectItem } from "./collect-messages.ts";
 import { CollectionRound, type OtherClusters } from "./collection-round.ts";
@@ -38,6 +39,9 @@ import { Routine, sweepEveryMs } from "../pacing/routine.ts";
 import type { QuietMark } from "./quiet-mark.ts";
 
 const LOOK_MS = 1000;
+const FIRST_SWEEPS_MS_MAX = 60_000;
+/** A sweep mostly waits for replicas and syncs, so this many partitions are swept at once. */
+const SWEEPS_AT_ONCE = 8;
 
 /** A dead state, as another cluster identifies it. */
 export interface OfferedKey extends Pick<CollectItem, "newest" | "digest"> {
@@ -60,9 +64,9 @@ export class TombstoneCollector {
   private readonly quiet: QuietMark;
   /** Consulted before a record of a linked bucket is dropped. Undefined if there are no other clusters. */
   others: OtherClusters | undefined = undefined;
-  /** The minimum interval between two sweeps of a partition. */
+  /** The interval between two sweeps of a partition is between half of this and all of it. */
   private readonly sweepEveryMs: number;
-  /** Unix ms before which a partition is not read again. */
+  /** The monotonic time before which a partition is not read again. */
   private readonly notBefore: Float64Array;
   readonly looks: Routine;
   /** One sweep at a time. */
@@ -79,11 +83,12 @@ export class TombstoneCollector {
     this.notBefore = new Float64Array(node.identity.q);
   }
 
-  /** The first sweeps after a start, which find older tombstones, are spread over one sweep interval. */
+  /** The first sweeps, which find older tombstones, come soon, because the process may not run for long. */
   start(): void {
-    const nowMs = this.node.nowMs();
+    const { clock, random } = this.node;
+    const withinMs = Math.min(this.sweepEveryMs, FIRST_SWEEPS_MS_MAX);
     for (let partition = 0; partition < this.notBefore.length; partition++)
-      this.notBefore[partition] = nowMs + (this.sweepEveryMs * this.node.random.u32()) / 2 ** 32;
+      this.notBefore[partition] = clock.monoMs() + (withinMs * random.u32()) / 2 ** 32;
     this.looks.start();
   }
 
@@ -94,7 +99,7 @@ export class TombstoneCollector {
 
   private look(): Promise<Collected> {
     this.quiet.note().catch((thrown: unknown) => this.node.store.reportDamage(thrown));
-    return this.sweepAll((partition) => this.notBefore[partition]! <= this.node.nowMs());
+    return this.sweepAll((partition) => this.notBefore[partition]! <= this.node.clock.monoMs());
   }
 
   /** Never rejects. */
@@ -110,10 +115,11 @@ export class TombstoneCollector {
   }
 
   private async sweepDue(isTime: (partition: number) => boolean): Promise<void> {
-    for (const partition of this.node.view.held(1)) {
-      if (this.looks.isStopped) return;
-      if (this.isDue(partition) && isTime(partition)) await this.trySweep(partition);
-    }
+    const isWanted = (partition: number): boolean => this.isDue(partition) && isTime(partition);
+    const partitions = [...this.node.view.held(1)].filter(isWanted);
+    await forEachConcurrently(SWEEPS_AT_ONCE, partitions, async (partition) => {
+      if (!this.looks.isStopped && this.isDue(partition)) await this.trySweep(partition);
+    });
   }
 
   /** Only the first replica in the read layout collects. */
@@ -125,13 +131,14 @@ export class TombstoneCollector {
 
   private async trySweep(partition: number): Promise<void> {
     const { due, node } = this;
-    this.notBefore[partition] = node.nowMs() + this.sweepEveryMs;
+    const share = 1 - node.random.u32() / 2 ** 33;
+    this.notBefore[partition] = node.clock.monoMs() + share * this.sweepEveryMs;
     this.counters.sweeps++;
     due.begin(partition);
     try {
       await this.sweep(partition);
     } catch (thrown) {
-      due.note(partition, node.nowMs());
+      due.note(partition, 0);
       node.store.reportDamage(thrown);
       this.counters.failedSweeps++;
       if (!this.looks.isStopped)
@@ -168,17 +175,20 @@ export class TombstoneCollector {
       const startMs = clock.monoMs();
       const page = await readDead(node, this.due, partition, lower);
       const workMs = clock.monoMs() - startMs;
+      let collectedCount = 0;
       for (const group of page.groups) {
         const round = new CollectionRound(node, own, partition, group, others);
         const collected = await round.collect(group.records);
+        collectedCount += collected;
         counters.collected += collected;
         counters.postponed += group.records.length - collected;
         if (collected < group.records.length) hasLeft = true;
       }
       lower = page.next;
-      await pace.rest(workMs, page.bytes);
+      if (collectedCount > 0 && this.due.credit >= collectedCount) this.due.credit -= collectedCount;
+      else await pace.rest(workMs, page.bytes);
     }
     // Records remain, so the partition is due again at its next turn.
-    if (lower !== undefined || hasLeft) this.due.note(partition, node.nowMs());
+    if (lower !== undefined || hasLeft) this.due.note(partition, 0);
   }
 }

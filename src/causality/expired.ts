@@ -1,0 +1,64 @@
+/**
+ * Trimming: an expired value becomes a tombstone with the same dot, timestamp and expiry, which wins the merge against
+ * that value (docs/decisions/expired-values.md).
+ *
+ * Invariant: the tombstone depends only on the value, so replicas that trim independently have equal bytes.
+ */
+import { DecodeError } from "../base/byte-reader.ts";
+import { attempt } from "../base/errors.ts";
+import { isManifest } from "./large-value.ts";
+import { NO_METADATA, type Payload, tombstone } from "./payload.ts";
+import { hasPieces } from "./pieces.ts";
+import { type Record, decodeRecord, firstPayloadHead, isSingleWithoutExpiry } from "./record.ts";
+import { isMarked } from "./timeline.ts";
+
+/** A shorter record is not worth the second write that trims it. */
+export const TRIMMED_BYTES_MIN = 1024;
+
+/**
+ * Returns `record` itself if it has no such value. A CRDT keeps its parts, because a concurrent update may extend their
+ * life.
+ */
+export function withoutExpired(
+  record: Record,
+  expiredByMs: number,
+  mayTrim: (payload: Payload) => boolean = () => true,
+): Record {
+  const trimmed = expiringValues(record).filter(
+    (payload) => payload.expiresAtMs <= expiredByMs && mayTrim(payload),
+  );
+  if (trimmed.length === 0) return record;
+  return record.map((entry) => ({
+    ...entry,
+    values: entry.values.map(({ counter, payload }) => ({
+      counter,
+      payload: trimmed.includes(payload) ? tombstoneOf(payload) : payload,
+    })),
+  }));
+}
+
+/** The mark of a strong key stays, because it holds the fencing token and the idempotency keys. */
+function tombstoneOf(payload: Payload): Payload {
+  const meta = isMarked(payload) ? payload.meta.slice(0, 1) : NO_METADATA;
+  return { ...tombstone(payload.hlc), expiresAtMs: payload.expiresAtMs, meta };
+}
+
+/** The values that can be trimmed after their expiry. */
+export function expiringValues(record: Record): Payload[] {
+  if (hasPieces(record)) return [];
+  return record
+    .flatMap(({ values }) => values.map(({ payload }) => payload))
+    .filter(({ isTombstone, expiresAtMs }) => !isTombstone && expiresAtMs !== 0);
+}
+
+/** The first expiry in a record that is worth trimming, or `Infinity`. It runs for every write. */
+export function trimmableAtMs(bytes: Uint8Array): number {
+  if (isSingleWithoutExpiry(bytes)) return Infinity;
+  const read = (): number => {
+    const first = firstPayloadHead(bytes);
+    if (first === undefined || first.piece !== undefined) return Infinity;
+    if (bytes.length < TRIMMED_BYTES_MIN && !isManifest(first)) return Infinity;
+    return Math.min(...expiringValues(decodeRecord(bytes)).map(({ expiresAtMs }) => expiresAtMs));
+  };
+  return attempt(DecodeError, read) ?? Infinity;
+}

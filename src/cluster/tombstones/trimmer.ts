@@ -1,0 +1,172 @@
+/**
+ * Frees the payloads of expired values in this node's records and hints, without asking any other node
+ * (docs/decisions/expired-values.md).
+ *
+ * Invariant: a value is trimmed only if it expired `drift-max` ago by the wall clock, and this process has held it for
+ * its whole lifetime by the monotonic clock. A wall clock that is ahead therefore destroys no live value.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { CorruptionError, attempt, messageOf } from "../../base/errors.ts";
+import { expiringValues, withoutExpired } from "../../causality/expired.ts";
+import { wallMsOfHlc } from "../../causality/hlc.ts";
+import type { Payload } from "../../causality/payload.ts";
+import { WriteBatch } from "../../storage/store.ts";
+import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { decodeHint, hintedKeyIn } from "../hints/hint-format.ts";
+import {
+  EXPIRIES,
+  type Reminder,
+  decodeReminder,
+  encodeReminder,
+  indexExpiry,
+  moveReminder,
+} from "../keyspace/expiry-index.ts";
+import { decodeStored } from "../keyspace/replica-store.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { admitted } from "../node/take-state.ts";
+import { Routine } from "../pacing/routine.ts";
+import { TRIMMING_VERSION } from "../peers/peer-protocol.ts";
+import { isExpected } from "../peers/topics.ts";
+import { encodeState } from "../replica/join-states.ts";
+import type { RecordObserver } from "../replica/record-writer.ts";
+import { isLinked } from "./collect-answers.ts";
+import type { QuietMark } from "./quiet-mark.ts";
+
+const LOOK_MS = 1000;
+/** A look continues where the last one ended. A value may arrive after its expiry, so every tenth starts over. */
+const LOOKS_PER_PASS = 10;
+const PAGE_KEYS = 256;
+/** One turn of the event loop reads this much, and one record more. */
+const SLICE_BYTES = 1024 * 1024;
+
+export class Trimmer implements RecordObserver {
+  /** For the metrics. */
+  readonly counters = { records: 0, bytes: 0, failedSweeps: 0 };
+  readonly looks: Routine;
+  readonly #node: LocalNode;
+  readonly #ages: QuietMark;
+  #lookCount = 0;
+  #doneMs = 0;
+  #isFailing = false;
+
+  constructor(node: LocalNode, ages: QuietMark) {
+    this.#node = node;
+    this.#ages = ages;
+    this.looks = new Routine(node.clock, LOOK_MS, () => this.#look());
+  }
+
+  changing(
+    batch: WriteBatch,
+    _partition: number,
+    _n: number,
+    internalKey: Uint8Array,
+    before: Uint8Array | undefined,
+    after: Uint8Array | undefined,
+  ): void {
+    indexExpiry(batch, internalKey, before, after);
+  }
+
+  async #look(): Promise<void> {
+    const { store, logger } = this.#node;
+    if (this.#lookCount++ % LOOKS_PER_PASS === 0) this.#doneMs = 0;
+    this.#ages.note().catch((thrown: unknown) => store.reportDamage(thrown));
+    try {
+      await this.#sweep();
+      this.#isFailing = false;
+    } catch (thrown) {
+      if (!isExpected(thrown)) throw thrown;
+      store.reportDamage(thrown);
+      this.counters.failedSweeps++;
+      if (!this.#isFailing && !this.looks.isStopped)
+        logger.warn("trimming_failed", { reason: messageOf(thrown) });
+      this.#isFailing = true;
+    }
+  }
+
+  /** It is not paced, because each entry stands for one write that the node has accepted. */
+  async #sweep(): Promise<void> {
+    const { store, clock, config, trusted, versions } = this.#node;
+    const expiredByMs = this.#node.nowMs() - config.driftMaxMs;
+    let after: Uint8Array | undefined = encodeReminder({ atMs: this.#doneMs, key: EMPTY_BYTES });
+    while (after !== undefined && !this.looks.isStopped) {
+      await EXPIRIES.whenCached(store, PAGE_KEYS, SLICE_BYTES, after);
+      const due: Reminder[] = [];
+      after = this.#readPage(after, expiredByMs, due);
+      if (due.length > 0 && (trusted.isWrong || !versions.allSpeak(TRIMMING_VERSION))) return;
+      while (due.length > 0 && !this.looks.isStopped) {
+        await admitted(store, "delete");
+        await store.whenAllCached(due.map(({ key }) => key));
+        await this.#trimSlice(due, expiredByMs);
+      }
+      if (after !== undefined) await clock.sleep(0);
+    }
+    this.#doneMs = Math.max(0, expiredByMs);
+  }
+
+  /** Fills `due`, and returns the position of the next page. */
+  #readPage(after: Uint8Array, expiredByMs: number, due: Reminder[]): Uint8Array | undefined {
+    using snapshot = this.#node.store.snapshot();
+    const take = (rest: Uint8Array): boolean => {
+      const reminder = decodeReminder(rest);
+      return reminder.atMs <= expiredByMs && due.push(reminder) < PAGE_KEYS;
+    };
+    const reached = EXPIRIES.visitPage(snapshot.scan(), take, after);
+    if (due.length === PAGE_KEYS) return encodeReminder(due.at(-1)!);
+    return reached && decodeReminder(reached).atMs <= expiredByMs ? reached : undefined;
+  }
+
+  /** Takes entries from `due`. No `await` lies between reading a record and replacing it. */
+  async #trimSlice(due: Reminder[], expiredByMs: number): Promise<void> {
+    const { hints, replica } = this.#node;
+    const batch = new WriteBatch();
+    const changed: KeyPlace[] = [];
+    // A key may have two entries, and the store does not show this batch yet.
+    const seen = new Set<string>();
+    for (let bytes = 0; due.length > 0 && bytes < SLICE_BYTES; ) {
+      const { atMs, key } = due.shift()!;
+      moveReminder(batch, key, atMs, Infinity);
+      if (seen.has(key.toHex())) continue;
+      seen.add(key.toHex());
+      // The scrub reports a damaged record, which must not hold up the others.
+      bytes += attempt(CorruptionError, () => this.#trim(batch, key, expiredByMs, changed)) ?? 0;
+    }
+    try {
+      await replica.writer.apply(batch, changed);
+    } catch (thrown) {
+      hints.takenBack(batch);
+      throw thrown;
+    }
+  }
+
+  /** Returns the bytes that it has read. */
+  #trim(batch: WriteBatch, key: Uint8Array, expiredByMs: number, changed: KeyPlace[]): number {
+    const node = this.#node;
+    const hinted = hintedKeyIn(key);
+    const place = node.locate(hinted ?? key);
+    // A linked cluster may run a version that does not merge such a tombstone.
+    if (isLinked(place) || (hinted === undefined && !node.isOwner(place))) return 0;
+    const stored = hinted === undefined ? node.replica.read(place) : node.store.get(key);
+    if (stored === undefined) return 0;
+    const bytes = hinted === undefined ? stored.value : decodeHint(stored.value).record;
+    const heldMs = this.#ages.heldMs(stored.sequence);
+    const unprovenMs = ({ expiresAtMs, hlc }: Payload): number =>
+      expiresAtMs - wallMsOfHlc(hlc) - heldMs;
+    const before = decodeStored(bytes);
+    const after = withoutExpired(before, expiredByMs, (payload) => unprovenMs(payload) <= 0);
+    if (after === before) {
+      const times = expiringValues(before).map((payload) =>
+        Math.max(payload.expiresAtMs, expiredByMs + unprovenMs(payload)),
+      );
+      moveReminder(batch, key, Infinity, Math.min(...times));
+      return bytes.length;
+    }
+    const trimmed = encodeState(after);
+    if (hinted === undefined) {
+      node.replica.writer.put(batch, place, bytes, trimmed);
+      changed.push(place);
+    } else node.hints.replaceIn(batch, key, stored.value, trimmed);
+    this.counters.records++;
+    this.counters.bytes += bytes.length - trimmed.length;
+    return bytes.length;
+  }
+}
