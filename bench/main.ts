@@ -15,6 +15,7 @@ const FILES = {
   "request-path": "request-path",
   overload: "overload",
   "catch-up": "catch-up",
+  churn: "churn",
   "slow-node": "slow-node",
   strong: "strong",
   large: "large",

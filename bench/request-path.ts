@@ -6,12 +6,10 @@
  * Both clusters are up at once and are loaded in alternating slices of `--seconds`. A ratio is this version's figure
  * divided by the base's: the median of the rounds, with their range. `SCENARIOS` names the rows.
  */
-import { existsSync, symlinkSync } from "node:fs";
-import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { Comparison } from "./request-path/comparison.ts";
 import { SCENARIOS } from "./request-path/scenarios.ts";
-import { temporaryDirectory } from "./support/cleanup.ts";
+import { directoryOf, refuse } from "./support/checkouts.ts";
 import { CHECKOUT } from "./support/clusters.ts";
 import { printTable } from "./support/figures.ts";
 
@@ -28,26 +26,9 @@ const { values } = parseArgs({
   },
 });
 
-function refuse(message: string): never {
-  console.log(message);
-  process.exit(64);
-}
-
 function positive(name: "rounds" | "seconds" | "warmup" | "keys"): number {
   const value = Number(values[name]);
   return value > 0 ? value : refuse(`Cannot use --${name} "${values[name]}": want more than 0`);
-}
-
-/** A commit is unpacked into a temporary directory, and gets the dependencies of this checkout. */
-async function directoryOf(version: string): Promise<string> {
-  if (existsSync(join(version, "src"))) return resolve(version);
-  const directory = temporaryDirectory("base");
-  const archive = join(directory, "source.tar");
-  const { exitCode } = await Bun.$`git -C ${CHECKOUT} archive -o ${archive} ${version}`.nothrow();
-  if (exitCode !== 0) refuse(`Cannot find "${version}": want a commit or a checkout`);
-  await Bun.$`tar -xf ${archive} -C ${directory}`;
-  symlinkSync(join(CHECKOUT, "node_modules"), join(directory, "node_modules"));
-  return directory;
 }
 
 const selected = new Set(values.only.split(","));

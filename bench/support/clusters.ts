@@ -42,6 +42,7 @@ export interface StoreCluster {
 export interface Cluster extends StoreCluster {
   readonly name: "hutch";
   readonly protocol: (valueBytes: number) => Protocol;
+  dataDirectory(index: number): string;
   /** OpenMetrics text of all nodes. */
   metrics(): Promise<string[]>;
 }
@@ -204,6 +205,7 @@ export async function startHutchCluster(
     kill: (index) => processes.kill(index),
     restart: (index) => processes.restart(index),
     isReady,
+    dataDirectory: (index) => join(directory, `n${index + 1}`),
     metrics: () => metricsOf(targets),
     stop: () => processes.stop(),
   };

@@ -8,7 +8,6 @@ import { DecodeError } from "../base/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
 import { isManifest } from "./large-value.ts";
 import { NO_METADATA, type Payload, tombstone } from "./payload.ts";
-import { hasPieces } from "./pieces.ts";
 import { type Record, decodeRecord, firstPayloadHead, isSingleWithoutExpiry } from "./record.ts";
 import { isMarked } from "./timeline.ts";
 
@@ -45,10 +44,14 @@ function tombstoneOf(payload: Payload): Payload {
 
 /** The values that can be trimmed after their expiry. */
 export function expiringValues(record: Record): Payload[] {
-  if (hasPieces(record)) return [];
-  return record
-    .flatMap(({ values }) => values.map(({ payload }) => payload))
-    .filter(({ isTombstone, expiresAtMs }) => !isTombstone && expiresAtMs !== 0);
+  const payloads = record.flatMap(({ values }) => values.map(({ payload }) => payload));
+  if (payloads.some(({ piece }) => piece === "part")) return [];
+  return payloads.filter(({ isTombstone, expiresAtMs }) => !isTombstone && expiresAtMs !== 0);
+}
+
+/** True for a value after its expiry, and for a trimmed one by any clock. */
+export function hasExpired({ isTombstone, expiresAtMs }: Payload, nowMs: number): boolean {
+  return expiresAtMs !== 0 && (isTombstone || expiresAtMs <= nowMs);
 }
 
 /** The first expiry in a record that is worth trimming, or `Infinity`. It runs for every write. */
@@ -56,7 +59,7 @@ export function trimmableAtMs(bytes: Uint8Array): number {
   if (isSingleWithoutExpiry(bytes)) return Infinity;
   const read = (): number => {
     const first = firstPayloadHead(bytes);
-    if (first === undefined || first.piece !== undefined) return Infinity;
+    if (first === undefined || first.piece === "part") return Infinity;
     if (bytes.length < TRIMMED_BYTES_MIN && !isManifest(first)) return Infinity;
     return Math.min(...expiringValues(decodeRecord(bytes)).map(({ expiresAtMs }) => expiresAtMs));
   };

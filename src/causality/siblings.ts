@@ -12,11 +12,12 @@
  * - `discard` drops what a context covers; `append` adds one new dot. A put is discard + append.
  * - Entries sorted by actor, values by counter, all distinct; every counter is in 1..counterMax. States are immutable.
  *
- * This module is generic in the payload, of which it reads only `isTombstone`.
+ * This module is generic in the payload, except for the choice between two payloads of one dot.
  */
 import { assert } from "../base/assert.ts";
 import type { Actor } from "./actor.ts";
 import { type CausalContext, type ContextEntry, counterOf, covers } from "./causal-context.ts";
+import type { Payload } from "./payload.ts";
 
 export interface DottedValue<P> {
   readonly counter: number;
@@ -77,13 +78,16 @@ function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
   return { actor: x.actor, counterMax: Math.max(x.counterMax, y.counterMax), values };
 }
 
-/** One dot has two payloads only if its value has expired and was trimmed (`expired.ts`). The tombstone wins. */
+/** One dot has two payloads only if its value has expired and was trimmed (`expired.ts`). */
 function ofSameDot<P>(x: DottedValue<P>, y: DottedValue<P>): DottedValue<P> {
-  return isTombstone(y.payload) && !isTombstone(x.payload) ? y : x;
+  return rankOf(y.payload) > rankOf(x.payload) ? y : x;
 }
 
-function isTombstone(payload: unknown): boolean {
-  return (payload as { readonly isTombstone?: boolean } | undefined)?.isTombstone === true;
+/** The tombstone wins. One from a backup may lack the expiry or the mark, and loses against one that has them. */
+function rankOf(generic: unknown): number {
+  const payload = generic as Payload | undefined;
+  if (payload?.isTombstone !== true) return 0;
+  return (payload.expiresAtMs === 0 ? 1 : 3) + Math.min(1, payload.meta.length);
 }
 
 /** Removes the values that `context` covers. The vector does not change. */

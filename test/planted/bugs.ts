@@ -32,6 +32,7 @@ import { STAGES } from "./stage-bugs.ts";
 import { STALENESS } from "./staleness-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
+import { TRIMMING } from "./trimming-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
@@ -57,6 +58,7 @@ export const OWN_RUN_NAMES = [
   "hot key",
   "client",
   "staleness",
+  "trimming",
   "wrong clocks",
   "clock scenarios",
   "merging",
@@ -772,6 +774,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...HORIZON_BUGS,
   ...FAULTY_NODES,
   ...RECOVERY,
+  ...TRIMMING,
   ...STAGES,
   ...CLIENT,
 ];

@@ -56,6 +56,7 @@ import { runStrongScenarios } from "../support/scenarios/strong-scenarios.ts";
 import { runSummaries } from "../support/scenarios/summary-run.ts";
 import { runTimeouts } from "../support/scenarios/timeouts-run.ts";
 import { runTold } from "../support/scenarios/told-run.ts";
+import { runTrimming } from "../support/scenarios/trimming-run.ts";
 import { runUneven } from "../support/scenarios/uneven-run.ts";
 import { runWentBackScenarios } from "../support/scenarios/went-back-scenarios.ts";
 import { runClockScenario, runWrongClocks } from "../support/scenarios/wrong-clock-run.ts";
@@ -102,6 +103,7 @@ export const OWN_RUNS = {
   "hot key": (seed) => runHotKey(seed),
   client: (seed) => runClient(seed),
   staleness: (seed) => runStaleness(seed),
+  trimming: (seed) => runTrimming(seed),
   "wrong clocks": (seed) => runWrongClocks(seed),
   "clock scenarios": (seed) => runClockScenario(seed),
   merging: (seed) => new MergingRun(seed).run(),

@@ -2,16 +2,20 @@ import { HORIZON_VERSION } from "../../src/cluster/peers/peer-protocol.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 
 /**
- * The running processes take `member` for a release that knows no horizon, so `gc-delay` alone decides on collection.
- * Returns the member's upgrade.
+ * The running processes take `member` for a release. By default it knows no horizon, so `gc-delay` alone decides on
+ * collection. Returns the member's upgrade.
  */
-export function announceRelease(cluster: SimCluster, member: number): () => void {
+export function announceRelease(
+  cluster: SimCluster,
+  member: number,
+  version = HORIZON_VERSION - 1,
+): () => void {
   const { id } = cluster.clusterOf(member).local;
   let isUpgraded = false;
   for (const index of cluster.present.filter((one) => cluster.isStarted(one))) {
     const { versions } = cluster.clusterOf(index).local;
     const of = versions.of.bind(versions);
-    versions.of = (asked) => (asked === id && !isUpgraded ? HORIZON_VERSION - 1 : of(asked));
+    versions.of = (asked) => (asked === id && !isUpgraded ? version : of(asked));
   }
   return () => void (isUpgraded = true);
 }

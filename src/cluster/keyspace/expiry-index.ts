@@ -32,7 +32,12 @@ export function decodeReminder(rest: Uint8Array): Reminder {
 }
 
 /** Moves the entry of `key` from one time to another. `Infinity` stands for no entry. */
-export function moveReminder(batch: WriteBatch, key: Uint8Array, fromMs: number, toMs: number): void {
+export function moveReminder(
+  batch: WriteBatch,
+  key: Uint8Array,
+  fromMs: number,
+  toMs: number,
+): void {
   if (fromMs === toMs) return;
   if (fromMs < Infinity) batch.delete(EXPIRIES.key(encodeReminder({ atMs: fromMs, key })));
   if (toMs < Infinity) batch.put(EXPIRIES.key(encodeReminder({ atMs: toMs, key })), EMPTY_BYTES);

@@ -14,7 +14,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
-import { isDead } from "../../causality/distinct.ts";
+import { hasExpired } from "../../causality/expired.ts";
 import { hlcOfWallMs, wallMsOfHlc } from "../../causality/hlc.ts";
 import { type Payload, tombstone } from "../../causality/payload.ts";
 import { type Dotted, copyPayload } from "../../causality/record.ts";
@@ -294,7 +294,7 @@ export class Leader {
     this.counters.confirmations++;
     const { edition, retries } = markOf(held);
     const payload = copyPayload(unmarked(held.payload));
-    if (payload.isTombstone || !isDead(payload, this.node.nowMs()))
+    if (!hasExpired(payload, this.node.nowMs()))
       return this.store(key, lead, payload, () => ({ edition, retries }));
     const end = tombstone(this.node.tick());
     return this.store(key, lead, end, (counter) => ({ edition: counter, retries }));

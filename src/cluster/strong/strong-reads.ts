@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, HutchError } from "../../base/errors.ts";
-import { isDead } from "../../causality/distinct.ts";
+import { hasExpired } from "../../causality/expired.ts";
 import type { Dotted } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
@@ -85,7 +85,7 @@ export class StrongReads {
   }
 
   private isOver({ payload }: Dotted): boolean {
-    return !payload.isTombstone && isDead(payload, this.node.nowMs());
+    return hasExpired(payload, this.node.nowMs());
   }
 
   /**

@@ -36,7 +36,6 @@ import { CollectionRound, type OtherClusters } from "./collection-round.ts";
 import type { CollectionDue } from "./collection-due.ts";
 import { readDead } from "./collection-scan.ts";
 import { Routine, sweepEveryMs } from "../pacing/routine.ts";
-import type { QuietMark } from "./quiet-mark.ts";
 
 const LOOK_MS = 1000;
 const FIRST_SWEEPS_MS_MAX = 60_000;
@@ -61,7 +60,6 @@ export class TombstoneCollector {
   private readonly node: LocalNode;
   private readonly due: CollectionDue;
   private readonly own: CollectAnswers;
-  private readonly quiet: QuietMark;
   /** Consulted before a record of a linked bucket is dropped. Undefined if there are no other clusters. */
   others: OtherClusters | undefined = undefined;
   /** The interval between two sweeps of a partition is between half of this and all of it. */
@@ -73,11 +71,10 @@ export class TombstoneCollector {
   private sweeping: Promise<unknown> = Promise.resolve();
 
   /** @param own this node's own responses */
-  constructor(node: LocalNode, due: CollectionDue, own: CollectAnswers, quiet: QuietMark) {
+  constructor(node: LocalNode, due: CollectionDue, own: CollectAnswers) {
     this.node = node;
     this.due = due;
     this.own = own;
-    this.quiet = quiet;
     this.sweepEveryMs = sweepEveryMs(node.config.gcDelayMs);
     this.looks = new Routine(node.clock, Math.min(LOOK_MS, this.sweepEveryMs), () => this.look());
     this.notBefore = new Float64Array(node.identity.q);
@@ -98,7 +95,6 @@ export class TombstoneCollector {
   }
 
   private look(): Promise<Collected> {
-    this.quiet.note().catch((thrown: unknown) => this.node.store.reportDamage(thrown));
     return this.sweepAll((partition) => this.notBefore[partition]! <= this.node.clock.monoMs());
   }
 
@@ -185,7 +181,8 @@ export class TombstoneCollector {
         if (collected < group.records.length) hasLeft = true;
       }
       lower = page.next;
-      if (collectedCount > 0 && this.due.credit >= collectedCount) this.due.credit -= collectedCount;
+      if (collectedCount > 0 && this.due.credit >= collectedCount)
+        this.due.credit -= collectedCount;
       else await pace.rest(workMs, page.bytes);
     }
     // Records remain, so the partition is due again at its next turn.

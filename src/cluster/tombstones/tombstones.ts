@@ -43,7 +43,7 @@ export class Tombstones implements Mechanism {
     const due = new CollectionDue(identity.q, config.gcDelayMs);
     const quiet = new QuietMark(node);
     const answers = new CollectAnswers(node, this.facts, quiet);
-    this.collector = new TombstoneCollector(node, due, answers, quiet);
+    this.collector = new TombstoneCollector(node, due, answers);
     this.trimmer = new Trimmer(node, quiet);
     this.topics = {
       collect: (body) => answers.answer(body),

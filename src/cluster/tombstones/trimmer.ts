@@ -3,7 +3,7 @@
  * (docs/decisions/expired-values.md).
  *
  * Invariant: a value is trimmed only if it expired `drift-max` ago by the wall clock, and this process has held it for
- * its whole lifetime by the monotonic clock. A wall clock that is ahead therefore destroys no live value.
+ * its whole lifetime by the monotonic clock. One wrong wall clock therefore destroys no live value.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { CorruptionError, attempt, messageOf } from "../../base/errors.ts";
@@ -47,6 +47,8 @@ export class Trimmer implements RecordObserver {
   readonly #ages: QuietMark;
   #lookCount = 0;
   #doneMs = 0;
+  /** Follows the size of the records, so that little more than one slice is fetched from the disk. */
+  #sliceKeys = 1;
   #isFailing = false;
 
   constructor(node: LocalNode, ages: QuietMark) {
@@ -95,8 +97,11 @@ export class Trimmer implements RecordObserver {
       if (due.length > 0 && (trusted.isWrong || !versions.allSpeak(TRIMMING_VERSION))) return;
       while (due.length > 0 && !this.looks.isStopped) {
         await admitted(store, "delete");
-        await store.whenAllCached(due.map(({ key }) => key));
-        await this.#trimSlice(due, expiredByMs);
+        const slice = due.slice(0, this.#sliceKeys);
+        await store.whenAllCached(slice.map(({ key }) => key));
+        const doneCount = await this.#trimSlice(slice, expiredByMs);
+        due.splice(0, doneCount);
+        this.#sliceKeys = 2 * doneCount;
       }
       if (after !== undefined) await clock.sleep(0);
     }
@@ -115,15 +120,16 @@ export class Trimmer implements RecordObserver {
     return reached && decodeReminder(reached).atMs <= expiredByMs ? reached : undefined;
   }
 
-  /** Takes entries from `due`. No `await` lies between reading a record and replacing it. */
-  async #trimSlice(due: Reminder[], expiredByMs: number): Promise<void> {
+  /** Returns the number of entries that are done. No `await` lies between reading a record and replacing it. */
+  async #trimSlice(due: readonly Reminder[], expiredByMs: number): Promise<number> {
     const { hints, replica } = this.#node;
     const batch = new WriteBatch();
     const changed: KeyPlace[] = [];
     // A key may have two entries, and the store does not show this batch yet.
     const seen = new Set<string>();
-    for (let bytes = 0; due.length > 0 && bytes < SLICE_BYTES; ) {
-      const { atMs, key } = due.shift()!;
+    let doneCount = 0;
+    for (let bytes = 0; doneCount < due.length && bytes < SLICE_BYTES;) {
+      const { atMs, key } = due[doneCount++]!;
       moveReminder(batch, key, atMs, Infinity);
       if (seen.has(key.toHex())) continue;
       seen.add(key.toHex());
@@ -132,6 +138,7 @@ export class Trimmer implements RecordObserver {
     }
     try {
       await replica.writer.apply(batch, changed);
+      return doneCount;
     } catch (thrown) {
       hints.takenBack(batch);
       throw thrown;
@@ -149,8 +156,9 @@ export class Trimmer implements RecordObserver {
     if (stored === undefined) return 0;
     const bytes = hinted === undefined ? stored.value : decodeHint(stored.value).record;
     const heldMs = this.#ages.heldMs(stored.sequence);
+    // A timestamp after the expiry may come from a wrong clock, and then tells nothing of the lifetime.
     const unprovenMs = ({ expiresAtMs, hlc }: Payload): number =>
-      expiresAtMs - wallMsOfHlc(hlc) - heldMs;
+      expiresAtMs < wallMsOfHlc(hlc) ? Infinity : expiresAtMs - wallMsOfHlc(hlc) - heldMs;
     const before = decodeStored(bytes);
     const after = withoutExpired(before, expiredByMs, (payload) => unprovenMs(payload) <= 0);
     if (after === before) {

@@ -1,0 +1,154 @@
+/**
+ * Disk use and the backlog of collection under writes that all expire, beside an earlier version:
+ *
+ *   bun run bench churn [--only pages,down,sessions] [--base COMMIT|DIR] [--seconds 100]
+ *
+ *   pages      20 new values of 50 KB a second, with a TTL of 2 s and a `gc-delay` of 60 s
+ *   down       the same, while one of the three nodes is down
+ *   sessions   new values of 200 bytes as fast as the nodes take them, with a TTL of 1 s and a `gc-delay` of 15 s
+ *
+ * Times are a thirtieth of a real workload's, so the pages have memtables of a thirty-second of the default.
+ */
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { Load } from "../src/load/load-generator.ts";
+import { hutchProtocol } from "../src/load/protocol.ts";
+import { eachKeyOnce } from "../src/load/workload.ts";
+import { directoryOf, refuse } from "./support/checkouts.ts";
+import { CHECKOUT, type Cluster, startHutchCluster } from "./support/clusters.ts";
+import { asRatio, median, perSecond, printTable, rangeText } from "./support/figures.ts";
+
+const { values: options } = parseArgs({
+  options: {
+    only: { type: "string", default: "pages,down,sessions" },
+    base: { type: "string", default: "f7d7dc4" },
+    seconds: { type: "string", default: "100" },
+  },
+});
+const SAMPLES = 20;
+const SUMMED_SAMPLES = 5;
+const MIB = 1024 * 1024;
+const TIMES = "--request-timeout-max 3s --drift-max 1s";
+const PAGES = {
+  flags: `${TIMES} --gc-delay 60s --hint-ttl 50s --hint-window 50s --memtable-bytes 2MiB --wal-segment-bytes 4MiB`,
+  ttl: 2,
+  dueSeconds: 62,
+  valueBytes: 50_000,
+  load: { connections: 6, ratePerSecond: 20 },
+  nodesUp: 3,
+};
+const WORKLOADS = {
+  pages: PAGES,
+  down: { ...PAGES, nodesUp: 2 },
+  sessions: {
+    flags: `${TIMES} --gc-delay 15s --hint-ttl 5s --hint-window 5s --memtable-bytes 8MiB`,
+    ttl: 1,
+    dueSeconds: 16,
+    valueBytes: 200,
+    load: { connections: 63 },
+    nodesUp: 3,
+  },
+};
+type Name = keyof typeof WORKLOADS;
+
+interface Sample {
+  readonly seconds: number;
+  /** The mean of the nodes that are up. */
+  readonly diskMiB: number;
+  readonly written: number;
+  readonly collected: number;
+}
+
+function diskBytesOf(directory: string): number {
+  const paths = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  const blocksOf = (path: string): number =>
+    statSync(join(directory, path), { throwIfNoEntry: false })?.blocks ?? 0;
+  return 512 * paths.reduce((sum, path) => sum + blocksOf(path), 0);
+}
+
+async function collectedBy(cluster: Cluster): Promise<number> {
+  const lines = (await cluster.metrics())
+    .join("")
+    .matchAll(/^hutch_collect_collected_total (\S+)/gm);
+  return lines.reduce((sum, [, count]) => sum + Number(count), 0);
+}
+
+async function samplesOf(name: Name, cluster: Cluster): Promise<Sample[]> {
+  const { ttl, valueBytes, nodesUp, load: shape } = WORKLOADS[name];
+  if (nodesUp < 3) await cluster.kill(2);
+  const targets = cluster.targets.slice(0, nodesUp);
+  const protocol = hutchProtocol("bench", valueBytes, [`X-TTL: ${ttl}`]);
+  const load = new Load({ ...shape, targets, protocol, workload: eachKeyOnce("write", Infinity) });
+  const samples: Sample[] = [];
+  await load.start();
+  while (samples.length < SAMPLES) {
+    const seconds = ((samples.length + 1) * Number(options.seconds)) / SAMPLES;
+    await Bun.sleep(load.tally.startedMs + 1000 * seconds - performance.now());
+    const bytes = targets.reduce(
+      (sum, _, index) => sum + diskBytesOf(cluster.dataDirectory(index)),
+      0,
+    );
+    const collected = await collectedBy(cluster);
+    samples.push({
+      seconds,
+      diskMiB: bytes / nodesUp / MIB,
+      written: load.tally.succeeded,
+      collected,
+    });
+  }
+  await load.stop();
+  await cluster.stop();
+  if (load.tally.failed > 0) console.log(`${name}: writes failed${load.tally.problemText()}`);
+  return samples;
+}
+
+function print(name: Name, both: readonly Sample[][]): void {
+  const pair = (text: (samples: Sample[]) => string): string => both.map(text).join(" / ");
+  const rows = both[0]!.map(({ seconds }, at) => ({
+    seconds,
+    "disk of a node, MiB": pair((samples) => samples[at]!.diskMiB.toFixed(1)),
+    "keys written": pair((samples) => perSecond(samples[at]!.written)),
+    "not collected": pair((samples) => perSecond(samples[at]!.written - samples[at]!.collected)),
+  }));
+  printTable(
+    `${name}: this version / ${options.base}; a key is due after ${WORKLOADS[name].dueSeconds} s`,
+    rows,
+  );
+  const disks = (samples: Sample[]): number[] =>
+    samples.slice(-SUMMED_SAMPLES).map(({ diskMiB }) => diskMiB);
+  const ratio = asRatio(median(disks(both[0]!)) / median(disks(both[1]!)));
+  const pace = (samples: Sample[]): string => {
+    const [from, to] = [samples.at(-1 - SUMMED_SAMPLES)!, samples.at(-1)!];
+    return ((to.collected - from.collected) / (to.written - from.written)).toFixed(2);
+  };
+  console.log(
+    `In the last quarter: ${pair((samples) => rangeText(disks(samples), (mib) => mib.toFixed(1)))} MiB, which is ${ratio}.`,
+  );
+  console.log(`Keys collected for each one written: ${pair(pace)}.`);
+}
+
+const names = options.only.split(",") as Name[];
+for (const name of names)
+  if (!(name in WORKLOADS))
+    refuse(`No workload "${name}": there are ${Object.keys(WORKLOADS).join(", ")}`);
+const checkouts = [CHECKOUT, await directoryOf(options.base)];
+const start = (name: Name, checkout: string): Promise<Cluster> =>
+  startHutchCluster(3, WORKLOADS[name].flags.split(" "), checkout);
+
+// The pages take little CPU time, so all their clusters run at once.
+const light: [Name, Cluster[]][] = [];
+for (const name of names.filter((each) => each !== "sessions"))
+  light.push([name, [await start(name, checkouts[0]!), await start(name, checkouts[1]!)]]);
+await Promise.all(
+  light.map(async ([name, clusters]) =>
+    print(name, await Promise.all(clusters.map((cluster) => samplesOf(name, cluster)))),
+  ),
+);
+if (names.includes("sessions")) {
+  const both: Sample[][] = [];
+  for (const checkout of checkouts)
+    both.push(await samplesOf("sessions", await start("sessions", checkout)));
+  print("sessions", both);
+}
+process.exit();

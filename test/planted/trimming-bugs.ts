@@ -1,0 +1,69 @@
+/** Mistakes in the trimming of expired values. `firstSeed` selects the scenario of `trimming-run.ts`. */
+import type { PlantedBug } from "./bugs.ts";
+
+const TRIMMER = "cluster/tombstones/trimmer.ts";
+const EXPIRED = "causality/expired.ts";
+
+const bug = (
+  name: string,
+  what: string,
+  firstSeed: number,
+  ...edits: PlantedBug["edits"]
+): PlantedBug => ({ name, what, foundBy: "trimming", firstSeed, edits });
+
+export const TRIMMING: readonly PlantedBug[] = [
+  bug("hints-keep-expired-payloads", "A hint gets no entry in the index of expiries.", 1, {
+    file: "cluster/hints/hint-store.ts",
+    find: "indexExpiry(batch, key, before?.record, hint.record);",
+    replace: "",
+  }),
+  bug(
+    "merge-keeps-own-payload",
+    "A replica keeps its value against the tombstone of the same dot.",
+    2,
+    {
+      file: "causality/siblings.ts",
+      find: "rankOf(y.payload) > rankOf(x.payload) ? y : x",
+      replace: "x",
+    },
+  ),
+  bug(
+    "trimmed-at-a-new-time",
+    "The tombstone has the time of the expiry, and beats a concurrent write.",
+    3,
+    { file: EXPIRED, find: "tombstone(payload.hlc)", replace: "tombstone(payload.hlc + 2 ** 23)" },
+  ),
+  bug(
+    "crdt-parts-trimmed",
+    "The parts of a CRDT are trimmed, although a concurrent update extends their life.",
+    3,
+    {
+      file: EXPIRED,
+      find: 'if (payloads.some(({ piece }) => piece === "part")) return [];',
+      replace: "",
+    },
+    { file: EXPIRED, find: ' || first.piece === "part"', replace: "" },
+  ),
+  bug("trimmed-by-the-wall-clock", "The wall clock alone decides that a value has expired.", 4, {
+    file: TRIMMER,
+    find: "unprovenMs(payload) <= 0",
+    replace: "true",
+  }),
+  bug(
+    "trimmed-beside-a-release",
+    "A value is trimmed while a member cannot merge its tombstone.",
+    5,
+    { file: TRIMMER, find: "!versions.allSpeak(TRIMMING_VERSION)", replace: "false" },
+  ),
+  bug(
+    "linked-value-trimmed",
+    "A value is trimmed although a linked cluster may not merge its tombstone.",
+    6,
+    { file: TRIMMER, find: "isLinked(place) ||", replace: "" },
+  ),
+  bug("trimming-drops-the-mark", "The tombstone of a strong key forgets its idempotency keys.", 7, {
+    file: EXPIRED,
+    find: "isMarked(payload) ?",
+    replace: "false ?",
+  }),
+];
