@@ -57,7 +57,8 @@ interface Sample {
   /** The mean of the nodes that are up. */
   readonly diskMiB: number;
   readonly written: number;
-  readonly collected: number;
+  /** The keys that are due, and not collected. */
+  readonly backlog: number;
 }
 
 function diskBytesOf(directory: string): number {
@@ -75,16 +76,20 @@ async function collectedBy(cluster: Cluster): Promise<number> {
 }
 
 async function samplesOf(name: Name, cluster: Cluster): Promise<Sample[]> {
-  const { ttl, valueBytes, nodesUp, load: shape } = WORKLOADS[name];
+  const { ttl, dueSeconds, valueBytes, nodesUp, load: shape } = WORKLOADS[name];
   if (nodesUp < 3) await cluster.kill(2);
   const targets = cluster.targets.slice(0, nodesUp);
   const protocol = hutchProtocol("bench", valueBytes, [`X-TTL: ${ttl}`]);
   const load = new Load({ ...shape, targets, protocol, workload: eachKeyOnce("write", Infinity) });
   const samples: Sample[] = [];
+  const writtenBySecond: number[] = [];
   await load.start();
   while (samples.length < SAMPLES) {
-    const seconds = ((samples.length + 1) * Number(options.seconds)) / SAMPLES;
-    await Bun.sleep(load.tally.startedMs + 1000 * seconds - performance.now());
+    const seconds = Math.round(((samples.length + 1) * Number(options.seconds)) / SAMPLES);
+    while (writtenBySecond.length <= seconds) {
+      await Bun.sleep(load.tally.startedMs + 1000 * writtenBySecond.length - performance.now());
+      writtenBySecond.push(load.tally.succeeded);
+    }
     const bytes = targets.reduce(
       (sum, _, index) => sum + diskBytesOf(cluster.dataDirectory(index)),
       0,
@@ -94,7 +99,7 @@ async function samplesOf(name: Name, cluster: Cluster): Promise<Sample[]> {
       seconds,
       diskMiB: bytes / nodesUp / MIB,
       written: load.tally.succeeded,
-      collected,
+      backlog: Math.max(0, (writtenBySecond[seconds - dueSeconds] ?? 0) - collected),
     });
   }
   await load.stop();
@@ -109,7 +114,7 @@ function print(name: Name, both: readonly Sample[][]): void {
     seconds,
     "disk of a node, MiB": pair((samples) => samples[at]!.diskMiB.toFixed(1)),
     "keys written": pair((samples) => perSecond(samples[at]!.written)),
-    "not collected": pair((samples) => perSecond(samples[at]!.written - samples[at]!.collected)),
+    "keys due and not collected": pair((samples) => perSecond(samples[at]!.backlog)),
   }));
   printTable(
     `${name}: this version / ${options.base}; a key is due after ${WORKLOADS[name].dueSeconds} s`,
@@ -118,14 +123,15 @@ function print(name: Name, both: readonly Sample[][]): void {
   const disks = (samples: Sample[]): number[] =>
     samples.slice(-SUMMED_SAMPLES).map(({ diskMiB }) => diskMiB);
   const ratio = asRatio(median(disks(both[0]!)) / median(disks(both[1]!)));
-  const pace = (samples: Sample[]): string => {
-    const [from, to] = [samples.at(-1 - SUMMED_SAMPLES)!, samples.at(-1)!];
-    return ((to.collected - from.collected) / (to.written - from.written)).toFixed(2);
-  };
+  const backlogs = (samples: Sample[]): string =>
+    rangeText(
+      samples.slice(-SUMMED_SAMPLES).map(({ backlog }) => backlog),
+      perSecond,
+    );
   console.log(
     `In the last quarter: ${pair((samples) => rangeText(disks(samples), (mib) => mib.toFixed(1)))} MiB, which is ${ratio}.`,
   );
-  console.log(`Keys collected for each one written: ${pair(pace)}.`);
+  console.log(`The backlog was ${pair(backlogs)} keys.`);
 }
 
 const names = options.only.split(",") as Name[];

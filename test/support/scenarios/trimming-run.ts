@@ -184,6 +184,12 @@ function ofStrongAndLargeValues(seed: number): void {
   EXPIRIES.read(cluster.node(0).inside.store, () =>
     check(false, "the index has an entry without a value"),
   );
+  // The leader also remembers first attempts in memory.
+  for (const node of cluster.present) {
+    cluster.crash(node);
+    cluster.restart(node);
+  }
+  cluster.quiesce();
   check(tokenOf("first") === token, "a retry was not recognised after its value was trimmed");
   check(tokenOf("second") > token, "the fencing token did not grow");
 }
