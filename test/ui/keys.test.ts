@@ -6,6 +6,7 @@ import { base64KeyOf, bucketOf, textKeyOf } from "../../src/http/exchange/key-pa
 import { percentEncode } from "../support/models/percent-encode.ts";
 import { placeOf } from "../../src/ui/shell/place.ts";
 import { mergedDraft, valueOfDraft } from "../../src/ui/keys/draft.ts";
+import { EMPTY_PAGES_MAX, filledPage } from "../../src/ui/keys/filled-page.ts";
 import { KeyOfBucket, type Sibling } from "../../src/ui/keys/key-client.ts";
 import { hashOf, keysPlaceOf } from "../../src/ui/keys/keys-place.ts";
 import { lineDiff, unionOf } from "../../src/ui/keys/line-diff.ts";
@@ -229,4 +230,20 @@ describe("values that are merged", () => {
       ),
     ).toBe(isSaved);
   });
+});
+
+test.each([
+  ["a key", { keys: [{ key: "a" }] }, 3],
+  ["a folder", { prefixes: ["a/"] }, 3],
+  ["a gap", { partial: true }, 3],
+  ["the end", { cursor: undefined }, 3],
+  ["its limit", {}, EMPTY_PAGES_MAX],
+])("filledPage() follows empty pages up to %s", async (_, third, count) => {
+  let asked = 0;
+  const pageAt = async (cursor: string) => {
+    expect(cursor).toBe(String(asked++));
+    return { keys: [], cursor: String(asked), ...(asked === 3 && third) } as never;
+  };
+  expect(await filledPage(pageAt, "0")).toMatchObject(third);
+  expect(asked).toBe(count);
 });

@@ -15,7 +15,6 @@ import {
   type BucketProperties,
   type CacheProperties,
   DEFAULT_BUCKET_PROPERTIES,
-  FIRST_PAGE,
 } from "../../quorum/operation.ts";
 import {
   type BucketEntry,
@@ -47,7 +46,7 @@ import {
 import type { Listing } from "../listing/listing.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
 import { continuesTimeline } from "../strong/continues-timeline.ts";
-import { isProvenEmpty } from "../listing/proven-empty.ts";
+import { firstKeyPage, isProvenEmpty } from "../listing/proven-empty.ts";
 
 /** A term of strong keys is a second long, and counters lag behind the clock by a part of gc-delay. */
 const STRONG_GC_DELAY_MS_MIN = 10_000;
@@ -421,7 +420,7 @@ export class BucketAdmin {
     const isAtOnce = await this.changeCopies(name, DEFAULT_BUCKET_PROPERTIES.n);
     await this.exchange.spread([await buckets.delete(name, !isAtOnce)]);
     // Such a write counts as the first one after the deletion, and lists the bucket again.
-    const { keys } = await this.listing.page(buckets.get(name), { ...FIRST_PAGE, limit: 1 });
+    const { keys } = await firstKeyPage(this.listing, buckets.get(name));
     if (keys.length > 0 && buckets.entryOf(name)?.isDeleted && buckets.hasRoomFor(name, {}))
       await this.exchange.spread([await buckets.set(name, "patch", {})]);
   }

@@ -52,7 +52,7 @@ const CACHES_ONLY: Consistency = {
 };
 
 export class CacheKeys implements KeyProtocol {
-  readonly topics: Topics = { caches: async (body) => this.reports.answer(body) };
+  readonly topics: Topics = { caches: (body) => this.reports.answer(body) };
   readonly caches: Caches;
   readonly reports: CacheReports;
   private readonly node: LocalNode;

@@ -21,6 +21,8 @@ import type { Caches } from "./caches.ts";
 const BEGIN_ANEW = new Uint8Array([1]);
 /** Followed by the name of a bucket. An older node takes it for `BEGIN_ANEW`, which evicts its other caches too. */
 const FLUSH = new Uint8Array([2]);
+/** Statistics wait this long for expired entries to be freed, well within the timeout of the asking node. */
+const SWEEP_WAIT_MS = 50;
 const TELLS_MAX = 10;
 const PAUSE_MS = 500;
 
@@ -35,10 +37,21 @@ export class CacheReports {
   }
 
   /** Handles a request for this node's statistics, a flush, or the notice that a fallback node has replaced it. */
-  answer(body: Uint8Array): Uint8Array {
+  async answer(body: Uint8Array): Promise<Uint8Array> {
     if (body[0] === FLUSH[0]) this.caches.flush(utf8Text(body.subarray(1)) ?? "");
     else if (body.length > 0) this.caches.line.begin();
+    else await this.sweep();
     return CACHE_COUNTS.encode(this.caches.counts());
+  }
+
+  private async sweep(): Promise<void> {
+    const late = Promise.withResolvers<void>();
+    const timer = this.node.clock.after(SWEEP_WAIT_MS, late.resolve);
+    await Promise.race([this.sweepEach(), late.promise]).finally(() => timer.cancel());
+  }
+
+  private async sweepEach(): Promise<void> {
+    for (const { bucket } of this.caches.counts()) await this.caches.sweep(bucket);
   }
 
   async all(): Promise<CacheReport> {
@@ -46,7 +59,7 @@ export class CacheReports {
     const { others } = view;
     const known = buckets.all().filter(({ isDeleted, explicit }) => !isDeleted && explicit.cache);
     if (known.length === 0) return { caches: [], silent: [] };
-    const heard = await this.askAll(others, EMPTY_BYTES);
+    const [heard] = await Promise.all([this.askAll(others, EMPTY_BYTES), this.sweep()]);
     const counts = [this.caches.counts(), ...heard.values()].flat();
     const caches = known.map(({ name, explicit }): CacheSummary => {
       const { bytesMax, policy } = explicit.cache!; // `known` has no others

@@ -18,12 +18,16 @@ import { CacheMemory } from "./cache-memory.ts";
 import { type CacheCounts, CACHES_MAX } from "./cache-counts.ts";
 import { CachePrimary } from "./cache-primary.ts";
 
+/** One sweep takes this many steps, and the next one continues there. */
+const SWEEP_STEPS_MAX = 64;
 const COUNTED = ["hits", "misses", "evictions"] as const;
 
 /** The cache of one bucket. */
 interface Cache {
   readonly memory: CacheMemory;
   readonly properties: CacheProperties;
+  /** The sweep under way, which concurrent counts share. */
+  sweeping?: Promise<void> | undefined;
 }
 
 /** The value of a key, encoded and decoded. Both belong to the reader. */
@@ -113,9 +117,17 @@ export class Caches {
     return cache;
   }
 
-  /** One step of a sweep for expired entries. Returns true if the sweep has reached the end of the cache. */
-  sweep(name: string): boolean {
-    return this.byBucket.get(name)?.memory.sweep(this.node.nowMs()) ?? true;
+  /** Frees expired entries before a count. Writes free them too, but a cache may get none. */
+  async sweep(name: string): Promise<void> {
+    const cache = this.byBucket.get(name);
+    if (cache === undefined) return;
+    cache.sweeping ??= this.sweepSteps(cache).finally(() => (cache.sweeping = undefined));
+    await cache.sweeping;
+  }
+
+  private async sweepSteps({ memory }: Cache): Promise<void> {
+    for (let step = 1; !memory.sweep(this.node.nowMs()) && step < SWEEP_STEPS_MAX; step++)
+      await this.node.clock.sleep(0);
   }
 
   /** Drops this node's share of the bucket. */

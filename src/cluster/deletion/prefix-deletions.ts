@@ -22,6 +22,9 @@ import { DeletionRun, type RunParts } from "./deletion-run.ts";
 import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import type { KeyOperations } from "./key-operations.ts";
 
+/** A page ends early after a long run of dead keys. After this many, the count of a preview is a lower bound. */
+const PREVIEW_PAGES_MAX = 5;
+
 const ID_BYTES = 8;
 /** A job does not make up for lost time, because clients would wait behind the burst. */
 const BURST_MS = 1;
@@ -64,9 +67,18 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
 
   async preview(bucket: string, prefix: Uint8Array): Promise<DeletionPreview> {
     if (this.#planFor(bucket, prefix) === "flush") return { count: 0, isExact: false, sample: [] };
-    const request = { ...FIRST_PAGE, prefix, limit: DELETION_COUNTED_KEYS_MAX };
-    const { keys, cursor, isPartial } = await this.#parts.keys.list(bucket, request);
-    const sample = keys.slice(0, DELETION_SAMPLE_KEYS).map(({ key }) => key);
+    const keys: Uint8Array[] = [];
+    let cursor = "";
+    let isPartial = false;
+    for (let pages = 0; pages < PREVIEW_PAGES_MAX; pages++) {
+      const limit = DELETION_COUNTED_KEYS_MAX - keys.length;
+      const page = await this.#parts.keys.list(bucket, { ...FIRST_PAGE, prefix, limit, cursor });
+      for (const { key } of page.keys) keys.push(key);
+      cursor = page.cursor;
+      isPartial ||= page.isPartial;
+      if (cursor === "" || page.keys.length === limit) break;
+    }
+    const sample = keys.slice(0, DELETION_SAMPLE_KEYS);
     return { count: keys.length, isExact: cursor === "" && !isPartial, sample };
   }
 

@@ -21,8 +21,6 @@ export const METERED_BUCKETS_MAX = 200;
 const LIST_COUNTS_MAX = 100;
 /** Repeating one request keeps the node counting for at most 1/`REST` of the time. */
 const REST = 20;
-/** A count sweeps this many steps of a cache with a quota, and the next count continues there. */
-const SWEEP_STEPS_MAX = 64;
 
 interface Count {
   /** `undefined` if the count has failed. */
@@ -161,19 +159,13 @@ export class LocalSizes {
     const node = this.#node;
     const { name, prefix, kind } = bucket;
     if (!kind.isDurable) {
-      if (bucket.properties.quotaBytes) await this.#sweep(name);
+      await this.#caches.sweep(name);
       const { keys = 0, bytes = 0 } = this.#caches.counts().find((of) => of.bucket === name) ?? {};
       return { bucket: name, keys, bytes, partitions: 0 };
     }
     const partitions = this.#partitionsOf(bucket);
     const sample = new SizeSample(node.store, prefix, node.nowMs(), () => this.#pause());
     return { bucket: name, ...(await sample.of(partitions)), partitions: partitions.length };
-  }
-
-  /** Writes normally free the expired entries of a cache, but a cache above its quota gets no writes. */
-  async #sweep(name: string): Promise<void> {
-    for (let step = 1; !this.#caches.sweep(name) && step < SWEEP_STEPS_MAX; step++)
-      await this.#pause();
   }
 
   /** Each node begins at another partition, so that the replicas take different samples. */

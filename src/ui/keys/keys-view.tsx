@@ -11,6 +11,7 @@ import { client } from "../api.ts";
 import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import type { Place } from "../shell/place.ts";
 import { useChanges } from "./changes.ts";
+import { filledPage, isEmptyPage } from "./filled-page.ts";
 import { HotKeys } from "./hot-keys.tsx";
 import { KeyOfBucket, type Level, bucketsThere } from "./key-client.ts";
 import { Failure } from "../parts/work.tsx";
@@ -125,14 +126,13 @@ function usePages(at: KeysPlace, level: Level): Pages {
   const [walked, setWalked] = useState({ listId: "", cursors: [] as readonly string[] });
   const cursors = walked.listId === listId ? walked.cursors : [];
   const cursor = cursors.at(-1) ?? "";
-  const page = useLoaded(listId === "" ? "" : `${listId} ${cursor}`, (signal) =>
-    client.list(bucket, {
-      prefix: prefix.bytes,
-      ...{ delimiter, cursor, signal },
-      limit: PAGE_KEYS,
+  const page = useLoaded(listId === "" ? "" : `${listId} ${cursor}`, (signal) => {
+    const options = {
+      ...{ prefix: prefix.bytes, delimiter, signal, limit: PAGE_KEYS },
       ...(level !== "" && { consistency: level }),
-    }),
-  );
+    };
+    return filledPage((from) => client.list(bucket, { ...options, cursor: from }), cursor);
+  });
   // Until the next page is here the one before stays, so the page does not jump while one types.
   const last = useRef({ bucket, value: page.value });
   const before = last.current.bucket === bucket && page.isLoading ? last.current.value : undefined;
@@ -160,7 +160,7 @@ interface ListingProps {
 
 function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JSX.Element {
   const { value: page } = pages;
-  const isEmpty = page !== undefined && page.keys.length + (page.prefixes?.length ?? 0) === 0;
+  const isEmpty = page !== undefined && isEmptyPage(page);
   return (
     <section class="card keys-listing" aria-label="List of keys" aria-busy={pages.isLoading}>
       <Crumbs at={at} />
@@ -176,7 +176,10 @@ function Listing({ at, pages, openId, isCache, error }: ListingProps): preact.JS
           The keys of a cache cannot be listed. Type a full key above and press Enter.
         </p>
       )}
-      {isEmpty && (
+      {isEmpty && pages.next !== undefined && (
+        <p class="soft">Only deleted and expired keys so far. The list goes on.</p>
+      )}
+      {isEmpty && pages.next === undefined && (
         <p class="soft">No keys here{at.prefix.bytes.length > 0 && " with this prefix"}.</p>
       )}
       {at.bucket !== "" && !BUCKET_NAME.test(at.bucket) && <Failure words={NO_SUCH_NAME} />}

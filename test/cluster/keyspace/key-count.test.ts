@@ -85,3 +85,24 @@ test("KeyCount of many keys is an estimate", async () => {
   const estimate = await new KeyCount(node.opened.store, node.clock, 1000).in(ALL);
   expect([estimate % 100, Math.abs(estimate - 1200) <= 200]).toEqual([0, true]);
 });
+
+test("KeyCount takes no expired key for a live one when it cannot finish", async () => {
+  node = await OneNode.start();
+  const { clock, opened } = node;
+  const brief = { expiry: { kind: "after", ttlMs: 1000 } } as const;
+  await Promise.all(Array.from({ length: 600 }, (_, i) => node!.put(`k${i}`, "v", brief)));
+  const inPartOfOnePartition = () => new KeyCount(opened.store, clock, 10).in(ALL);
+  expect(await inPartOfOnePartition()).toBeGreaterThanOrEqual(600);
+  clock.advance(2000);
+  expect(await inPartOfOnePartition()).toBe(0);
+
+  const [paused, turn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  clock.sleep = () => (paused.resolve(), turn.promise);
+  const keys = new KeyCount(opened.store, clock);
+  const late = keys.in(ALL);
+  await paused.promise;
+  clock.advance(100);
+  expect(await late).toBe(0);
+  turn.resolve();
+  expect(await keys.in(ALL)).toBe(0);
+});
