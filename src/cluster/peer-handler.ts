@@ -94,6 +94,7 @@ export class NodePeerHandler {
       case "hints-held":
         return this.hintsHeld(request, from);
       case "scan":
+      case "list":
         return answerScan(this.node, request);
       case "status":
         return this.node.status();

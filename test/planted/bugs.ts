@@ -84,6 +84,7 @@ export const OWN_RUN_NAMES = [
   "copies",
   "layout spread",
   "restores",
+  "expired exports",
   "prefix deletions",
   "absent",
   "absent strong",

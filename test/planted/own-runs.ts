@@ -40,6 +40,7 @@ import {
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
+import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
@@ -128,6 +129,7 @@ export const OWN_RUNS = {
   "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
   copies: (seed) => runCopies(seed),
   "layout spread": (seed) => runSpread(seed),
+  "expired exports": (seed) => runExpiredExports(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
   absent: (seed, words) => runAbsent(seed, words),

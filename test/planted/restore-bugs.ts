@@ -8,7 +8,27 @@ const bug = (name: string, what: string, edit: Edit): PlantedBug => ({
   edits: [edit],
 });
 
+const ofExpiry = (name: string, what: string, edit: Edit): PlantedBug => ({
+  ...bug(name, what, edit),
+  foundBy: "expired exports",
+});
+
 export const RESTORES: readonly PlantedBug[] = [
+  ofExpiry("scan-trims-by-own-clock", "A replica whose clock is ahead hides a live value.", {
+    file: "cluster/listing/scan-answer.ts",
+    find: "sentRecord(scan.value, message)",
+    replace: "sentRecord(scan.value, { ...message, expiredByMs: node.nowMs() })",
+  }),
+  ofExpiry("early-tombstone-imported", "The export of a wrong clock destroys a live value.", {
+    file: "cluster/imports/unsafe-tombstones.ts",
+    find: "expiresAtMs <= node.nowMs()",
+    replace: "true",
+  }),
+  ofExpiry("older-member-gets-trimmed-dot", "An import gives one dot two payloads too early.", {
+    file: "cluster/imports/unsafe-tombstones.ts",
+    find: "node.versions.allSpeak(TRIMMING_VERSION)",
+    replace: "true",
+  }),
   bug(
     "bucket-floor-not-raised",
     "A replica drops a tombstone and leaves the floor of its bucket.",

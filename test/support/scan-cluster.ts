@@ -221,7 +221,8 @@ export class ScanCluster implements Peers {
   }
 
   async call(node: NodeId, request: PeerRequest): Promise<PeerReply> {
-    if (request.kind !== "scan") throw new Error(`no such message here: ${request.kind}`);
+    if (request.kind !== "scan" && request.kind !== "list")
+      throw new Error(`no such message here: ${request.kind}`);
     this.asked.push({ node, message: request });
     const inFlight = (this.inFlight.get(node) ?? 0) + 1;
     this.inFlight.set(node, inFlight);

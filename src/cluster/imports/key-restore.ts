@@ -11,6 +11,7 @@
  * either the read shows the tombstone or the floors show its collection.
  */
 import { HutchError } from "../../base/errors.ts";
+import { withoutExpired } from "../../causality/expired.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
 import { maxHlc } from "../../causality/lww.ts";
@@ -45,6 +46,8 @@ import { isReadOnly } from "../request/impossible-write.ts";
 import { CHUNK_BYTES, LargeUpload } from "../large/large-values.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts";
+import { UnsafeTombstones } from "./unsafe-tombstones.ts";
+import { trimmedByMs } from "../listing/listing.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { RequestGate } from "../request/request-gate.ts";
 
@@ -82,7 +85,8 @@ export class KeyRestore {
   ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined> {
     if (!this.#node.bucket(bucket).kind.isDurable)
       throw new HutchError("bad-request", "Cannot save a key of a cache; read it with GET");
-    const state = withoutExpiredLarge(await this.#read(bucket, key), this.#node.nowMs());
+    const held = withoutExpired(await this.#read(bucket, key), trimmedByMs(this.#node));
+    const state = withoutExpiredLarge(held, this.#node.nowMs());
     if (state.length === 0) return undefined;
     return { record: recordToJson(state), large: largeValuesOf(state) };
   }
@@ -146,6 +150,20 @@ export class KeyRestore {
     return (await this.#write(bucket, key, state, kind.name)) ? outcome : "newer";
   }
 
+  /** An exported state without the tombstones that are unsafe to merge. */
+  async mergeable(bucket: string, key: Uint8Array, record: Record): Promise<Record> {
+    const unsafe = new UnsafeTombstones(this.#node, bucket, record);
+    if (unsafe.isEmpty) return record;
+    const held = await this.#read(bucket, key);
+    return this.#withNewDots(merge(held, unsafe.yieldingTo(held)), unsafe);
+  }
+
+  #withNewDots(state: Record, unsafe: UnsafeTombstones): Record {
+    if (unsafe.isEmpty) return state;
+    const tick = (): number => this.#node.tick();
+    return withReplacedPayloads(state, unsafe.replacementOf, this.#actors.newCopier(), tick);
+  }
+
   /**
    * The state to merge for an exported one, if the bucket's floors prove that it resurrects nothing. `undefined` leaves
    * the decision to the partition's floor (`tombstones/suspects.ts`).
@@ -206,7 +224,8 @@ export class KeyRestore {
     const isStrong = kind.name === "strong";
     const { baselineHlc } = node.floors.of(bucket);
     const nowMs = node.nowMs();
-    const plan = planRestore(held, saved, {
+    const unsafe = new UnsafeTombstones(node, bucket, saved);
+    const plan = planRestore(held, mode === "overwrite" ? saved : unsafe.yieldingTo(held), {
       mode,
       nowMs,
       // The values of linked clusters are live writes, not leftovers of an earlier backup.
@@ -224,7 +243,7 @@ export class KeyRestore {
       )
         return { outcome: isLive(held, nowMs) ? "newer" : "maybeDeleted", state: [] };
     }
-    if (write !== "rewrite") return { ...plan, state: write };
+    if (write !== "rewrite") return { ...plan, state: this.#withNewDots(write, unsafe) };
     const aboveHlc = Math.max(maxHlc(held), maxHlc(saved));
     const tick = (): number => node.replica.clock.tick(nowMs, aboveHlc);
     return { ...plan, state: rewritten(held, saved, this.#actors.newRewriter(), tick, nowMs) };

@@ -69,14 +69,15 @@ export function largeValuesOf(record: Record): readonly LargeValue[] {
   );
 }
 
-/** An expired large value counts as the tombstone that it amounts to: its chunks may be gone. */
+/** An expired large value is always trimmed, even beside a CRDT or an older member: its chunks may be gone. */
 export function withoutExpiredLarge(record: Record, nowMs: number): Record {
   return record.map((entry) => ({
     ...entry,
     values: entry.values.map((value) => {
       const { counter, payload } = value;
       const isExpired = isDead(payload, nowMs) && largeValueIn(payload) !== undefined;
-      return isExpired ? { counter, payload: tombstone(payload.hlc) } : value;
+      const { hlc, expiresAtMs } = payload;
+      return isExpired ? { counter, payload: { ...tombstone(hlc), expiresAtMs } } : value;
     }),
   }));
 }

@@ -20,6 +20,7 @@ const FENCED: ReadonlySet<PeerRequest["kind"]> = new Set<PeerRequest["kind"]>([
   "merge",
   "hint",
   "scan",
+  "list",
   "strong",
   "changes",
   "inventory",

@@ -13,6 +13,7 @@
  * - Nothing is returned before it is durable.
  */
 import { EMPTY_BYTES, compareBytes, concatBytes, prefixSuccessor } from "../../base/bytes.ts";
+import { withoutExpired } from "../../causality/expired.ts";
 import { recordToJson } from "../../causality/record-json.ts";
 import type { Record } from "../../causality/record.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -31,6 +32,7 @@ import type { KeyAnswer } from "../replica/key-state.ts";
 import { decodeCursor, encodeCursor } from "./list-cursor.ts";
 import { SCAN_TIMEOUT_MS } from "./scan-answer.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
+import { TRIMMING_VERSION } from "../peers/peer-protocol.ts";
 import { sizeOf } from "../../quorum/whole-value.ts";
 
 export const SCANNED_KEYS_MAX = 100_000;
@@ -84,12 +86,14 @@ export class Listing {
   }
 
   /**
-   * Every key after `after`, including deleted ones. Lost data is reported at the end, after all readable keys.
+   * Every key after `after`, with tombstones in place of expired values. Lost data is reported at the end, after all
+   * readable keys.
    *
    * @param isWhole a gap is reported at once: a reader that continues after its last key would miss it otherwise
    */
   async *export(bucket: Bucket, after: Uint8Array, isWhole = false): AsyncGenerator<ExportedKey> {
     const lower = after.length === 0 ? after : concatBytes(after, ZERO);
+    const expiredByMs = trimmedByMs(this.node);
     using scan = this.scan(bucket, { lower, upper: undefined }, false, Infinity);
     try {
       for (const turn = new ScanTurn(); ; scan.next()) {
@@ -97,7 +101,8 @@ export class Listing {
         if (settling !== undefined) await settling;
         if (!scan.isValid || (isWhole && scan.gap !== undefined)) break;
         if (turn.add(scan.value.length)) await this.node.clock.sleep(0);
-        const exported = { key: scan.key.slice(), record: recordToJson(decodeStored(scan.value)) };
+        const record = recordToJson(withoutExpired(decodeStored(scan.value), expiredByMs));
+        const exported = { key: scan.key.slice(), record };
         const durable = this.untilDurable(scan, scan.sequence);
         if (durable !== undefined) await durable;
         yield exported;
@@ -164,8 +169,17 @@ export class Listing {
     const { store, clock, identity, view } = this.node;
     if (view.isWhole)
       return new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse);
-    return new ClusterScan({ local: this.node, bucket, isReverse, wantedKeys }, range);
+    const expiredByMs = trimmedByMs(this.node);
+    return new ClusterScan({ local: this.node, bucket, isReverse, wantedKeys, expiredByMs }, range);
   }
+}
+
+/**
+ * Scans and exports trim the values that have expired by this time. It is 0 beside an older member, which cannot trim a
+ * scan, and would import such an export without the care of `imports/unsafe-tombstones.ts`.
+ */
+export function trimmedByMs(node: LocalNode): number {
+  return node.versions.allSpeak(TRIMMING_VERSION) ? node.nowMs() : 0;
 }
 
 /**

@@ -4,11 +4,15 @@
  * The page comes from one snapshot, and the caller resumes after its last key with another. Opening costs about one
  * seek per partition, so pages should not be small if many keys are wanted.
  */
+import { withoutExpired } from "../../causality/expired.ts";
+import { isSingleWithoutExpiry } from "../../causality/record.ts";
 import { bucketPrefix } from "../../ring/partition.ts";
 import { BucketScan } from "./bucket-scan.ts";
 import { type KeyRange, ScanTurn } from "../keyspace/key-scan.ts";
 import { PartitionScan } from "../keyspace/partition-scan.ts";
 import { PartitionSet } from "../keyspace/partition-set.ts";
+import { decodeStored } from "../keyspace/replica-store.ts";
+import { encodeState } from "../replica/join-states.ts";
 import type { ScanMessage, ScanReply, ScannedEntry } from "../peers/peer-messages.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
@@ -61,7 +65,7 @@ async function answerFrom(
     const entryBytes = scan.key.length + scan.valueLength;
     const isFull = entries.length >= keysMax || bytes + entryBytes > bytesMax;
     if (isFull && entries.length > 0) break;
-    entries.push({ key: scan.key.slice(), record: scan.value.slice() });
+    entries.push({ key: scan.key.slice(), record: sentRecord(scan.value, message) });
     bytes += entryBytes;
     if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;
     if (turn.add(entryBytes)) await node.clock.sleep(0);
@@ -70,4 +74,12 @@ async function answerFrom(
   const durable = scan.whenDurable(sequenceMax);
   if (durable !== undefined) await node.inTime(durable, SCAN_TIMEOUT_MS);
   return { kind: "scan", entries, hasMore, isIncomplete };
+}
+
+/** The clock of the asking node decides, so a replica whose clock is ahead hides no live value. */
+function sentRecord(stored: Uint8Array, message: ScanMessage): Uint8Array {
+  if (message.kind === "scan" || isSingleWithoutExpiry(stored)) return stored.slice();
+  const record = decodeStored(stored);
+  const trimmed = withoutExpired(record, message.expiredByMs);
+  return trimmed === record ? stored.slice() : encodeState(trimmed);
 }

@@ -36,6 +36,8 @@ export interface ScanPlan {
   readonly isReverse: boolean;
   /** About as many keys as the reader will take, or Infinity for all. Beyond them no page is prefetched. */
   readonly wantedKeys: number;
+  /** Values that have expired by this time come as tombstones; 0 for none. */
+  readonly expiredByMs: number;
 }
 
 /** The page sizes of a source. */
@@ -124,9 +126,9 @@ export class ScanSource {
   }
 
   private ask(): Promise<ScanReply | undefined> {
-    const { bucket, isReverse } = this.plan;
+    const { bucket, isReverse, expiredByMs } = this.plan;
     const message: ScanMessage = {
-      kind: "scan",
+      ...(expiredByMs === 0 ? { kind: "scan" } : { kind: "list", expiredByMs }),
       bucket: bucket.name,
       partitions: this.partitions.bytes,
       lower: this.range.lower,

@@ -68,6 +68,7 @@ export const REQUEST_CODES = {
   clock: 31,
   horizon: 30,
   losses: 32,
+  list: 33,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

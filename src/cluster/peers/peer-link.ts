@@ -179,7 +179,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
       throw this.refusal("unreachable");
     const call: Call = {
       id: this.calls.nextId(),
-      wanted: isTraceable(request) ? REPLY_TO[request.kind] : request.kind,
+      wanted: replyKindOf(request),
       startMs: nowMs,
       deadlineMs: nowMs + timeoutMs,
       isProbe: !this.breaker.isClosed,
@@ -420,4 +420,9 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.rejectAll("closed");
     this.connection.drop("closed");
   }
+}
+
+function replyKindOf(request: PeerRequest): PeerReply["kind"] {
+  if (isTraceable(request)) return REPLY_TO[request.kind];
+  return request.kind === "list" ? "scan" : request.kind;
 }

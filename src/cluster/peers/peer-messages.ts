@@ -161,6 +161,20 @@ export const TOPIC_KINDS = {
   losses: BODY,
 };
 
+const SCAN_FIELDS = {
+  isReverse: flag,
+  /** "" for all buckets of the partitions; keys are internal keys then. */
+  bucket: text(TEXT_BYTES_MAX),
+  /** One bit per partition, least significant first. */
+  partitions: bytesUpTo(PARTITION_BITMAP_BYTES_MAX),
+  /** Inclusive. */
+  lower: bytes,
+  /** Exclusive; empty for no bound. */
+  upper: bytes,
+  keysMax: whole,
+  bytesMax: whole,
+};
+
 /** Infrequent requests, each defined by its table. */
 export const RARE_REQUESTS = {
   /** Does the receiver hold hints for the sender, which has just come up? */
@@ -171,19 +185,9 @@ export const RARE_REQUESTS = {
     incarnation: varint,
   }),
   /** A page of the records of one bucket, in key order, from the receiver's own store. */
-  scan: struct({
-    isReverse: flag,
-    /** "" for all buckets of the partitions; keys are internal keys then. */
-    bucket: text(TEXT_BYTES_MAX),
-    /** One bit per partition, least significant first. */
-    partitions: bytesUpTo(PARTITION_BITMAP_BYTES_MAX),
-    /** Inclusive. */
-    lower: bytes,
-    /** Exclusive; empty for no bound. */
-    upper: bytes,
-    keysMax: whole,
-    bytesMax: whole,
-  }),
+  scan: struct(SCAN_FIELDS),
+  /** A scan whose reply has tombstones for the values that have expired by the sender's clock. */
+  list: struct({ ...SCAN_FIELDS, expiredByMs: whole }),
   exchange: struct({ topic: choice(EXCHANGE_TOPICS, "topic"), body: bytes }),
   /** A node's status for `/v1/cluster/nodes` and `/v1/admin/hints`. */
   status: struct({}),
@@ -197,7 +201,7 @@ export type FrequentRequest = ReadMessage | MergeMessage | HintMessage | Coordin
 export type PeerRequest = FrequentRequest | KindsOf<typeof RARE_REQUESTS>;
 type RequestOf<Kind> = Extract<PeerRequest, { readonly kind: Kind }>;
 export type HintsHeldMessage = RequestOf<"hints-held">;
-export type ScanMessage = RequestOf<"scan">;
+export type ScanMessage = RequestOf<"scan" | "list">;
 export type KnockMessage = RequestOf<"knock">;
 
 export interface RecordReply {

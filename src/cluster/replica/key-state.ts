@@ -12,7 +12,7 @@ import { distinctValues, isDead } from "../../causality/distinct.ts";
 import { shownValues } from "../../causality/fold.ts";
 import { type LargeValue, largeValueIn, shownMetadata } from "../../causality/large-value.ts";
 import { maxHlc } from "../../causality/lww.ts";
-import type { Payload, PayloadMetadata } from "../../causality/payload.ts";
+import { NO_METADATA, type Payload, type PayloadMetadata } from "../../causality/payload.ts";
 import {
   type Dotted,
   type Record,
@@ -47,9 +47,10 @@ export class SiblingView implements Sibling {
     this.isMerged = payload.isMerged === true;
     this.large = !isDeleted && payload.meta.length > 0 ? largeValueIn(payload) : undefined;
     this.value = isDeleted || this.large !== undefined ? EMPTY_BYTES : payload.value;
-    this.contentType = payload.contentType;
-    this.contentEncoding = payload.contentEncoding;
-    this.meta = this.large === undefined ? payload.meta : shownMetadata(payload.meta);
+    this.contentType = isDeleted ? "" : payload.contentType;
+    this.contentEncoding = isDeleted ? "" : payload.contentEncoding;
+    const meta = isDeleted ? NO_METADATA : payload.meta;
+    this.meta = this.large === undefined ? meta : shownMetadata(meta);
     this.expiresAtMs = payload.expiresAtMs;
     this.actor = actor;
     this.counter = counter;
