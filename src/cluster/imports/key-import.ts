@@ -60,13 +60,12 @@ export class KeyImport {
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
     // The wait is not counted as a write in flight, so it delays neither a layout change nor a shutdown.
     await untilReached(this.#node, exported);
-<<<<<<< HEAD
     try {
       const verified = await this.#restore.verified(bucket, key, exported);
+      const record = await this.#restore.mergeable(bucket, key, verified ?? exported);
       return await this.#parts.gate.counted(() => {
         const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
-        const state =
-          verified === undefined ? { record: exported } : { record: verified, isVerified: true };
+        const state = verified === undefined ? { record } : { record, isVerified: true };
         return importState(this.#parts.shared, { place, ...state });
       });
     } catch (thrown) {
@@ -87,15 +86,6 @@ export class KeyImport {
         "be mistaken for a deleted value; start the nodes that are down, or `hutch remove` lost ones, and import again",
       { retry: cause.retry, data: cause.data, cause },
     );
-=======
-    const verified = await this.#restore.verified(bucket, key, exported);
-    const record = await this.#restore.mergeable(bucket, key, verified ?? exported);
-    return this.#parts.gate.counted(() => {
-      const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
-      const state = verified === undefined ? { record } : { record, isVerified: true };
-      return importState(this.#parts.shared, { place, ...state });
-    });
->>>>>>> 6d9d1144 (listing: exports and scans carry expired values as tombstones)
   }
 
   /** The live values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
