@@ -18,7 +18,7 @@ import { repliesOfTurn } from "./run-words.ts";
 import { type StoredEntry, entryOf, storedOf } from "./values/stored-entry.ts";
 import type { TurnWork } from "./limits/turn-work.ts";
 import { textLengthOf } from "./values/typed-value.ts";
-import { decodedOnDemand } from "./limits/work.ts";
+import { decodedOnDemand, replyMemoryBytes } from "./limits/work.ts";
 
 /** The effect on the key: it stays as it is, is deleted, or has a new value. */
 export type Change = "none" | "deleted" | StoredEntry;
@@ -53,7 +53,10 @@ export function runCall(
   const room = new Room(entries, key, setting, meter);
   const replies = new ReplyList();
   try {
-    for (const reply of repliesOfTurn(commands, room)) replies.add(reply);
+    for (const reply of repliesOfTurn(commands, room)) {
+      meter.expectMemoryFor(replyMemoryBytes(reply));
+      replies.add(reply);
+    }
   } catch (thrown) {
     if (thrown instanceof WritesElsewhere) return { change: "none", result: elsewhere(thrown.key) };
     if (!(thrown instanceof Abandoned)) throw thrown;

@@ -10,7 +10,8 @@ import {
   heavyInputs,
 } from "../redis/heavy-commands.ts";
 import { errorsOf } from "../support/raw-redis.ts";
-import { NodeProcess, freePort } from "./node-process.ts";
+import { NodeProcess, freePort, withNode } from "./node-process.ts";
+import { GREEDY_SCRIPTS } from "../redis/heavy-scripts.ts";
 
 const KEY_COUNT = 80;
 const SET_COUNT = 20;
@@ -46,4 +47,44 @@ test.if(process.platform === "linux")(
       rmSync(directory, { recursive: true, force: true });
     }
   },
+);
+
+/** The kernel's record of the peak, which misses no short spike, without the pages of mapped files. */
+function peakMiBOf({ child }: NodeProcess): number {
+  const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
+  const kibOf = (name: string): number => Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)![1]);
+  return (kibOf("VmHWM") - kibOf("RssFile")) / 1024;
+}
+
+test.if(process.platform === "linux").each([
+  [512, "1MiB", { "long separator": GREEDY_SCRIPTS["long separator"]! }],
+  [256, "1MiB", GREEDY_SCRIPTS],
+  [256, "16MiB", { "one string": "return string.rep('a', 9e8):byte(9)" }],
+])(
+  "with %d MiB and values of %s, a script is refused before it allocates too much (needs Linux)",
+  async (limitMiB, valueBytesMax, scripts) => {
+    const port = freePort();
+    const args = ["--redis-port", `${port}`, "--memory-limit", `${limitMiB}MiB`];
+    await withNode(async (node) => {
+      const body = JSON.stringify({ valueBytesMax });
+      expect((await fetch(`${node.url}/v1/buckets/app`, { method: "PUT", body })).ok).toBe(true);
+      const run = async (source: string): Promise<string> => {
+        const words = ["EVAL", `redis.call('SET', KEYS[1], 1) ${source}`, "1", "k"];
+        return (await errorsOf(port, [words])).join();
+      };
+      expect(
+        await run("redis.call('DEL', KEYS[1]) return #table.concat({1, 2, 3}, ('a'):rep(2e7))"),
+      ).toBe("");
+      for (const [name, source] of Object.entries(scripts)) {
+        let error = await run(source);
+        // The garbage of the script before may still count against the node.
+        while (error.includes("near its memory limit"))
+          error = await Bun.sleep(100).then(() => run(source));
+        expect(peakMiBOf(node), name).toBeLessThan(limitMiB);
+        expect(error, name).toContain("no memory left for it");
+      }
+      expect((await fetch(node.key("app", "k"))).status).toBe(404);
+    }, args);
+  },
+  120_000,
 );

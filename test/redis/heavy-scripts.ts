@@ -172,3 +172,36 @@ export const HEAVY_COMMANDS: readonly Heavy[] = Object.entries({
   "INCRBYFLOAT of a long number": ["INCRBYFLOAT", "digits", "1"],
   "HINCRBYFLOAT by a long number": ["HINCRBYFLOAT", "hash", "n", `0.${"1".repeat(1_000_000)}e0`],
 }).map(([name, words]) => ({ name, words }));
+
+const BIG = "local s, t = string.rep('ab', 1e6), {} ";
+const filled = (item: string, count = 450): string =>
+  `${BIG} for i = 1, ${count} do t[i] = ${item} end `;
+/** The runtime may allocate a string only when it is read. */
+const readLater = (item: string, count?: number): string =>
+  `${filled(item, count)} for i = 1, #t do t[i]:find('a', 1, true) end`;
+const storedAfter = (command: string): string =>
+  "local c, k = redis.call, KEYS[1] c('SET', k, string.rep('a', 1e6)) " +
+  readLater(`c(${command}) and c('GET', k)`, 700);
+
+/** Within the default work limit, each of these scripts would take more memory than a node of 256 MiB has. */
+export const GREEDY_SCRIPTS: Readonly<Record<string, string>> = {
+  "long separator": `${filled("i")} return #table.concat(t, s)`,
+  "long items": `${filled("s")} return #table.concat(t)`,
+  format: `${filled("s")} return #string.format(string.rep('%s', #t), unpack(t))`,
+  "gsub by a function": `${BIG} return string.rep('x', 450):gsub('x', function() return s end):byte(9)`,
+  "gsub by captures": `${BIG} return s:gsub('^.*', string.rep('%0', 450)):byte(9)`,
+  cmsgpack: `${filled("s")} return #cmsgpack.pack(t)`,
+  cjson: `${filled("s", 160)} return #cjson.encode(t)`,
+  struct: `${filled("s", 160)} return struct.pack(string.rep('c0', #t), unpack(t)):byte(9)`,
+  concatenations: readLater("s .. i"),
+  repetitions: readLater("string.rep('ab', 1e6)"),
+  substitutions: readLater("s:gsub('^a', 'x')"),
+  APPEND: storedAfter("'APPEND', k, 'x'"),
+  SETRANGE: storedAfter("'SETRANGE', k, 9, 'x'"),
+  SETBIT: storedAfter("'SETBIT', k, 9, 1"),
+  "string as UTF-16": `${filled("s", 62)} t[1] = cjson.decode('["\\226\\130\\172","abcdefghijklmnopqrstuvwxyz"]')[2] return #table.concat(t)`,
+  "growing table": "local t = {} for i = 1, 1e9 do t[-i] = i end",
+  "tables that grow together": `${filled("{}", 50)} for i = 1, 1e9 do for j = 1, 50 do t[j][-i] = i end end`,
+  reply: `${filled("s", 160)} return t`,
+  "reply of statuses": `${filled("{ok = s}", 24)} return t`,
+};

@@ -6,6 +6,7 @@ import { expiryAt, readExpiryOption } from "./expiry.ts";
 import { CommandError, OK, type Reply } from "../reply.ts";
 import type { Room } from "../limits/room.ts";
 import { SYNTAX_ERROR, type Words, checkInteger, integerOf, plainInteger } from "../words.ts";
+import { appendedText } from "../limits/joined-text.ts";
 
 const OVERFLOW = "ERR increment or decrement would overflow";
 /** Bits beyond the longest string of Redis are a mistake, and not only too many. */
@@ -79,7 +80,7 @@ function setRange(room: Room, words: Words): Reply {
   if (part === "") return text.length;
   room.expectRoomFor(offset + part.length);
   const written = text.slice(0, offset).padEnd(offset, "\0") + part;
-  const whole = written + text.slice(offset + part.length);
+  const whole = appendedText(written, text.slice(offset + part.length), room.meter);
   putText(room, words.text(0), whole);
   return whole.length;
 }
@@ -128,7 +129,7 @@ function setBit(room: Room, words: Words): Reply {
   putText(
     room,
     words.text(0),
-    text.slice(0, at) + String.fromCharCode(changed) + text.slice(at + 1),
+    appendedText(text.slice(0, at) + String.fromCharCode(changed), text.slice(at + 1), room.meter),
   );
   return (byte & mask) === 0 ? 0 : 1;
 }
@@ -229,7 +230,7 @@ export const STRING_COMMANDS: readonly Command[] = [
   writes("GETEX", 1, 3, getWithExpiry),
   reads("STRLEN", 1, 1, (room, words) => textOf(room, words.text(0))?.length ?? 0),
   writes("APPEND", 2, 2, (room, words) => {
-    const text = (textOf(room, words.text(0)) ?? "") + words.text(1);
+    const text = appendedText(textOf(room, words.text(0)) ?? "", words.text(1), room.meter);
     putText(room, words.text(0), text);
     return text.length;
   }),

@@ -3,8 +3,10 @@
  * before they work. One unit is about 20 ns of CPU time, or at most 32 bytes of new memory. The meter reads no clock,
  * so a script ends at the same point on every node and in the simulator, unless memory is short.
  *
- * Invariant: work beyond `USUAL_WORK_MAX` is done only after the memory guard has found room for all that it could
- * allocate.
+ * Invariants:
+ * - Work beyond `USUAL_WORK_MAX` is done only after the memory guard has found room for all that it could allocate.
+ * - A script allocates at most `UNCHECKED_SHARE` of the memory limit between two questions to the guard, and defers at
+ *   most as much. Code that allocates later than it pays calls `expectMemoryFor` or `mayDefer` (`joined-text.ts`).
  */
 import type { MemoryPressure } from "../../ports/memory.ts";
 import { CommandError } from "../reply.ts";
@@ -24,6 +26,8 @@ export const MADE_BYTES_MAX = USUAL_WORK_MAX * COPIED_BYTES_A_UNIT;
 const SCANNED_BYTES_A_UNIT = 4;
 /** The work between two questions to the memory guard. */
 const GRANTED_WORK = 1_000_000;
+/** Twice this share fits between the threshold of the memory guard and the limit. */
+const UNCHECKED_SHARE = 1 / 16;
 
 /** What a node allows one call. */
 export interface WorkLimits {
@@ -39,7 +43,11 @@ export class Meter {
   workMax: number;
   readonly #usualMax: number;
   readonly #memory: MemoryPressure | undefined;
+  /** The work that can allocate `UNCHECKED_SHARE` of the memory limit. */
+  readonly #uncheckedWork: number;
+  /** The memory guard is asked when the work exceeds this. */
   #granted: number;
+  #deferredBytes = 0;
   #reserved = 0;
 
   constructor(valueBytesMax = USUAL_VALUE_BYTES, { workMax, memory } = USUAL_LIMITS) {
@@ -47,6 +55,8 @@ export class Meter {
     this.workMax = Math.ceil(workMax * scale);
     this.#usualMax = this.#granted = Math.ceil(USUAL_WORK_MAX * scale);
     this.#memory = memory;
+    this.#uncheckedWork =
+      ((memory?.limitBytes ?? Infinity) * UNCHECKED_SHARE) / COPIED_BYTES_A_UNIT;
   }
 
   /** The work that a call may do however short memory is. */
@@ -73,16 +83,46 @@ export class Meter {
         `it takes more than ${this.workMax} units of work`,
         "do less at once, or raise redis-work-max",
       );
-    if (this.work > this.#granted) this.#expectMemoryFor(work + GRANTED_WORK);
+    if (this.work > this.#granted) this.#askGuard(work);
   }
 
-  #expectMemoryFor(work: number): void {
-    if (this.#memory?.hasRoomFor?.(work * COPIED_BYTES_A_UNIT) === false)
+  /** For one pass over a value that is in memory already. Within the assured work, the guard does not refuse it. */
+  payForPass(work: number): void {
+    const granted = this.#granted;
+    if (this.work + work > this.#usualMax) return this.pay(work);
+    this.#granted = Infinity;
+    this.pay(work);
+    this.#granted = granted;
+  }
+
+  /** From now on, the unchecked work depends on the node's memory, and not on the bucket's value limit. */
+  watchMemory(): void {
+    const unchecked = Math.min(USUAL_WORK_MAX, this.#uncheckedWork);
+    this.#granted = Math.min(this.#granted, this.work + unchecked);
+  }
+
+  /** Call this right before an allocation whose work was paid earlier. @throws Abandoned */
+  expectMemoryFor(bytes: number): void {
+    const work = bytes / COPIED_BYTES_A_UNIT;
+    this.watchMemory();
+    this.#granted -= work;
+    if (this.work > this.#granted) this.#askGuard(work);
+  }
+
+  /** Counts bytes that may be allocated at any later time. Returns false if they have to be allocated now. */
+  mayDefer(bytes: number): boolean {
+    this.#deferredBytes += bytes;
+    return this.#deferredBytes <= this.#uncheckedWork * COPIED_BYTES_A_UNIT;
+  }
+
+  #askGuard(work: number): void {
+    const further = Math.min(GRANTED_WORK, this.#uncheckedWork);
+    if (this.#memory?.hasRoomFor?.((work + further) * COPIED_BYTES_A_UNIT) === false)
       throw abandoned(
         "the node has no memory left for it",
         "do less at once, or raise memory-limit",
       );
-    this.#granted = this.work + GRANTED_WORK;
+    this.#granted = this.work + further;
   }
 
   /** For bytes that native code allocates, copies or compares. */

@@ -5,7 +5,7 @@
  */
 import { type Parsed, keysOf, run } from "../commands/command-table.ts";
 import type { Meter } from "./meter.ts";
-import { type Reply, Pairs, Rows, textBytesOf } from "../reply.ts";
+import { type Reply, Failure, Pairs, Rows, Status, textBytesOf } from "../reply.ts";
 import type { Entry, Room } from "./room.ts";
 import type { StoredEntry } from "../values/stored-entry.ts";
 import { kindOf, textLengthOf } from "../values/typed-value.ts";
@@ -35,6 +35,10 @@ const DECODED_MEMBER_WORK = 16;
 /** For each item of a reply on its way to the client, and for its bytes. */
 export const REPLY_ITEM_WORK = 16;
 const REPLY_BYTES_A_UNIT = 8;
+/** A reply is encoded by the coordinator in a buffer that grows, decoded, and encoded again for the client. */
+const REPLY_COPIES = 5;
+/** The heap bytes of a decoded item of a reply, in addition to its text. */
+const REPLY_ITEM_BYTES = 64;
 /**
  * A command on one key pays at most this share of the assured work for its pass over the value and for the items of
  * its reply. So it can run on every value that the bucket holds, whatever the limit is.
@@ -51,7 +55,8 @@ export function runPaid(parsed: Parsed, room: Room): Reply {
   const keys = keysOf(parsed);
   const { meter } = room;
   const work = workOf(parsed, keys, room);
-  meter.pay(keys.length > 1 ? work : Math.min(work, ONE_KEY_SHARE * meter.assuredWork));
+  if (keys.length > 1) meter.pay(work);
+  else meter.payForPass(Math.min(work, ONE_KEY_SHARE * meter.assuredWork));
   return run(parsed, room);
 }
 
@@ -67,6 +72,16 @@ export function runForClient(parsed: Parsed, room: Room): Reply {
   if (parsed.command.name === "MGET") meter.copy(bytes / 2);
   else meter.pay(bytes / REPLY_BYTES_A_UNIT);
   return reply;
+}
+
+/** The memory that it takes to send a reply, which may hold one long string many times. */
+export function replyMemoryBytes(reply: Reply): number {
+  const text = reply instanceof Status || reply instanceof Failure ? reply.text : reply;
+  if (typeof text === "string") return REPLY_ITEM_BYTES + REPLY_COPIES * text.length;
+  const items = reply instanceof Pairs ? reply.items : reply instanceof Rows ? reply.rows : reply;
+  let bytes = REPLY_ITEM_BYTES;
+  if (Array.isArray(items)) for (const item of items) bytes += replyMemoryBytes(item);
+  return bytes;
 }
 
 function workOf({ command, words }: Parsed, keys: readonly string[], room: Room): number {

@@ -3,6 +3,7 @@ import { byteTextOfJson, jsonTextOf } from "../byte-text.ts";
 import type { Meter } from "../limits/meter.ts";
 import { library } from "./arguments.ts";
 import { LuaError, LuaTable, type LuaValue, NULL, isText, typeOf } from "./values.ts";
+import { joinedText } from "../limits/joined-text.ts";
 
 const DEPTH_MAX = 100;
 /** A list with holes may be this long, or twice as long as it has items, as in Redis. */
@@ -77,12 +78,15 @@ function encoded(value: LuaValue, depth: number, meter: Meter): string {
   const entries = value.entries(meter);
   const length = listLengthOf(entries.map(([key]) => key));
   meter.pay(PART_WORK);
-  const parts =
-    length > 0
-      ? Array.from({ length }, (_, at) => encoded(value.get(at + 1), depth + 1, meter))
-      : entries.map(([key, item]) => `${nameOf(key, meter)}:${encoded(item, depth + 1, meter)}`);
-  for (const part of parts) meter.copy(part.length);
-  return length > 0 ? `[${parts.join(",")}]` : `{${parts.join(",")}}`;
+  const parts = [length > 0 ? "[" : "{"];
+  for (let at = 0; at < (length || entries.length); at++) {
+    const name = length > 0 ? "" : joinedText([nameOf(entries[at]![0], meter), ":"], meter);
+    const item = encoded(length > 0 ? value.get(at + 1) : entries[at]![1], depth + 1, meter);
+    meter.copy(name.length + item.length);
+    parts.push(at > 0 ? "," : "", name, item);
+  }
+  parts.push(length > 0 ? "]" : "}");
+  return joinedText(parts, meter);
 }
 
 /** 0 for the keys of an object. */
@@ -104,7 +108,7 @@ function nameOf(key: LuaValue, meter: Meter): string {
 
 function quoted(text: string, meter: Meter): string {
   meter.scan(16 + text.length);
-  if (/^[ !#-[\]-~]*$/.test(text)) return `"${text}"`;
+  if (/^[ !#-[\]-~]*$/.test(text)) return joinedText(['"', text, '"'], meter);
   // An escape has up to six bytes.
   meter.pay(CONVERSION_WORK + text.length);
   return byteTextOfJson(JSON.stringify(jsonTextOf(text)));

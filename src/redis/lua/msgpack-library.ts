@@ -9,6 +9,7 @@ import {
   unpackInteger,
 } from "./packed-numbers.ts";
 import { LuaError, LuaTable, type LuaValue, TABLE_WORK, rawSet } from "./values.ts";
+import { joinedText } from "../limits/joined-text.ts";
 
 /** Redis packs a table that lies deeper as nil. */
 const PACKED_DEPTH_MAX = 16;
@@ -21,7 +22,7 @@ export const MSGPACK_LIBRARY = library({
     if (args.all.length === 0) throw args.wrong(0, "MessagePack pack needs input.");
     const parts: string[] = [];
     for (const value of args.all) pack(value, 0, parts, args.meter);
-    return [parts.join("")];
+    return [joinedText(parts, args.meter)];
   },
   unpack: (args) => unpack(args, Infinity, 0).slice(1),
   unpack_one: (args) => unpack(args, 1, args.integer(1, 0)),

@@ -14,6 +14,7 @@ import {
   textOf,
   typeOf,
 } from "./values.ts";
+import { appendedText } from "../limits/joined-text.ts";
 
 /** The limit on nested calls. Each takes several frames of the node's own stack. */
 export const DEPTH_MAX = 200;
@@ -118,7 +119,7 @@ function concatenated(left: LuaValue, right: LuaValue, run: Run): LuaValue {
     const a = textOf(left, run.meter);
     const b = textOf(right, run.meter);
     run.meter.copy(64 + a.length + b.length);
-    return a + b;
+    return appendedText(a, b, run.meter);
   }
   const handler = metamethod(left, "__concat") ?? metamethod(right, "__concat");
   if (handler !== undefined) return called(handler, [left, right], run)[0];

@@ -13,6 +13,7 @@ import { stackOverflow } from "./operators.ts";
 import { messageOf, replyOf } from "./replies.ts";
 import { ScriptRun } from "./script-run.ts";
 import { type Host, LuaError, type LuaValue, type Run } from "./values.ts";
+import { replyMemoryBytes } from "../limits/work.ts";
 
 type Compiled = (run: Run) => readonly LuaValue[];
 
@@ -65,9 +66,12 @@ export function runScript(
 ): Reply {
   const script = compiledScript(source);
   host.meter.pay(RUN_WORK + SOURCE_WORK * source.length);
+  host.meter.watchMemory();
   const run = new ScriptRun(NO_WRITES.test(source) ? readOnly(host) : host, keys, args);
   try {
-    return replyOf(script(run)[0], run);
+    const reply = replyOf(script(run)[0], run);
+    host.meter.expectMemoryFor(replyMemoryBytes(reply));
+    return reply;
   } catch (thrown) {
     if (thrown instanceof RangeError) throw stackOverflow();
     if (!(thrown instanceof LuaError)) throw thrown;

@@ -15,6 +15,7 @@ import {
   textOf,
   typeOf,
 } from "./values.ts";
+import { joinedText, repeatedText } from "../limits/joined-text.ts";
 
 /** Units of work for a buffer of bytes, and for one directive of a format. */
 const BUFFER_WORK = 24;
@@ -82,20 +83,21 @@ function gsub(args: Arguments): readonly LuaValue[] {
   const [text, pattern] = [args.unreadText(0), args.text(1)];
   const countMax = args.integer(3, Infinity);
   args.meter.copy(text.length);
-  let result = "";
+  const parts: string[] = [];
   let at = 0;
   let count = 0;
   while (count < countMax && at <= text.length) {
     const found = findMatch(text, pattern, at, args.meter);
     if (found === undefined) break;
     count++;
-    result += text.slice(at, found.start) + replacement(args, found);
+    parts.push(text.slice(at, found.start), replacement(args, found));
     // After an empty match the next character stays as it is.
     at = found.end;
-    if (found.end === found.start) result += text[at++] ?? "";
+    if (found.end === found.start) parts.push(text[at++] ?? "");
     if (pattern.startsWith("^")) break;
   }
-  return [result + text.slice(at), count];
+  parts.push(text.slice(at));
+  return [joinedText(parts, args.meter), count];
 }
 
 function replacement({ all: [, , by], run, meter }: Arguments, found: Match): string {
@@ -115,7 +117,7 @@ function expanded(template: string, found: Match, meter: Meter): string {
   meter.scan(template.length);
   if (!template.includes("%")) return template;
   meter.pay(8 + 6 * template.length);
-  return template.replaceAll(/%(.)/gs, (_, name: string) => {
+  return replaced(template, /%(.)/gs, meter, ([, name = ""]) => {
     if (name < "0" || name > "9") return name;
     const capture = name === "0" ? found.whole : shownCaptures(found)[Number(name) - 1];
     if (!isText(capture)) throw new LuaError("invalid capture index");
@@ -125,28 +127,51 @@ function expanded(template: string, found: Match, meter: Meter): string {
   });
 }
 
+/** Like `replaceAll`, which would allocate its result without asking the meter. */
+function replaced(
+  template: string,
+  pattern: RegExp,
+  meter: Meter,
+  replace: (found: RegExpExecArray) => string,
+): string {
+  const parts: string[] = [];
+  for (let at = 0; ;) {
+    // `replace` may run a script's function that uses the same pattern.
+    pattern.lastIndex = at;
+    const found = pattern.exec(template);
+    parts.push(template.slice(at, found?.index));
+    if (found === null) return joinedText(parts, meter);
+    at = pattern.lastIndex;
+    parts.push(replace(found));
+  }
+}
+
 /** `%5.2f`: flags, width, digits, kind. */
 const DIRECTIVE = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.?)/gs;
 
 function format(args: Arguments): LuaValue {
   let at = 0;
   const template = args.text(0);
-  // The engine may find all directives before it asks for the first replacement.
   for (let next = template.indexOf("%"); next >= 0; next = template.indexOf("%", next + 1))
     args.meter.pay(DIRECTIVE_WORK);
-  return template.replaceAll(DIRECTIVE, (whole, flags, width, digits, kind) => {
-    if (kind === "%") return "%";
-    at++;
-    const write = KINDS[kind];
-    if (write === undefined) throw new LuaError(`invalid option '${whole}' to 'format'`);
-    const text = write(args, at, digits === undefined ? undefined : Number(digits));
-    const isNumber = !"cqs".includes(kind);
-    const signed = isNumber && flags.includes("+") && !text.startsWith("-") ? `+${text}` : text;
-    if (flags.includes("-")) return signed.padEnd(Number(width));
-    if (!isNumber || !flags.includes("0")) return signed.padStart(Number(width));
-    const sign = /^[+-]?/.exec(signed)![0];
-    return sign + signed.slice(sign.length).padStart(Number(width) - sign.length, "0");
-  });
+  return replaced(
+    template,
+    DIRECTIVE,
+    args.meter,
+    ([whole, flags = "", width, digits, kind = ""]) => {
+      if (kind === "%") return "%";
+      at++;
+      const write = KINDS[kind];
+      if (write === undefined) throw new LuaError(`invalid option '${whole}' to 'format'`);
+      const text = write(args, at, digits === undefined ? undefined : Number(digits));
+      const isNumber = !"cqs".includes(kind);
+      const signed = isNumber && flags.includes("+") && !text.startsWith("-") ? `+${text}` : text;
+      if (flags.includes("-")) return signed.padEnd(Number(width));
+      if (!isNumber || !flags.includes("0")) return signed.padStart(Number(width));
+      const sign = /^[+-]?/.exec(signed)![0];
+      return sign + signed.slice(sign.length).padStart(Number(width) - sign.length, "0");
+    },
+  );
 }
 
 type Write = (args: Arguments, at: number, digits: number | undefined) => string;
@@ -226,7 +251,7 @@ export const STRING_LIBRARY = library({
   rep: (args) => {
     const [text, count] = [args.unreadText(0), Math.max(0, args.integer(1))];
     args.meter.copy(256 + text.length * count);
-    return [text === "" ? "" : text.repeat(count)];
+    return [repeatedText(text, count, args.meter)];
   },
   sub: (args) => {
     // The part shares the bytes of the whole; the meter counts the copy that a later use may make.

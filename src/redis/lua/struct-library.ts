@@ -13,6 +13,7 @@ import {
   unpackInteger,
 } from "./packed-numbers.ts";
 import { LuaError, type LuaValue } from "./values.ts";
+import { joinedText } from "../limits/joined-text.ts";
 
 const SIZES: Readonly<Record<string, number>> = {
   ...{ b: 1, B: 1, h: 2, H: 2, i: 4, I: 4, l: 8, L: 8, T: 8 },
@@ -70,17 +71,19 @@ function packed(field: Field, args: Arguments, at: number): string {
   if (kind !== "c" && kind !== "s") return ordered(packInteger(args.number(at), size), field);
   const text = args.text(at);
   if (text.length < size) throw args.wrong(at, "string too short");
-  return kind === "s" ? `${text}\0` : text.slice(0, size || text.length);
+  return kind === "s" ? joinedText([text, "\0"], args.meter) : text.slice(0, size || text.length);
 }
 
 function pack(args: Arguments): readonly LuaValue[] {
-  let text = "";
-  let at = 1;
+  const parts: string[] = [];
+  let [at, length] = [1, 0];
   for (const field of fieldsOf(args)) {
-    text += "\0".repeat(paddingAt(text.length, field));
-    text += field.kind === "x" ? "\0" : packed(field, args, at++);
+    const padding = "\0".repeat(paddingAt(length, field));
+    const text = field.kind === "x" ? "\0" : packed(field, args, at++);
+    parts.push(padding, text);
+    length += padding.length + text.length;
   }
-  return [text];
+  return [joinedText(parts, args.meter)];
 }
 
 /** `c0` takes its size from the value before it, which is then left out. */

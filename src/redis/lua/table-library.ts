@@ -2,6 +2,7 @@
 import { type Arguments, library } from "./arguments.ts";
 import { called, isLess } from "./operators.ts";
 import { LuaError, type LuaValue, isText, isTrue, rawSet, textOf, typeOf } from "./values.ts";
+import { joinedText } from "../limits/joined-text.ts";
 
 /** Bytes that move with each item of a list, as the meter counts them. */
 const ITEM_BYTES = 4;
@@ -19,7 +20,7 @@ function concat(args: Arguments): readonly LuaValue[] {
     args.meter.copy(64 + part.length + separator.length);
     parts.push(part);
   }
-  return [parts.join(separator)];
+  return [joinedText(parts, args.meter, separator)];
 }
 
 function insert(args: Arguments): readonly LuaValue[] {

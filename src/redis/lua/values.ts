@@ -54,6 +54,11 @@ export class LuaError extends Error {
 /** Units of work (`meter.ts`) for a new table, and for a new entry outside of its list. */
 export const TABLE_WORK = 12;
 export const ENTRY_WORK = 16;
+/** The runtime enlarges a table by copying it. The copy takes this much for a list item, and for another entry. */
+const GROWN_ITEM_BYTES = 16;
+const GROWN_ENTRY_BYTES = 96;
+/** A growing table asks for memory at the multiples of this size, which include the sizes at which a map doubles. */
+const GROWTH_STEP = 1024;
 
 /**
  * A list from 1 on, and other entries in the order of their insertion. An entry that is set to nil keeps its slot until
@@ -67,6 +72,8 @@ export class LuaTable {
   /** Key and value of each slot. */
   #entries: LuaValue[] = [];
   #cleared = 0;
+  /** The steps of growth for which the table has asked. */
+  #grownSteps = 0;
 
   constructor(list: readonly LuaValue[] = []) {
     this.#list = list.slice();
@@ -87,6 +94,16 @@ export class LuaTable {
     if (isPlace(key) && key <= this.#list.length) return this.#list[key - 1];
     const slot = this.#slots?.get(key);
     return slot === undefined ? undefined : this.#entries[slot + 1];
+  }
+
+  /** Call this before adding an entry. @throws Abandoned */
+  expectMemoryToGrow(meter: Meter): void {
+    const items = this.#list.length;
+    const entries = this.#entries.length / 2;
+    const steps = Math.floor(items / GROWTH_STEP) + Math.floor(entries / GROWTH_STEP);
+    if (steps <= this.#grownSteps) return;
+    this.#grownSteps = steps;
+    meter.expectMemoryFor(GROWN_ITEM_BYTES * items + GROWN_ENTRY_BYTES * entries);
   }
 
   set(key: LuaValue, value: LuaValue): void {
@@ -197,6 +214,7 @@ export function rawSet(table: LuaTable, key: LuaValue, value: LuaValue, meter: M
   payForKey(key, meter);
   const isListed = isPlace(key) && key <= table.length + 1;
   meter.pay(isListed || table.get(key) !== undefined ? 2 : ENTRY_WORK);
+  table.expectMemoryToGrow(meter);
   table.set(key, value);
 }
 
