@@ -286,10 +286,11 @@ export const SETTINGS = {
     "The period in which the scrub aims to verify every SSTable."),
   blockCacheBytes: setting("storage", size("0", "1TiB"), bytes("32MiB"),
     "The memory for decompressed SSTable blocks, in addition to the operating system's page cache. More speeds up " +
-    "reads of compressible data."),
+    "reads of compressible data. It is reduced if memory-limit has no room for it beside the " +
+    "cache buckets."),
   cacheBytes: setting("storage", size("0", "1TiB"), bytes("256MiB"),
-    "The memory for all cache buckets on this node, in addition to the rest of the node's memory. Each cache also " +
-    "has its own limit. 0 allows no caches."),
+    "The upper bound for the sizes of all cache buckets on this node. Together they use at most a share of " +
+    "memory-limit, for example 32 MiB of 256 MiB and 288 MiB of 1 GiB. 0 allows no caches."),
   readMode: setting("storage", choice("map", "read"), "map",
     "How SSTables are read: map uses memory maps, and read uses read calls. The latter is slower, but suits network " +
     "file systems."),

@@ -2,7 +2,7 @@
 import type { Config } from "./config.ts";
 import type { HttpServices } from "./http/exchange/services.ts";
 import { CommandGate } from "./http/gate/command-gate.ts";
-import type { Logger } from "./ports/logger.ts";
+import type { NodePorts } from "./node-ports.ts";
 import { DEFAULT_DATABASES } from "./redis/connection/databases.ts";
 import type { CommandWorld } from "./redis/bucket-commands.ts";
 import type { RespNode } from "./redis/connection/resp-connection.ts";
@@ -21,8 +21,12 @@ const WORDS_BYTES_MAX = 1024 * 1024;
 type Shared = Pick<CommandWorld, "cursors" | "scripts" | "channels">;
 
 /** The single-node versions of the state that the nodes of a cluster share. */
-export function sharedAlone(logger: Logger): Shared {
-  return { cursors: new NumberedCursors(), scripts: new Scripts(), channels: new Channels(logger) };
+export function sharedAlone({ logger, memory }: NodePorts): Shared {
+  return {
+    cursors: new NumberedCursors(),
+    scripts: new Scripts(memory),
+    channels: new Channels(logger),
+  };
 }
 
 export function respNodeOf(config: Config, services: HttpServices, cursors: ScanCursors): RespNode {

@@ -45,6 +45,7 @@ import type { LayoutState } from "./ring/layout-state.ts";
 import { ALIVE_EVERY_MS, AliveMark } from "./storage/alive-mark.ts";
 import { DataDirectory } from "./storage/data-directory.ts";
 import { Store, type StoreOptions } from "./storage/store.ts";
+import { blockShareBytes } from "./ports/memory-shares.ts";
 
 export interface Node {
   /** The REST API; `app.fetch(request)` needs no server. */
@@ -179,6 +180,7 @@ function storeOptionsOf(
   return {
     ...config,
     memtableBytes,
+    blockCacheBytes: blockShareBytes(memory, config),
     flushJitter: FLUSH_JITTER,
     retention: retained,
     mayScrub,
@@ -231,7 +233,7 @@ async function assemble(
   local.events.gone.on(ending.resolve);
   retention.nowMs = () => local.nowMs();
   if (cluster !== undefined) retention.mayScrub = () => local.pace.share >= SCRUB_SHARE_MIN;
-  const { cursors, scripts, channels } = cluster ?? sharedAlone(parts.ports.logger);
+  const { cursors, scripts, channels } = cluster ?? sharedAlone(ports);
   channels.defineMetrics(metrics);
   const others = cluster?.others;
   const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];

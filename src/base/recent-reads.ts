@@ -10,7 +10,7 @@
  *   together with its load in flight, which then fills an entry that no read finds.
  * - A result is not returned after its `lifeMs`.
  *
- * The least recently used entries are evicted at `RECENT_ENTRIES_MAX` or `RECENT_BYTES_MAX`.
+ * The least recently used entries are evicted at `RECENT_ENTRIES_MAX` or at the size of the cache.
  */
 import { SecondChanceCache } from "./second-chance.ts";
 
@@ -93,12 +93,14 @@ interface Loading<Result> {
 export class RecentReads<Result> {
   readonly #clock: AgeClock;
   readonly #sourceShare: number;
+  readonly #bytesMax: number;
   #entries!: SecondChanceCache<string, Entry<Result>>;
   #levels!: string[];
   #writtenMs = -Infinity;
 
   /** @param sourceShare the share of a bound that is passed on to a source with a cache of its own */
-  constructor(clock: AgeClock, sourceShare = 0) {
+  constructor(clock: AgeClock, sourceShare = 0, bytesMax: number = RECENT_BYTES_MAX) {
+    this.#bytesMax = Math.max(bytesMax, ENTRY_BYTES + RECENT_RESULT_BYTES_MAX);
     this.#clock = clock;
     this.#sourceShare = sourceShare;
     this.#reset();
@@ -150,7 +152,7 @@ export class RecentReads<Result> {
   }
 
   #reset(): void {
-    this.#entries = new SecondChanceCache(RECENT_BYTES_MAX, RECENT_ENTRIES_MAX);
+    this.#entries = new SecondChanceCache(this.#bytesMax, RECENT_ENTRIES_MAX);
     this.#levels = [];
   }
 

@@ -69,6 +69,10 @@ export class SecondChanceCache<Key extends string | number, Value> {
     this.#places.release(place);
   }
 
+  clear(): void {
+    for (const key of this.#placeOf.keys()) this.delete(key);
+  }
+
   /** Terminates, because the cache is not empty and the hand clears the mark of each entry that it keeps. */
   #dropOne(): void {
     for (;;) {

@@ -8,12 +8,17 @@
 import { totalmem } from "node:os";
 import { attempt } from "../base/errors.ts";
 import { controlGroupLimit, textOf } from "./control-group.ts";
+import type { MemoryShortage } from "../ports/memory.ts";
 
 const CHECK_INTERVAL_MS = 1000;
 const SHARE = 0.8;
 /** A refused client retries at once, and a garbage collection takes about 20 ms. */
 const COLLECT_AGAIN_MS = 200;
 const COLLECT_SHARE = 1 / 16;
+/** The memory is short if it lacks the room that a write of 1 MiB reserves (`http/request/body-room.ts`). */
+const WRITE_BYTES = 5 * 1024 * 1024;
+/** A shortage is reported after this many checks in a row, so that a burst of requests is none. */
+const LASTING_CHECKS = 3;
 
 /** The memory for all processes: the limit of the control group, or the machine's memory. */
 export function machineMemory(): number {
@@ -29,12 +34,28 @@ export class MemoryGuard {
   /** When garbage was collected for a body last, and the memory held then. */
   #collectedMs = -Infinity;
   #collectedBytes = 0;
+  #shortChecks = 0;
+  #freedBytes = 0;
+  readonly #releases: (() => void)[] = [];
 
   /** @param limitBytes 0 for the limit of the control group or the machine */
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes || machineMemory();
     this.check();
     setInterval(() => this.check(), CHECK_INTERVAL_MS).unref();
+  }
+
+  get shortage(): MemoryShortage | undefined {
+    const { heldBytes, limitBytes } = this;
+    return this.#shortChecks >= LASTING_CHECKS ? { heldBytes, limitBytes } : undefined;
+  }
+
+  onShortage(release: () => void): void {
+    this.#releases.push(release);
+  }
+
+  noteFreed(bytes: number): void {
+    this.#freedBytes += bytes;
   }
 
   hasRoomFor(bytes: number): boolean {
@@ -52,14 +73,18 @@ export class MemoryGuard {
   }
 
   check(): void {
+    const shortBytes = this.limitBytes * SHARE - WRITE_BYTES;
     let bytes = unmappedBytes();
     // It may be garbage: a node that refuses work allocates little, and then nothing is collected by itself.
-    if (bytes !== undefined && bytes > this.limitBytes * SHARE) {
+    if (bytes !== undefined && (bytes > shortBytes || this.#freedBytes > bytes * COLLECT_SHARE)) {
+      this.#freedBytes = 0;
       Bun.gc(true);
       bytes = unmappedBytes();
     }
     if (bytes === undefined) return;
     this.heldBytes = bytes;
+    this.#shortChecks = bytes > shortBytes ? this.#shortChecks + 1 : 0;
+    if (bytes > shortBytes) for (const release of this.#releases) release();
     this.isOver = bytes > this.limitBytes * SHARE;
   }
 }

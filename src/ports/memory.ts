@@ -4,6 +4,17 @@ export interface MemoryPressure {
   readonly isOver: boolean;
   /** The memory limit of the process; absent if it is unknown. */
   readonly limitBytes?: number;
+  /** Set while the memory has been too short for writes for several seconds. */
+  readonly shortage?: MemoryShortage | undefined;
+  /** Registers a cache for the life of the node. `release` drops its contents when the memory is short. */
+  onShortage?(release: () => void): void;
+  /** Reports a large piece of garbage, which an idle node would not collect by itself. */
+  noteFreed?(bytes: number): void;
   /** True if this many more bytes may be held now. The method is absent if memory is not monitored. */
   hasRoomFor?(bytes: number): boolean;
+}
+
+export interface MemoryShortage {
+  readonly heldBytes: number;
+  readonly limitBytes: number;
 }

@@ -15,6 +15,8 @@ export const FINDING_CODES = [
   "link-incomplete",
   "backup-missing",
   "backup-stale",
+  "memory-exhausted",
+  "cache-full",
   "open-files-exhausted",
   "open-files-limit-low",
   "writes-refused",

@@ -225,7 +225,8 @@ export class BucketCommands {
 
   readonly #shown: Take<Entry | undefined> = (stored, key, etag) => {
     if (etag === undefined || !DecodedCollections.isWorthKeeping(stored)) return entryOf(stored);
-    return DecodedCollections.of(this.world.store).entryOf(this.bucket, key, etag, stored);
+    const { memory } = TurnWork.of(this.world.clock);
+    return DecodedCollections.of(this.world.store, memory).entryOf(this.bucket, key, etag, stored);
   };
 
   /** Returns the key with its version (`atomic-step.ts`). The bytes of a large value are left out. */

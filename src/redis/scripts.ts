@@ -7,12 +7,20 @@ import { compiledScript } from "./lua/script.ts";
 import { CommandError, OK, type Reply } from "./reply.ts";
 import { sha1Hex } from "./sha1.ts";
 import { SYNTAX_ERROR, type Words } from "./words.ts";
+import { cacheShareBytes } from "../ports/memory-shares.ts";
+import type { MemoryPressure } from "../ports/memory.ts";
 
-/** With one more the oldest is evicted, as if the node had been started again. */
+/** With one more, or beyond their share of the memory, the oldest is evicted, as if the node had been started again. */
 export const SCRIPTS_MAX = 1000;
 
 export class Scripts {
   readonly #sources = new Map<string, string>();
+  readonly #bytesMax: number;
+  #bytes = 0;
+
+  constructor(memory?: MemoryPressure) {
+    this.#bytesMax = cacheShareBytes(memory, "scripts", Infinity);
+  }
 
   /** The command with the text of its script, which a later `SCRIPT FLUSH` does not take away. @throws CommandError */
   withSource(given: readonly string[]): readonly string[] {
@@ -34,8 +42,13 @@ export class Scripts {
   remember(source: string): string {
     compiledScript(source);
     const hash = sha1Hex(source);
-    if (!this.#sources.has(hash) && this.#sources.size >= SCRIPTS_MAX)
-      this.#sources.delete(this.#sources.keys().next().value!);
+    if (this.#sources.has(hash)) return hash;
+    this.#bytes += source.length;
+    for (const [oldest, { length }] of this.#sources) {
+      if (this.#sources.size < SCRIPTS_MAX && this.#bytes <= this.#bytesMax) break;
+      this.#sources.delete(oldest);
+      this.#bytes -= length;
+    }
     this.#sources.set(hash, source);
     return hash;
   }
@@ -61,6 +74,7 @@ export class Scripts {
         return hashes.map((hash) => Number(this.#sources.has(hash.toLowerCase())));
       case "FLUSH":
         this.#sources.clear();
+        this.#bytes = 0;
         return OK;
       default:
         throw new CommandError(SYNTAX_ERROR);

@@ -1,7 +1,7 @@
 /** A node with little memory refuses large bodies before they fill it, through whichever door they come. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { withNode } from "./node-process.ts";
+import { type NodeProcess, hutch, withNode } from "./node-process.ts";
 
 setDefaultTimeout(120_000);
 
@@ -74,3 +74,59 @@ test.each(Object.keys(DOORS))(
     );
   },
 );
+
+const LIMITED = ["--memory-limit", `${LIMIT_MIB}MiB`];
+const put = async (url: string, body: string, headers = {}): Promise<number> =>
+  (await fetch(url, { method: "PUT", body, headers })).status;
+
+const PAGE = "p".repeat(60_000);
+
+async function fillCache(node: NodeProcess, count: number): Promise<void> {
+  expect(await put(`${node.url}/v1/buckets/c`, `{"cache":{"bytesMax":"200MiB"}}`)).toBe(200);
+  for (let at = 0; at < count; at++) expect(await put(node.key("c", `${at}`), PAGE)).toBe(204);
+}
+
+test("a cache of 200 MiB and decoded collections leave room for durable buckets", async () => {
+  await withNode(async (node) => {
+    await fillCache(node, 3600);
+    expect(await put(node.key("durable", "first"), VALUE)).toBe(204);
+    const type = { "Content-Type": "application/vnd.hutch.zset+json" };
+    for (let set = 0; set < 150; set++) {
+      const members = Array.from({ length: 3000 }, (_, at) => `"${set}:${at}":${at}`);
+      expect(await put(node.key("app", `z${set}`), `{${members}}`, type)).toBe(204);
+      const first = await fetch(`${node.url}/redis/app/zrange/z${set}/0/0`);
+      expect(await first.json()).toEqual({ result: [`${set}:0`] });
+    }
+    expect(await put(node.key("durable", "second"), VALUE)).toBe(204);
+  }, LIMITED);
+});
+
+test("a cache returns the memory of expired entries to the system", async () => {
+  await withNode(
+    async (node) => {
+      const emptyMiB = heldBy(node.child.pid);
+      await fillCache(node, 1500);
+      expect(heldBy(node.child.pid)).toBeGreaterThan(emptyMiB + 70);
+      for (let at = 1; at < 1500; at++) {
+        const headers = { Authorization: "Bearer x" };
+        expect((await fetch(`${node.url}/redis/c/pexpire/${at}/1`, { headers })).ok).toBe(true);
+      }
+      while (heldBy(node.child.pid) > emptyMiB + 50) await Bun.sleep(100);
+      expect(await (await fetch(node.key("c", "0"))).text()).toBe(PAGE);
+    },
+    ["--memory-limit", "450MiB"],
+  );
+});
+
+test("doctor names a lasting lack of memory", async () => {
+  await withNode(
+    async (node) => {
+      expect(await put(node.key("b", "k"), "v")).toBe(503);
+      while (!(await (await fetch(`${node.url}/v1/admin/facts`)).text()).includes("memoryShortage"))
+        await Bun.sleep(100);
+      const { exitCode, stdout } = await hutch(["doctor", "--url", node.url]);
+      expect([exitCode, stdout]).toEqual([1, expect.stringContaining("lack of memory")]);
+    },
+    ["--memory-limit", "16MiB"],
+  );
+});

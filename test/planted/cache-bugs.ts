@@ -1,9 +1,27 @@
-/** Mistakes about who has the keys of caches (`src/cluster/cache`), as `bugs.ts` has others. */
+/** Mistakes about the keys and the memory of caches (`src/cluster/cache`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
 
 const LINE = "cluster/cache/cache-primary.ts";
 
 export const CACHES: readonly PlantedBug[] = [
+  {
+    name: "cache-keeps-its-share",
+    what: "A full cache keeps its memory when another cache gets a part of its share.",
+    foundBy: "caches",
+    edits: [
+      {
+        file: "cluster/cache/cache-memory.ts",
+        find: "if (committedCount <= this.allowedBlocks) return;",
+        replace: "if (committedCount >= 0) return;",
+      },
+    ],
+  },
+  {
+    name: "expired-cache-keeps-memory",
+    what: "A cache without requests never frees its expired entries.",
+    foundBy: "caches",
+    edits: [{ file: "cluster/cache/caches.ts", find: "this.trimming.start();", replace: "" }],
+  },
   {
     name: "back-with-old-cache",
     what: "A node that the others had given up shows what it held before.",

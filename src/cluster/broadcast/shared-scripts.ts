@@ -27,7 +27,7 @@ export class SharedScripts extends Scripts {
   readonly #node: LocalNode;
 
   constructor(node: LocalNode) {
-    super();
+    super(node.memory);
     this.#node = node;
   }
 

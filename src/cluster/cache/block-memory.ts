@@ -31,9 +31,20 @@ export class BlockMemory {
   constructor(bytesMax: number) {
     const count = Math.floor(bytesMax / BLOCK_BYTES);
     assert(count > 1, "a cache has room for a block");
-    this.words = new Int32Array(count * BLOCK_WORDS);
+    // A resizable buffer gets fresh pages from the system. Another may get used ones, and commit them all to zero them.
+    const buffer = new ArrayBuffer(count * BLOCK_BYTES, { maxByteLength: count * BLOCK_BYTES });
+    this.words = new Int32Array(buffer, 0, count * BLOCK_WORDS);
     this.blockCount = count - 1;
     this.freeCount = this.blockCount;
+  }
+
+  get usedCount(): number {
+    return this.blockCount - this.freeCount;
+  }
+
+  /** The blocks that take memory of the process: the most that were ever in use at once. */
+  get committedCount(): number {
+    return this.fresh - 1;
   }
 
   /** Allocates a chain of `count` blocks. That many must be free. */
@@ -88,11 +99,19 @@ export class BlockCursor {
       const count = wordsOf(length);
       // Zero padding makes equal bytes give equal words.
       stageBytes.fill(0, length, count * 4);
-      for (let i = 0; i < count; i++) {
-        if (this.at === this.end) this.turn();
-        this.words[this.at++] = stage[i]!;
-      }
+      for (let i = 0; i < count;) i += this.copy(i, count - i, true);
     }
+  }
+
+  /** Copies up to `count` words between the stage and one block, and returns their number. */
+  private copy(staged: number, count: number, isWrite: boolean): number {
+    if (this.at === this.end) this.turn();
+    const { words, at } = this;
+    const copied = Math.min(count, this.end - at);
+    if (isWrite) for (let i = 0; i < copied; i++) words[at + i] = stage[staged + i]!;
+    else for (let i = 0; i < copied; i++) stage[staged + i] = words[at + i]!;
+    this.at += copied;
+    return copied;
   }
 
   /** A copy, which belongs to the caller. */
@@ -112,10 +131,7 @@ export class BlockCursor {
 
   private readStage(length: number): void {
     const count = wordsOf(length);
-    for (let i = 0; i < count; i++) {
-      if (this.at === this.end) this.turn();
-      stage[i] = this.words[this.at++]!;
-    }
+    for (let i = 0; i < count;) i += this.copy(i, count - i, false);
   }
 
   /** True if `bytes` comes next, in which case the cursor has moved past it. */

@@ -65,6 +65,10 @@ export class CacheKeys implements KeyProtocol {
     this.exact = new ExactWrites(node);
   }
 
+  stop(): void {
+    this.caches.stop();
+  }
+
   defineMetrics(metrics: Metrics): void {
     this.caches.defineMetrics(metrics);
   }

@@ -1,6 +1,8 @@
 /**
  * The entries of one cache on this node. Blocks, index and eviction order together stay within the memory limit. Keys
  * and records are opaque bytes here, and the caller decides whether a record is still valid.
+ *
+ * A freed block stays committed. To return memory to the system, the cache moves its entries to new arrays.
  */
 import { assert } from "../../base/assert.ts";
 import type { CachePolicy } from "../../quorum/operation.ts";
@@ -23,6 +25,7 @@ import {
   secondsOf,
 } from "./cache-entry.ts";
 import { type EvictionOrder, makeOrder, orderBytesOf } from "./eviction-orders.ts";
+import type { MemoryPressure } from "../../ports/memory.ts";
 
 /** The index has one slot for this many bytes, which is about the size of an entry. */
 const INDEX_SHARE = 256;
@@ -32,22 +35,42 @@ const ENTRY_SHARE = 8;
 const EXPIRED_MAX = 2;
 /** One step of a sweep visits this many slots of the index, which is 1 MiB of a full cache. */
 const SWEEP_SLOTS = 4096;
+/** The entries move to new arrays in one turn of the event loop, so at most 4 MiB of them do. */
+const MOVED_BLOCKS_MAX = 65_536;
+/** A move is worthwhile if it returns at least 1 MiB, and three times as much as it copies. */
+const RETURNED_BLOCKS_MIN = 16_384;
+const RETURNED_PER_MOVED_MIN = 3;
 
 export class CacheMemory {
   /** The caller counts hits and misses. */
   readonly counters = { hits: 0, misses: 0, evictions: 0 };
   entryCount = 0;
-  private readonly memory: BlockMemory;
-  private readonly index: Int32Array;
-  private readonly order: EvictionOrder;
-  private readonly cursor: BlockCursor;
-  private sweptSlots = 0;
+  private memory!: BlockMemory;
+  private index!: Int32Array;
+  private order!: EvictionOrder;
+  private cursor!: BlockCursor;
+  /** Each kind of sweep has its own position, so that each sees the whole index. */
+  private readonly sweptSlots = { count: 0, trim: 0 };
+  /** The blocks that may be in use. */
+  private allowedBlocks: number;
+  /** The size of the entry that was refused last; 0 once a new key has been accepted. */
+  private refusedBlocks = 0;
+  private readonly policy: CachePolicy;
+  private readonly pressure: MemoryPressure | undefined;
   readonly bytesMax: number;
 
-  constructor(bytesMax: number, policy: CachePolicy) {
+  constructor(bytesMax: number, policy: CachePolicy, pressure?: MemoryPressure) {
+    this.pressure = pressure;
+    this.bytesMax = bytesMax;
+    this.policy = policy;
+    this.allocate();
+    this.allowedBlocks = this.memory.blockCount;
+  }
+
+  private allocate(): void {
+    const { bytesMax, policy } = this;
     const places = 2 ** Math.floor(Math.log2(bytesMax / INDEX_SHARE));
     const blockShare = BLOCK_BYTES / (BLOCK_BYTES + orderBytesOf(policy));
-    this.bytesMax = bytesMax;
     this.index = new Int32Array(places);
     this.memory = new BlockMemory(Math.floor((bytesMax - places * 4) * blockShare));
     this.order = makeOrder(policy, this.memory);
@@ -56,8 +79,70 @@ export class CacheMemory {
 
   /** The part of `bytesMax` that is in use. */
   get bytes(): number {
-    const { blockCount, freeCount } = this.memory;
-    return Math.round((this.bytesMax * (blockCount - freeCount)) / blockCount);
+    return this.bytesOf(this.memory.usedCount);
+  }
+
+  /** The part of `bytesMax` that takes memory of the process. */
+  get committedBytes(): number {
+    return this.bytesOf(this.memory.committedCount);
+  }
+
+  private bytesOf(blocks: number): number {
+    return Math.round((this.bytesMax * blocks) / this.memory.blockCount);
+  }
+
+  /** True if the cache has refused a write, and still has no room for it. */
+  get isRefusing(): boolean {
+    return this.memory.usedCount + this.refusedBlocks > this.allowedBlocks;
+  }
+
+  /** Sets the part of `bytesMax` that may be committed. A cache above it is emptied, unless its entries can move. */
+  limitTo(bytes: number): void {
+    const { blockCount, committedCount, usedCount } = this.memory;
+    this.allowedBlocks = Math.floor(blockCount * Math.min(1, bytes / this.bytesMax));
+    if (committedCount <= this.allowedBlocks) return;
+    if (usedCount <= Math.min(this.allowedBlocks, MOVED_BLOCKS_MAX)) return this.move();
+    this.counters.evictions += this.entryCount;
+    this.entryCount = 0;
+    this.renew();
+  }
+
+  /** One step of a sweep. Returns true if it has left so few entries that the cache has returned its memory. */
+  trim(nowMs: number): boolean {
+    if (this.entryCount > 0) this.sweep(nowMs, "trim");
+    const { committedCount, usedCount } = this.memory;
+    const returnedMin = Math.max(RETURNED_BLOCKS_MIN, RETURNED_PER_MOVED_MIN * usedCount);
+    if (usedCount > MOVED_BLOCKS_MAX || committedCount - usedCount < returnedMin) return false;
+    this.move();
+    return true;
+  }
+
+  /** Moves the entries to new arrays, in their eviction order. */
+  private move(): void {
+    const moved: Parameters<CacheMemory["insert"]>[] = [];
+    for (let slot = 0; this.entryCount > 0;) {
+      let entry = this.order.next(Infinity);
+      // An order by expiry omits the entries without one.
+      while (entry === 0 && (entry = this.index[slot]!) === 0) slot++;
+      const key = this.cursor.begin(entry, HEAD_WORDS).read(this.wordOf(entry, KEY_BYTES));
+      const record = this.cursor.read(this.wordOf(entry, RECORD_BYTES));
+      // An insertion counts as an access, and one without earlier accesses ages the other entries.
+      const fame = Math.max(1, this.order.fameOf(entry) - 1);
+      moved.push([key, this.wordOf(entry, HASH), record, this.wordOf(entry, END), fame]);
+      this.remove(entry);
+    }
+    this.renew();
+    for (const entry of moved) this.insert(...entry);
+  }
+
+  private renew(): void {
+    this.release();
+    this.allocate();
+  }
+
+  /** Call this when the arrays are dropped. */
+  release(): void {
+    this.pressure?.noteFreed?.(this.committedBytes);
   }
 
   /** Returns a copy of the record and counts the access; `undefined` for a missing key. */
@@ -71,7 +156,8 @@ export class CacheMemory {
 
   /** Would an entry of this size fit into an empty cache? */
   fits(keyBytes: number, recordBytes: number): boolean {
-    return blocksOf(keyBytes, recordBytes) <= this.memory.blockCount / ENTRY_SHARE;
+    const blocksMax = Math.min(this.allowedBlocks, this.memory.blockCount / ENTRY_SHARE);
+    return blocksOf(keyBytes, recordBytes) <= blocksMax;
   }
 
   /**
@@ -90,11 +176,26 @@ export class CacheMemory {
     const nowSeconds = secondsOf(nowMs);
     this.dropExpired(nowSeconds);
     const blocks = blocksOf(key.length, record.length);
-    if (!this.makeRoom(blocks, key, hash, nowSeconds)) return false;
+    if (!this.makeRoom(blocks, key, hash, nowSeconds)) {
+      this.refusedBlocks = blocks;
+      return false;
+    }
     const before = this.find(key, hash);
     const fame = before === 0 ? 0 : this.order.fameOf(before);
     if (before !== 0) this.remove(before);
-    const entry = this.memory.take(blocks);
+    else this.refusedBlocks = 0;
+    this.insert(key, hash, record, endOf(expiresAtMs), fame);
+    return true;
+  }
+
+  private insert(
+    key: Uint8Array,
+    hash: number,
+    record: Uint8Array,
+    end: number,
+    fame: number,
+  ): void {
+    const entry = this.memory.take(blocksOf(key.length, record.length));
     const { words } = this.memory;
     const at = entry * BLOCK_WORDS;
     const place = this.placeOf(hash);
@@ -102,14 +203,13 @@ export class CacheMemory {
     words[at + HASH] = hash | 0;
     words[at + KEY_BYTES] = key.length;
     words[at + RECORD_BYTES] = record.length;
-    words[at + END] = endOf(expiresAtMs);
+    words[at + END] = end;
     this.index[place] = entry;
     this.cursor.begin(entry, HEAD_WORDS);
     this.cursor.write(key);
     this.cursor.write(record);
     this.order.add(entry, fame);
     this.entryCount++;
-    return true;
   }
 
   delete(key: Uint8Array, hash: number): void {
@@ -118,17 +218,17 @@ export class CacheMemory {
   }
 
   /** Frees the expired entries of the next slots of the index. Returns true at its end; the next step starts over. */
-  sweep(nowMs: number): boolean {
+  sweep(nowMs: number, purpose: "count" | "trim" = "count"): boolean {
     const nowSeconds = secondsOf(nowMs);
-    const end = Math.min(this.index.length, this.sweptSlots + SWEEP_SLOTS);
-    for (let slot = this.sweptSlots; slot < end; slot++)
+    const end = Math.min(this.index.length, this.sweptSlots[purpose] + SWEEP_SLOTS);
+    for (let slot = this.sweptSlots[purpose]; slot < end; slot++)
       for (let entry = this.index[slot]!; entry !== 0;) {
         const next = this.wordOf(entry, CHAIN);
         if (this.hasExpired(entry, nowSeconds)) this.remove(entry);
         entry = next;
       }
-    this.sweptSlots = end % this.index.length;
-    return this.sweptSlots === 0;
+    this.sweptSlots[purpose] = end % this.index.length;
+    return this.sweptSlots[purpose] === 0;
   }
 
   /** Frees expired entries at the head of the eviction order before their memory is needed. */
@@ -150,7 +250,7 @@ export class CacheMemory {
     const { memory, order } = this;
     let own = this.find(key, hash);
     let ownBlocks = own === 0 ? 0 : this.blocksOfEntry(own);
-    while (memory.freeCount + ownBlocks < blocks) {
+    while (memory.usedCount - ownBlocks + blocks > this.allowedBlocks) {
       const next = order.next(nowSeconds);
       if (next === 0) return false;
       if (next === own) own = ownBlocks = 0;

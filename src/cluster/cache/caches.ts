@@ -1,6 +1,8 @@
 /**
  * The caches for which this node has allocated memory. Each is created at its first write, and is freed when its bucket
  * is deleted, recreated, or given another size or policy.
+ *
+ * Invariant: together they stay within `cache-bytes`, and commit at most their share of the memory limit.
  */
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -17,10 +19,16 @@ import { encodedSingle } from "../strong/strong-copy.ts";
 import { CacheMemory } from "./cache-memory.ts";
 import { type CacheCounts, CACHES_MAX } from "./cache-counts.ts";
 import { CachePrimary } from "./cache-primary.ts";
+import { bucketShareBytes } from "../../ports/memory-shares.ts";
+import { isCache } from "../buckets/bucket-entry.ts";
+import { Routine } from "../pacing/routine.ts";
 
 /** One sweep takes this many steps, and the next one continues there. */
 const SWEEP_STEPS_MAX = 64;
 const COUNTED = ["hits", "misses", "evictions"] as const;
+/** The background sweep visits this many MiB of full caches in each round, which takes a few milliseconds. */
+const TRIM_STEPS_MAX = 4;
+const TRIM_EVERY_MS = 250;
 
 /** The cache of one bucket. */
 interface Cache {
@@ -42,6 +50,10 @@ export class Caches {
   private readonly byBucket = new Map<string, Cache>();
   /** The counts of caches that have been freed. */
   private readonly past = { hits: 0, misses: 0, evictions: 0 };
+  /** Starts with the first cache. */
+  private trimming: Routine | undefined;
+  /** The caches whose turn in the background sweep is still to come. */
+  private untrimmed = this.byBucket.values();
 
   constructor(node: LocalNode) {
     this.node = node;
@@ -112,8 +124,16 @@ export class Caches {
       throw cacheFull(
         `the others of this node take all of cache-bytes, ${formatSizeBytes(cacheBytes)}`,
       );
-    const cache = { memory: new CacheMemory(bytes, wanted.policy), properties: wanted };
+    // The runtime allows garbage in proportion to its arrays, even to the parts that are never used.
+    const shareBytes = Math.max(CACHE_BYTES_MIN, bucketShareBytes(this.node.memory));
+    const memory = new CacheMemory(Math.min(bytes, shareBytes), wanted.policy, this.node.memory);
+    const cache = { memory, properties: wanted };
     this.byBucket.set(name, cache);
+    this.applyCeiling();
+    if (this.trimming === undefined) {
+      this.trimming = new Routine(this.node.clock, TRIM_EVERY_MS, () => this.trim());
+      this.trimming.start();
+    }
     return cache;
   }
 
@@ -130,11 +150,51 @@ export class Caches {
       await this.node.clock.sleep(0);
   }
 
+  stop(): void {
+    this.trimming?.stop();
+  }
+
+  /** The size to which the largest caches are reduced, so that all fit into their share of the memory limit. */
+  ceilingBytes(): number {
+    const entries = [...this.node.buckets.table.where(isCache).values()];
+    const sizes = entries
+      .map(({ explicit }) => explicit.cache?.bytesMax ?? 0)
+      .sort((a, b) => a - b);
+    let leftBytes = bucketShareBytes(this.node.memory);
+    for (const [at, bytes] of sizes.entries()) {
+      const evenBytes = Math.floor(leftBytes / (sizes.length - at));
+      if (bytes > evenBytes) return Math.max(CACHE_BYTES_MIN, evenBytes);
+      leftBytes -= bytes;
+    }
+    return Infinity;
+  }
+
+  private applyCeiling(): void {
+    if (this.byBucket.size === 0) return;
+    const bytes = this.ceilingBytes();
+    for (const { memory } of this.byBucket.values()) memory.limitTo(bytes);
+  }
+
+  /** Frees expired entries that no request visits. At most one cache moves its entries in a round. */
+  private trim(): void {
+    for (let step = 0; step < TRIM_STEPS_MAX; step++) {
+      const cache =
+        this.untrimmed.next().value ?? (this.untrimmed = this.byBucket.values()).next().value;
+      if (cache === undefined || cache.memory.trim(this.node.nowMs())) return;
+    }
+  }
+
+  /** The buckets whose caches refuse writes here, because their policies allow no eviction. */
+  full(): string[] {
+    return [...this.byBucket].filter(([, { memory }]) => memory.isRefusing).map(([name]) => name);
+  }
+
   /** Drops this node's share of the bucket. */
   flush(name: string): void {
     const cache = this.byBucket.get(name);
     if (cache === undefined) return;
     this.byBucket.delete(name);
+    cache.memory.release();
     for (const count of COUNTED) this.past[count] += cache.memory.counters[count];
   }
 
@@ -145,6 +205,7 @@ export class Caches {
         continue;
       this.flush(name);
     }
+    this.applyCeiling();
   }
 
   /** The counts of the caches that were written to since they got their current properties. */
@@ -162,6 +223,11 @@ export class Caches {
       metrics.count(`hutch_cache_${name}`, `Caches: ${name}`, () => this.past[name] + sum(name)());
     metrics.gauge("hutch_cache_keys", "Keys in the caches of this node", sum("keys"));
     metrics.gauge("hutch_cache_bytes", "Memory in use by the caches of this node", sum("bytes"));
+    metrics.gauge(
+      "hutch_cache_committed_bytes",
+      "Memory that the caches hold, including freed blocks",
+      () => this.byBucket.values().reduce((total, { memory }) => total + memory.committedBytes, 0),
+    );
   }
 }
 

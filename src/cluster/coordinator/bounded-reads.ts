@@ -3,11 +3,17 @@
  * results, so the replicas of a hot key see fewer than two reads for each node and period (`base/recent-reads.ts`).
  */
 import type { Metrics } from "../../base/metrics.ts";
-import { type Loaded, type Recent, RecentReads } from "../../base/recent-reads.ts";
+import {
+  type Loaded,
+  type Recent,
+  RECENT_BYTES_MAX,
+  RecentReads,
+} from "../../base/recent-reads.ts";
 import type { BoundedResult, ReadRequest, ReadResult, Sibling } from "../../quorum/operation.ts";
 import { byteText } from "../../redis/byte-text.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
+import { cacheShareBytes } from "../../ports/memory-shares.ts";
 
 /** The approximate size of a sibling without its value and metadata. */
 const SIBLING_BYTES = 256;
@@ -19,7 +25,9 @@ export class BoundedReads {
 
   constructor(node: LocalNode) {
     this.#node = node;
-    this.#recent = new RecentReads(node.clock);
+    const bytesMax = cacheShareBytes(node.memory, "recentReads", RECENT_BYTES_MAX);
+    this.#recent = new RecentReads(node.clock, 0, bytesMax);
+    node.memory?.onShortage?.(() => this.allWritten());
   }
 
   defineMetrics(metrics: Metrics): void {

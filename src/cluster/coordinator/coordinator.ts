@@ -365,6 +365,10 @@ export class Coordinator implements Mechanism {
     return this.inventory.all();
   }
 
+  fullCaches(): readonly string[] {
+    return this.caches.caches.full();
+  }
+
   bucketSizes(bucketNames: readonly string[]): Promise<readonly (BucketSize | undefined)[]> {
     return this.sizes.of(bucketNames);
   }

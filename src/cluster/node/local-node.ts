@@ -64,12 +64,14 @@ import { NodeEvents } from "./node-events.ts";
 import { ReplicaState } from "./replica-state.ts";
 import { Steadiness } from "./steadiness.ts";
 import { StandAside } from "../peers/stand-aside.ts";
+import type { MemoryPressure } from "../../ports/memory.ts";
 
 /** The dependencies from which a node is built. */
 export type LocalNodeParts = Pick<
   LocalNode,
   "config" | "directory" | "store" | "clock" | "random" | "logger" | "views" | "peers"
 > & {
+  readonly memory?: MemoryPressure | undefined;
   readonly outbound?: Outbound | undefined;
   /** If omitted, the stages run in a microtask. */
   readonly stages?: Stages | undefined;
@@ -97,6 +99,8 @@ export class LocalNode {
   /** The writes and merges of this turn. */
   readonly deciding: Stage<Decision>;
   readonly turnWork: TurnWork;
+  /** `undefined` if the memory is not monitored. */
+  readonly memory: MemoryPressure | undefined;
   readonly random: Random;
   readonly logger: Logger;
   readonly events = new NodeEvents();
@@ -167,6 +171,7 @@ export class LocalNode {
     this.replicaSets = new ReplicaSets(views, peers);
     this.storedReply = { kind: "stored", isDurable: config.isDurable };
     this.versions = new AnnouncedVersions(this);
+    this.memory = parts.memory;
     this.outbound = parts.outbound;
     this.partitionBits = partitionBitsOf(q);
     this.trusted = new TrustedClock(clock, logger, () => this.clockStepped());

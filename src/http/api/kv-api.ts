@@ -83,6 +83,8 @@ export interface KvApi extends CommandStore {
 
   /** The usage and hit rates of the caches of all nodes. */
   cacheReport(): Promise<CacheReport>;
+  /** The caches that refuse writes on this node. */
+  fullCaches?(): readonly string[];
 
   /** The estimated sizes of buckets in the whole cluster, in the order of their names. */
   bucketSizes?(buckets: readonly string[]): Promise<readonly (BucketSize | undefined)[]>;

@@ -112,7 +112,7 @@ export function httpServices(options: AppOptions) {
     admission: new Admission(clock, metrics, options.refusals),
     counters,
     requestIds,
-    hotAnswers: new HotAnswers(kv, counters, requestIds, access),
+    hotAnswers: new HotAnswers(kv, counters, requestIds, access, memory),
     hotKeys,
     live: new LiveFeed(kv, admin, counters, hotKeys, clock, logger),
     /** For listeners to the live feed. */

@@ -26,6 +26,7 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   // A token with scopes learns nothing about other buckets.
   const visible = checked.map((node) => ({
     ...node,
+    fullCaches: node.fullCaches?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
     failingLinks: node.failingLinks.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
   }));
   const { nodes } = services.admin.report.compactRing();

@@ -42,6 +42,7 @@ export function findingsOf(
     ...differenceFindings(checked),
     ...certificateFindings(checked, nowMs),
     ...linkFindings(checked),
+    ...memoryFindings(checked),
     ...openFileFindings(checked),
     ...refusalFindings(checked),
     ...ofBuckets,
@@ -277,6 +278,36 @@ function linkFindings(nodes: readonly CheckedNode[]): Finding[] {
         remedy: "`hutch links` on that node names a refused key. Write it again, or delete it.",
       },
       (names) => `Replication of ${links(incomplete)} omits keys of ${names} that are refused.`,
+    ),
+  ];
+}
+
+function memoryFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const mib = (bytes: number): number => Math.round(bytes / 2 ** 20);
+  const caches = listed(nodes.flatMap(({ fullCaches = [] }) => fullCaches));
+  return [
+    ...about(
+      nodes.flatMap(({ name, memoryShortage }) =>
+        memoryShortage ? [{ name, ...memoryShortage }] : [],
+      ),
+      {
+        code: "memory-exhausted",
+        severity: "problem",
+        remedy: "Give the node more memory and raise `memory-limit`, or make its caches smaller.",
+      },
+      (names, { name, heldBytes, limitBytes }) =>
+        `Writes are refused for lack of memory on ${names} ` +
+        `(${name} holds ${mib(heldBytes)} MiB, and may fill 80 % of ${mib(limitBytes)} MiB).`,
+    ),
+    ...about(
+      nodes.filter(({ fullCaches = [] }) => fullCaches.length > 0),
+      {
+        code: "cache-full",
+        severity: "problem",
+        remedy:
+          "Delete keys, choose a policy that evicts, or raise the cache's size and `memory-limit`.",
+      },
+      (names) => `A full cache that may not evict refuses writes on ${names} (${caches}).`,
     ),
   ];
 }

@@ -14,6 +14,8 @@ import type { HttpServices } from "../exchange/services.ts";
 export const FAILING_LINKS_MAX = 256;
 /** A node reports this many of the nodes that it cannot call. */
 const UNCALLABLE_MAX = 16;
+/** A node reports this many of its full caches. */
+const FULL_CACHES_MAX = 64;
 const WORKING_LINK_STATES: readonly string[] = ["up", "copying"];
 /** No bucket has this name, so no logged hash of a key equals a fingerprint. */
 const TOKENS_DOMAIN = "#tokens";
@@ -26,6 +28,11 @@ export const NODE_FACTS = z.object({
   tokens: z.string().nullable().describe("a keyed hash of all tokens; null without authentication"),
   clusterKeys: z.array(z.string()).describe("names of the keys; the first one encrypts"),
   certificates: z.array(z.object({ setting: z.string(), expiresAtMs: z.number() })),
+  memoryShortage: z
+    .object({ heldBytes: z.number(), limitBytes: z.number() })
+    .optional()
+    .describe("present if the node has lacked the memory for writes for several seconds"),
+  fullCaches: z.array(z.string()).optional().describe("caches that refuse writes on this node"),
   openFiles: z.object({ count: z.number(), limit: z.number() }).nullable(),
   lastBackupMs: z.number().describe("Unix time of the last recorded backup, or 0"),
   writeRefusal: z.string().describe("empty while the node accepts writes"),
@@ -68,8 +75,12 @@ export function ownFacts(services: HttpServices): NodeFacts {
     ({ state }) => !WORKING_LINK_STATES.includes(state),
   );
   const uncallable = services.others?.uncallable().slice(0, UNCALLABLE_MAX) ?? [];
+  const memoryShortage = services.memory?.shortage;
+  const fullCaches = services.kv.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
   return {
     ...selfOf(services).facts(),
+    ...(memoryShortage && { memoryShortage }),
+    ...(fullCaches.length > 0 && { fullCaches }),
     ...(uncallable.length > 0 && { uncallable }),
     tokens: access === undefined ? null : keyHash(TOKENS_DOMAIN, access.tableDigest),
     failingLinks: failing.slice(0, FAILING_LINKS_MAX).map(({ bucket, cluster, state, why }) => ({

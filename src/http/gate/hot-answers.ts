@@ -26,6 +26,8 @@ import type { RequestContext, RequestIds } from "../request/request-context.ts";
 import { RequestHead } from "../request/request-head.ts";
 import type { Access } from "./access.ts";
 import type { HttpCounters, LevelCounters } from "../request/http-counters.ts";
+import { cacheShareBytes } from "../../ports/memory-shares.ts";
+import type { MemoryPressure } from "../../ports/memory.ts";
 
 const ENTRIES_MAX = 16_384;
 const BYTES_MAX = 16 * 1024 * 1024;
@@ -62,7 +64,7 @@ export class HotAnswers {
   readonly #access: Access | undefined;
   readonly #counters: HttpCounters;
   readonly #requestIds: RequestIds;
-  readonly #answers = new SecondChanceCache<string, HotAnswer>(BYTES_MAX, ENTRIES_MAX);
+  readonly #answers: SecondChanceCache<string, HotAnswer>;
   /**
    * The freshness of the last response in each slot. Only a repeated one is cached, so a scan
    * leaves nothing.
@@ -79,7 +81,12 @@ export class HotAnswers {
     counters: HttpCounters,
     requestIds: RequestIds,
     access: Access | undefined,
+    memory: MemoryPressure | undefined,
   ) {
+    const shareBytes = cacheShareBytes(memory, "hotResponses", BYTES_MAX);
+    const bytesMax = Math.max(shareBytes, VALUE_BYTES_MAX + ENTRY_BYTES);
+    this.#answers = new SecondChanceCache(bytesMax, ENTRIES_MAX);
+    memory?.onShortage?.(() => this.#answers.clear());
     this.#kv = kv;
     this.#counters = counters;
     this.#requestIds = requestIds;

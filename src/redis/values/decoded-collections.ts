@@ -10,8 +10,10 @@ import type { Entry } from "../limits/room.ts";
 import { keepOrderOf } from "./sorted-set.ts";
 import { type StoredEntry, entryOf } from "./stored-entry.ts";
 import { kindOf } from "./typed-value.ts";
+import { cacheShareBytes } from "../../ports/memory-shares.ts";
+import type { MemoryPressure } from "../../ports/memory.ts";
 
-/** Beyond it, the collections that were not read lately are decoded again when they are. */
+/** Beyond it or their share of the memory, the collections that were not read lately are evicted. */
 const CACHE_BYTES_MAX = 48 * 1024 * 1024;
 /** A shorter collection is decoded in microseconds. */
 const STORED_BYTES_MIN = 4096;
@@ -26,12 +28,20 @@ interface Decoded {
 const OF_STORE = new WeakMap<object, DecodedCollections>();
 
 export class DecodedCollections {
-  readonly #cache = new SecondChanceCache<string, Decoded>(CACHE_BYTES_MAX);
+  readonly #cache: SecondChanceCache<string, Decoded>;
+  readonly #bytesMax: number;
+
+  private constructor(memory: MemoryPressure | undefined) {
+    this.#bytesMax = cacheShareBytes(memory, "decodedCollections", CACHE_BYTES_MAX);
+    this.#cache = new SecondChanceCache(this.#bytesMax);
+    memory?.onShortage?.(() => this.#cache.clear());
+  }
 
   /** All clients of one store share them. */
-  static of(store: object): DecodedCollections {
+  static of(store: object, memory: MemoryPressure | undefined): DecodedCollections {
     let collections = OF_STORE.get(store);
-    if (collections === undefined) OF_STORE.set(store, (collections = new DecodedCollections()));
+    if (collections === undefined)
+      OF_STORE.set(store, (collections = new DecodedCollections(memory)));
     return collections;
   }
 
@@ -50,7 +60,7 @@ export class DecodedCollections {
     if (value.kind === "zset") keepOrderOf(value.items);
     const members = value.kind === "list" ? value.items.length : value.items.size;
     const bytes = stored.bytes.length + members * MEMBER_BYTES;
-    if (bytes <= CACHE_BYTES_MAX) this.#cache.set(name, { etag, entry }, bytes);
+    if (bytes <= this.#bytesMax) this.#cache.set(name, { etag, entry }, bytes);
     return entry;
   }
 }

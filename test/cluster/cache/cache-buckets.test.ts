@@ -203,5 +203,9 @@ describe("cache buckets", () => {
     const full = answers.find(({ status }) => status !== 204);
     expect([full.status, codeOf(full)]).toEqual([507, "cache-full"]);
     expect(send(0, "k0").status).toBe(200);
+    const findings = () => cluster.request(0, "/v1/cluster/findings").text;
+    expect(findings()).toContain('"cache-full"');
+    for (let i = 0; i < 30; i++) send(0, `k${i}`, { method: "DELETE" });
+    expect(findings()).not.toContain('"cache-full"');
   });
 });

@@ -108,3 +108,30 @@ function bytesHeldBy(root) {
   };
   return walk(root);
 }
+
+test.each(CACHE_POLICIES)(
+  "%s: entries keep their value, expiry and order when memory is returned",
+  (policy) => {
+    const cache = new CacheMemory(4 * 1024 * 1024, policy);
+    const write = (key, record, endMs) =>
+      cache.write(utf8(key), crowdedHashOf(key), record, endMs, START_MS);
+    const read = (key) => cache.read(utf8(key), crowdedHashOf(key));
+    const keys = Array.from({ length: 100 }, (_, at) => `key-${at}`);
+    for (const [at, key] of keys.entries()) {
+      write(key, utf8(key), at % 2 === 0 ? START_MS + (60 + at) * 1000 : 0);
+      write(`brief-${at}`, new Uint8Array(30_000), START_MS + 1000);
+    }
+    expect(cache.trim(START_MS)).toBe(false);
+    while (!cache.sweep(START_MS + 5000));
+    expect(cache.trim(START_MS + 5000)).toBe(true);
+    expect([cache.entryCount, cache.committedBytes]).toEqual([100, cache.bytes]);
+    cache.limitTo(cache.bytes + 8);
+    const evicts = policy !== "no-eviction";
+    expect(write("new", utf8("v"), 0)).toBe(evicts);
+    expect(keys.map(read)).toEqual(
+      keys.map((key, at) => (evicts && at === 0 ? undefined : utf8(key))),
+    );
+    while (!cache.sweep(START_MS + 200_000));
+    expect(keys.filter(read)).toEqual(keys.filter((_, at) => at % 2 === 1));
+  },
+);

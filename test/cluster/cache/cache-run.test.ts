@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
-import { anotherRing, givenUp } from "../../support/scenarios/cache-scenarios.ts";
+import { anotherRing, givenUp, littleMemory } from "../../support/scenarios/cache-scenarios.ts";
 import { runCaches } from "../../support/scenarios/cache-run.ts";
 import { sliced } from "../../support/long-run.ts";
 
@@ -24,4 +24,8 @@ describe("what was replaced is not shown again", () => {
   test("by a node that took a write when others still went by an older ring", () => {
     expect(anotherRing("ring")).toBe("");
   });
+});
+
+test("caches evict within their share of the memory limit, and return it after expiry", () => {
+  expect(littleMemory("little memory")).toBe("");
 });

@@ -48,6 +48,8 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["certificate-expires", certificate(NOW + 13 * 24 * HOUR)],
   ["link-down", link("down")],
   ["link-incomplete", link("incomplete")],
+  ["memory-exhausted", { memoryShortage: { heldBytes: 9e8, limitBytes: 1e9 } }],
+  ["cache-full", { fullCaches: ["sessions"] }],
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
@@ -110,7 +112,11 @@ describe("rules", () => {
     const summaries = () => [
       { bucket: "b", cluster: "eu", state: "incomplete", why: "key PLANTED" },
     ];
-    const facts = ownFacts({ self: { facts: () => node("a") }, links: { summaries } } as never);
+    const facts = ownFacts({
+      kv: {},
+      self: { facts: () => node("a") },
+      links: { summaries },
+    } as never);
     expect(facts.failingLinks).toEqual(link("incomplete").failingLinks);
   });
 });

@@ -122,7 +122,39 @@ export function anotherRing(name: string): string {
   return scene.judge([...replaced]);
 }
 
+/** Caches that are larger than their share of the memory fill one after the other, and then expire. */
+export function littleMemory(name: string): string {
+  const shareBytes = 4 * 1024 * 1024;
+  const memory = { isOver: false, limitBytes: 16 * shareBytes };
+  const cluster = new SimCluster(name, { nodes: 1, ports: () => ({ memory }) }).form();
+  const put = (path: string, body: string, headers = {}): void => {
+    const { status, text } = cluster.request(0, path, { method: "PUT", body, headers });
+    if (status >= 300) throw cluster.broken(`${path} cannot be written: ${text}`);
+  };
+  const committedBytes = (): number =>
+    Number(/^hutch_cache_committed_bytes\S* (\d+)/m.exec(cluster.request(0, "/metrics").text)![1]);
+  cluster.world.run(NEWS_MS);
+  put("/v1/buckets/small", `{"cache":{"bytesMax":"64KiB"}}`);
+  put("/v1/kv/small/kept", "v");
+  for (const bucket of ["first", "second"]) {
+    put(`/v1/buckets/${bucket}`, `{"cache":{"bytesMax":"8MiB"}}`);
+    for (const key of NAMES) put(`/v1/kv/${bucket}/${key}`, "v".repeat(20_000), { "X-TTL": "20s" });
+    const bytes = committedBytes();
+    if (bytes > shareBytes || bytes < 0.45 * shareBytes) return `full caches hold ${bytes} bytes`;
+  }
+  put("/v1/kv/second/kept", "v");
+  cluster.world.run(30_000);
+  // A cache does not move its entries to return less than 1 MiB.
+  if (committedBytes() > 1.01 * 1024 * 1024)
+    return `expired entries hold ${committedBytes()} bytes`;
+  const isKept = (bucket: string): boolean =>
+    cluster.request(0, `/v1/kv/${bucket}/kept`).text === "v";
+  return isKept("small") && isKept("second") ? "" : "a live entry is lost";
+}
+
 /** "" for nothing wrong. */
 export function runCacheScenarios(seed: number | string): string {
-  return givenUp(`given up/${seed}`) || anotherRing(`ring/${seed}`);
+  return (
+    littleMemory(`memory/${seed}`) || givenUp(`given up/${seed}`) || anotherRing(`ring/${seed}`)
+  );
 }

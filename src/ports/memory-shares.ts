@@ -1,0 +1,52 @@
+/**
+ * The shares of the memory limit for everything that a node caches. Writes are refused above 80 % of the limit, so
+ * full caches must leave room below that for the runtime, the memtables and the requests.
+ */
+import type { MemoryPressure } from "./memory.ts";
+
+/** The memory that a large node needs besides its cache buckets (docs/capacity.md). */
+const PROCESS_BYTES = 512 * 1024 * 1024;
+/** A busy node needs about this much, however small its limit is. */
+const PROCESS_BYTES_MIN = 160 * 1024 * 1024;
+
+/** The internal caches get these fractions of the buckets' share, in addition to it. */
+const SHARES = {
+  decodedCollections: 1 / 4,
+  blocks: 1 / 8,
+  scripts: 1 / 8,
+  hotResponses: 1 / 16,
+  recentReads: 1 / 16,
+} as const;
+
+/** The size of an internal cache: `bytesMax`, or its share of the limit if that is less. */
+export function cacheShareBytes(
+  memory: MemoryPressure | undefined,
+  cache: keyof typeof SHARES,
+  bytesMax: number,
+): number {
+  return Math.min(bytesMax, Math.floor(bucketShareBytes(memory) * SHARES[cache]));
+}
+
+/** The share of all cache buckets. On a small node, the memtables and the other caches grow with the limit, too. */
+export function bucketShareBytes(memory: MemoryPressure | undefined): number {
+  const limitBytes = memory?.limitBytes ?? Infinity;
+  return Math.floor(
+    Math.max(
+      limitBytes / 16,
+      (limitBytes - PROCESS_BYTES_MIN) / 3,
+      0.75 * limitBytes - PROCESS_BYTES,
+    ),
+  );
+}
+
+/** The block cache may also use the part of the buckets' share that `cache-bytes` leaves. */
+export function blockShareBytes(
+  memory: MemoryPressure | undefined,
+  settings: { readonly blockCacheBytes: number; readonly cacheBytes: number },
+): number {
+  const spareBytes = Math.max(0, bucketShareBytes(memory) - settings.cacheBytes);
+  return Math.min(
+    settings.blockCacheBytes,
+    cacheShareBytes(memory, "blocks", Infinity) + spareBytes,
+  );
+}
