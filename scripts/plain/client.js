@@ -954,6 +954,10 @@ class SecondChanceCache {
     this.#placeOf.delete(key);
     this.#places.release(place);
   }
+  clear() {
+    for (const key of this.#placeOf.keys())
+      this.delete(key);
+  }
   #dropOne() {
     for (;; ) {
       if (this.#hand >= this.#places.values.length)
@@ -997,10 +1001,12 @@ class Age {
 class RecentReads {
   #clock;
   #sourceShare;
+  #bytesMax;
   #entries;
   #levels;
   #writtenMs = -Infinity;
-  constructor(clock, sourceShare = 0) {
+  constructor(clock, sourceShare = 0, bytesMax = RECENT_BYTES_MAX) {
+    this.#bytesMax = Math.max(bytesMax, ENTRY_BYTES + RECENT_RESULT_BYTES_MAX);
     this.#clock = clock;
     this.#sourceShare = sourceShare;
     this.#reset();
@@ -1033,7 +1039,7 @@ class RecentReads {
       this.#entries.delete(`${level} ${key}`);
   }
   #reset() {
-    this.#entries = new SecondChanceCache(RECENT_BYTES_MAX, RECENT_ENTRIES_MAX);
+    this.#entries = new SecondChanceCache(this.#bytesMax, RECENT_ENTRIES_MAX);
     this.#levels = [];
   }
   #add(name, level) {

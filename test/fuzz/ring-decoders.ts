@@ -19,6 +19,7 @@ import {
 } from "../../src/cluster/buckets/fence-messages.ts";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import type { Message } from "../../src/base/message-table.ts";
+import { decodeReminder, encodeReminder } from "../../src/cluster/keyspace/expiry-index.ts";
 import {
   JOIN_ANSWER,
   JOIN_REQUEST,
@@ -334,6 +335,14 @@ const kept: readonly Decoder[] = [
     decode: decodeHint,
     encode: encodeHint,
     refusals: ["data-corrupt"],
+  }),
+  decoder({
+    name: "expiry",
+    covers: ["cluster/keyspace/expiry-index.ts decodeReminder"],
+    valid: fc.record({ atMs: fc.maxSafeNat(), key: fc.uint8Array() }).map(encodeReminder),
+    decode: decodeReminder,
+    encode: encodeReminder,
+    refusals: ["decode"],
   }),
   decoder({
     name: "two hints",

@@ -6,6 +6,7 @@
  * An entry changes in the batch of its record. It is only a reminder: a surplus one costs a read, and without one the
  * payload stays until another replica's tombstone arrives or the key is collected.
  */
+import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES, concatBytes } from "../../base/bytes.ts";
 import { trimmableAtMs } from "../../causality/expired.ts";
 import type { WriteBatch } from "../../storage/store.ts";
@@ -22,12 +23,14 @@ export interface Reminder {
 /** The part of an entry's key after the name of the table. */
 export function encodeReminder({ atMs, key }: Reminder): Uint8Array {
   const time = new DataView(new ArrayBuffer(TIME_BYTES));
-  time.setBigUint64(0, BigInt(Math.ceil(atMs)));
+  time.setBigUint64(0, BigInt(Math.min(Math.ceil(atMs), Number.MAX_SAFE_INTEGER)));
   return concatBytes(new Uint8Array(time.buffer), key);
 }
 
 export function decodeReminder(rest: Uint8Array): Reminder {
+  if (rest.length < TIME_BYTES) throw new DecodeError("Cannot read an expiry: it has no time");
   const atMs = Number(new DataView(rest.buffer, rest.byteOffset).getBigUint64(0));
+  if (!Number.isSafeInteger(atMs)) throw new DecodeError(`Cannot read an expiry: time ${atMs}`);
   return { atMs, key: rest.slice(TIME_BYTES) };
 }
 

@@ -39,7 +39,7 @@ export interface Recent<Result> {
 export declare class RecentReads<Result> {
 	#private;
 	/** @param sourceShare the share of a bound that is passed on to a source with a cache of its own */
-	constructor(clock: AgeClock, sourceShare?: number);
+	constructor(clock: AgeClock, sourceShare?: number, bytesMax?: number);
 	/** Whether a read has used the cache since it was last cleared. */
 	get isUsed(): boolean;
 	/**
