@@ -161,6 +161,7 @@ export class BunDisk implements Disk {
 
   space(): { readonly freeBytes: number; readonly totalBytes: number } {
     const { bavail, blocks, bsize } = calling("measure", "", () => fs.statfsSync(this.root));
+    this.maps.noteFree(bavail * bsize);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   }
 
