@@ -74,6 +74,8 @@ export class MerkleExchange {
     const { pair, leafCount, isBulk } = this;
     // True if the previous loop has skipped some leaves.
     let isLimited = false;
+    // A leaf still differs after a push to a peer that has more, or if a side has no room for a record.
+    const compared = new Set<number>();
     for (let loop = 0; ; loop++) {
       const answer = await pair.roots();
       if (answer === "equal") return "equal";
@@ -86,13 +88,15 @@ export class MerkleExchange {
         await pair.compare(undefined, EMPTY_SIDES[answer]);
         continue;
       }
-      const found = await this.differingBelow(differing(...(await pair.branches()), 0));
+      const unequal = await this.differingBelow(differing(...(await pair.branches()), 0));
+      const found = unequal.filter((leaf) => !compared.has(leaf));
       const isMost = 2 * found.length > leafCount;
       const isAtOnce = isBulk || isMost || found.length > LEAVES_MAX * LOOPS_MAX;
       const lasting = isAtOnce ? found : await this.confirmed(found);
       const leaves = isAtOnce ? found : lasting.slice(0, LEAVES_MAX);
       if (leaves.length === 0) return "settled";
       isLimited = leaves.length < lasting.length;
+      if (isLimited) for (const leaf of leaves) compared.add(leaf);
       this.leavesDiffering += leaves.length;
       await pair.compare(isMost ? undefined : leaves, "neither");
     }

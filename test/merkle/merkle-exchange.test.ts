@@ -152,10 +152,19 @@ describe("MerkleExchange", () => {
     expect(pair.compared.map(({ length }) => length)).toEqual([64, 64, 64, 1]);
     const restless = pairWith(...spread(LEAVES_MAX * LOOPS_MAX, 16));
     restless.meanwhile = () => {
-      for (const leaf of spread(LEAVES_MAX * LOOPS_MAX, 16)) restless.differ(leaf);
+      for (const leaf of spread(LEAVES_MAX, 16))
+        restless.differ(leaf + restless.compared.length + 1);
     };
     expect(await restless.run()).toBe("limited");
     expect(restless.compared.length).toBe(LOOPS_MAX);
+  });
+
+  test("leaves that stay different are compared once, and do not keep the others waiting", async () => {
+    const leaves = spread(LEAVES_MAX * LOOPS_MAX, 16);
+    const pair = pairWith(...leaves);
+    pair.meanwhile = () => leaves.forEach((leaf) => pair.differ(leaf));
+    expect(await pair.run()).toBe("settled");
+    expect(pair.compared.flat()).toEqual(leaves);
   });
 
   test("more than four loops could mend, or most of the leaves: all at once, unconfirmed", async () => {
