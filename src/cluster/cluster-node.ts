@@ -64,7 +64,7 @@ export class ClusterNode {
     this.tombstones = new Tombstones(node);
     const antiEntropy = new AntiEntropy(node, this.tombstones);
     const handoff = new HintedHandoff(node, antiEntropy);
-    this.horizon = new HorizonKeeper(node, antiEntropy);
+    this.horizon = new HorizonKeeper(node, antiEntropy, this.tombstones.facts.firstOwnedMs);
     const buckets = new BucketExchange(node);
     this.ring = new RingChange(node, antiEntropy, buckets);
     const { layouts } = this.ring;

@@ -158,7 +158,7 @@ export class Coordinator implements Mechanism {
   start(): void {
     this.kinds.start();
     this.voter.start();
-    this.sweep.rounds.start();
+    this.sweep.start();
     this.deletions.start();
   }
 

@@ -22,6 +22,7 @@ const ROUNDS_PER_DELAY = 4;
 const ROUND_EVERY_MS_MAX = 3_600_000;
 /** The longest pause before a member that has not finished a step is asked again. */
 const STEP_EVERY_MS_MAX = 60_000;
+const FIRST_STEP_MS = 1000;
 const CALL_TIMEOUT_MS = 10_000;
 
 /** All replicas had these writes at `repairedMs`, but a hint may still hold a value that one of the writes deleted. */
@@ -36,7 +37,9 @@ export class HorizonKeeper implements Mechanism {
   readonly #answers: HorizonAnswers;
   readonly #steps: Routine;
   readonly #stepsPerRound: number;
-  readonly #startedMs: number;
+  readonly #memberSinceMs: number;
+  /** After a restart, one round follows the other until the horizon has passed this time. */
+  #wantedMs = 0;
   /** The steps since the last round that this node has led. */
   #stepCount = 0;
   #round: HorizonRound | undefined;
@@ -44,7 +47,8 @@ export class HorizonKeeper implements Mechanism {
   /** The member for which the last step has waited, if this node leads. */
   #awaited: NodeId | undefined;
 
-  constructor(node: LocalNode, antiEntropy: PeerRepair) {
+  /** @param firstOwnedMs since when this node has held data, across its restarts */
+  constructor(node: LocalNode, antiEntropy: PeerRepair, firstOwnedMs: number) {
     const { clock, config, logger } = node;
     this.#node = node;
     this.#answers = new HorizonAnswers(node, antiEntropy);
@@ -54,7 +58,7 @@ export class HorizonKeeper implements Mechanism {
     this.#steps = new Routine(clock, roundEveryMs / this.#stepsPerRound, () =>
       unattended(logger, "horizon_round_failed", () => this.#step()),
     );
-    this.#startedMs = node.nowMs();
+    this.#memberSinceMs = Math.min(firstOwnedMs, node.nowMs());
     // Rounds do not wait for a node before it has joined.
     let wasMember = node.view.isMember;
     node.events.layoutsChanged.on(() => {
@@ -64,8 +68,12 @@ export class HorizonKeeper implements Mechanism {
     if (!wasMember) node.horizon.notePresence(node.nowMs());
   }
 
+  /** A cluster may never run for as long as two regular rounds take. */
   start(): void {
-    this.#steps.start();
+    const wantedMs = this.#node.nowMs() - 2 * this.#node.horizon.graceMs;
+    if (this.#sinceMs >= wantedMs) return this.#steps.start();
+    this.#wantedMs = wantedMs;
+    this.#steps.startSoon(FIRST_STEP_MS);
   }
 
   stop(): void {
@@ -83,7 +91,8 @@ export class HorizonKeeper implements Mechanism {
     const layoutVersion = isLeader && horizon.isAwaited ? roundLayoutOf(node) : 0;
     if (this.#round?.layoutVersion !== layoutVersion) this.#round = undefined;
     // While collection is held up, one round follows the other.
-    const isDue = ++this.#stepCount >= this.#stepsPerRound || this.#heldUpMs > 0;
+    const isLate = this.#heldUpMs > 0 || this.#sinceMs < this.#wantedMs;
+    const isDue = ++this.#stepCount >= this.#stepsPerRound || isLate;
     if (layoutVersion === 0) this.#awaited = undefined;
     if (layoutVersion === 0 || (this.#round === undefined && !isDue)) return;
     const round = (this.#round ??= new HorizonRound(node, this.#ask));
@@ -123,9 +132,9 @@ export class HorizonKeeper implements Mechanism {
     return hear(peers, member, { topic: "horizon", body }, answer, CALL_TIMEOUT_MS, "repair");
   };
 
-  /** Before the first round, the start of this process stands for the horizon. */
+  /** Before the first round, the time of joining stands for the horizon, so that a restart hides no delay. */
   get #sinceMs(): number {
-    return Math.min(this.#node.horizon.reachedMs || this.#startedMs, this.#node.nowMs());
+    return Math.min(this.#node.horizon.reachedMs || this.#memberSinceMs, this.#node.nowMs());
   }
 
   get #heldUpMs(): number {

@@ -39,6 +39,17 @@ export class ChunkSweep {
     this.rounds = new Routine(clock, sweepEveryMs(config.gcDelayMs), () => this.sweep());
   }
 
+  /** A sweep needs all replicas, and frees nothing behind an old horizon. */
+  start(): void {
+    const { node, rounds } = this;
+    if (node.store.isNew) return rounds.start();
+    rounds.startWhen(() => {
+      const { view, horizon, config } = node;
+      const isRecent = horizon.reachedMs >= node.nowMs() - config.gcDelayMs / 2;
+      return isRecent && view.isServing(node.id) && view.down.length === 0;
+    });
+  }
+
   /** Never rejects. */
   private async sweep(): Promise<void> {
     const { clock, pace } = this.node;

@@ -15,7 +15,7 @@
 import { DecodeError } from "../../base/byte-reader.ts";
 import { attempt } from "../../base/errors.ts";
 import { unattended } from "../../ports/logger.ts";
-import { HLC_STEPS_PER_MS, hlcOfWallMs } from "../../causality/hlc.ts";
+import { HLC_STEPS_PER_MS, hlcOfWallMs, wallMsOfHlc } from "../../causality/hlc.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import { OTHER_BUCKETS } from "../buckets/bucket-floors.ts";
 import { LISTED_BUCKETS_MAX } from "../buckets/bucket-limits.ts";
@@ -132,6 +132,12 @@ export class PartitionFacts {
 
   gcFloorOf(partition: number): number {
     return this.gcFloors[partition]!;
+  }
+
+  /** The Unix ms since which this node has held its oldest partition; `Infinity` if it holds none. */
+  get firstOwnedMs(): number {
+    const first = this.ownedSinces.reduce((min, hlc) => Math.min(min, hlc || Infinity), Infinity);
+    return wallMsOfHlc(first);
   }
 
   /** 0 if this node does not hold the partition, or is rebuilding its data. */
