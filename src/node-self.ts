@@ -27,6 +27,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       writeRefusal: admin.writeRefusal,
       ...admin.clockFacts(),
       ...admin.collectionFacts(),
+      ...admin.fenceFacts(),
       ...admin.strongFacts(),
     }),
     settings: () => shownSettings(config),

@@ -30,6 +30,7 @@ import type {
 import type { Question, Topics } from "./peers/topics.ts";
 import { answerScan } from "./listing/scan-answer.ts";
 import type { KeyPlace } from "./buckets/bucket-properties.ts";
+import { purposeOfWrite } from "./node/disk-reserve.ts";
 
 const MARK_AT = 2;
 /** The other nodes have heard by then that this one is leaving, and their last forwarded writes have arrived. */
@@ -187,7 +188,7 @@ export class NodePeerHandler {
     const { target, targetIncarnation, internalKey, record, side } = message;
     node.locate(internalKey);
     node.replica.witness(recordIn(record), true);
-    await admitted(node.store);
+    await admitted(node.store, purposeOfWrite(node, internalKey, record));
     if (!handoff.admits(target, targetIncarnation))
       throw new HutchError(
         "unavailable",

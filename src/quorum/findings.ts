@@ -22,6 +22,7 @@ export const FINDING_CODES = [
   "writes-refused",
   "bucket-full",
   "bucket-nearly-full",
+  "kind-change-in-doubt",
   "strong-votes-blocked",
   "collection-held-up",
   "values-quarantined",
@@ -94,5 +95,6 @@ export interface SelfFacts {
   readonly clockStepMs?: number;
   readonly collectionHeldUp?: CollectionHeldUp;
   readonly quarantinedKeys?: number;
+  readonly bucketsInDoubt?: number;
   readonly recallWaitsFor?: string[];
 }

@@ -10,16 +10,13 @@
  */
 import { HutchError } from "../base/errors.ts";
 import { FROZEN_MEMTABLES_MAX } from "./options.ts";
-import type { SpaceGuard } from "./space-guard.ts";
+import type { SpaceGuard, WritePurpose } from "./space-guard.ts";
 import type { TableSet } from "./table-set.ts";
 import type { WritePath } from "./write-path.ts";
 
 /** The maximum number of writers that wait for a flush. Further ones are refused. */
 export const WAITING_WRITERS_MAX = 4096;
 const DELAY_MS_MAX = 10;
-
-/** `chunk` is a put of a part of a large value. */
-export type WritePurpose = "put" | "delete" | "chunk";
 
 export class Admission {
   private readonly tables: TableSet;
@@ -43,14 +40,32 @@ export class Admission {
     const { views, options } = this.tables;
     const { levels, frozen } = views.current;
     const level0Count = levels[0]!.length;
-    if (this.space.state !== "ok") this.refuseFull(purpose);
+    this.expectRoomFor(purpose);
     if (level0Count >= options.level0Stop) this.refuse("compaction is behind");
-    if (frozen.length >= FROZEN_MEMTABLES_MAX && this.writePath.isMemtableFull)
-      return this.waitForFlush();
+    if (this.areMemtablesFull) return this.waitForFlush();
     if (purpose === "chunk" && frozen.length > 0 && this.writePath.isBlobFull)
       return this.waitForFlush();
     if (level0Count >= options.level0Slowdown) return this.delay(level0Count);
     return undefined;
+  }
+
+  private get areMemtablesFull(): boolean {
+    const { frozen } = this.tables.views.current;
+    return frozen.length >= FROZEN_MEMTABLES_MAX && this.writePath.isMemtableFull;
+  }
+
+  /**
+   * Why background work keeps all writes out; "" if it does not.
+   *
+   * @param flushFailure "" unless the last flush has failed
+   */
+  stall(flushFailure: string): string {
+    const { views, options } = this.tables;
+    const level0Count = views.current.levels[0]!.length;
+    if (level0Count >= options.level0Stop)
+      return `compaction is behind, with ${level0Count} SSTables in level 0`;
+    const isStuck = flushFailure !== "" && this.areMemtablesFull;
+    return isStuck ? `the memtables are full, and their flush fails: ${flushFailure}` : "";
   }
 
   /** Wakes all waiting writers, because a flush has ended or the store has stopped. */
@@ -75,8 +90,8 @@ export class Admission {
     );
   }
 
-  private refuseFull(purpose: WritePurpose): void {
-    if (purpose === "delete" && this.space.state === "low") return;
+  expectRoomFor(purpose: WritePurpose): void {
+    if (this.space.hasRoomFor(purpose)) return;
     this.refusedCount++;
     throw new HutchError(
       "disk-full",

@@ -35,6 +35,8 @@ export class Flusher {
   private running: Promise<void> | undefined;
   private isStopped = false;
   private ending: PromiseWithResolvers<void> | undefined;
+  /** Why the last flush was postponed; "" if it succeeded. */
+  lastFailure = "";
   flushCount = 0;
   flushedBytes = 0;
   readonly times = new Histogram();
@@ -96,12 +98,14 @@ export class Flusher {
     try {
       await this.flush(this.queue[0]!);
       this.queue.shift();
+      this.lastFailure = "";
       this.onFlushed();
       this.tellWaiting();
     } catch (error) {
       if (!isPassing(error)) throw error;
       this.tellWaiting(error);
-      logger.warn("flush_postponed", { reason: messageOf(error) });
+      this.lastFailure = messageOf(error);
+      logger.warn("flush_postponed", { reason: this.lastFailure });
       await clock.sleep(RETRY_MS);
     }
   }

@@ -2,7 +2,7 @@
  * Watches the free space of the data directory's file system.
  *
  *   free < reserve / 2              exhausted: nothing is written
- *   free < reserve                  low: deletes only
+ *   free < reserve                  low: deletes only, and repairs down to five eighths of the reserve
  *   free >= 1.5 x reserve           ok again (hysteresis); on a small disk, five eighths of it
  *
  * The reserve is the space that flush and compaction may still use, so that the store can always shrink again. It
@@ -17,6 +17,13 @@ import type { StorePorts } from "./store-ports.ts";
 
 const CHECK_INTERVAL_MS = 1000;
 const DISK_SHARE = 0.05;
+/** The share of the reserve that repairs leave to the writes that matter more. */
+const FLOOR_SHARES = { "expiring-repair": 3 / 4, repair: 5 / 8 } as const;
+/** Near the reserve, the free space is checked whenever this share of it has been written. */
+const CHECK_EVERY_SHARE = 1 / 32;
+
+/** `chunk` is a put of a part of a large value, and a repair is a put for which garbage collection waits. */
+export type WritePurpose = "put" | "delete" | "chunk" | keyof typeof FLOOR_SHARES;
 
 export class SpaceGuard {
   state: "ok" | "low" | "exhausted" = "ok";
@@ -26,6 +33,7 @@ export class SpaceGuard {
   private readonly options: StoreOptions;
   private hasSpareRoom = false;
   private timer: Timer | undefined;
+  private bytesUntilCheck = Infinity;
 
   constructor(ports: StorePorts, options: StoreOptions) {
     this.ports = ports;
@@ -36,7 +44,21 @@ export class SpaceGuard {
   get shortage(): string {
     if (this.state === "ok") return "";
     const enough = enoughBytes(reserveBytes(this.options, this.totalBytes), this.totalBytes);
-    return `the disk has ${roundSize(this.freeBytes)} free, want ${roundSize(enough)} (disk-reserve)`;
+    const deletes = this.state === "exhausted" ? "; deletes are refused too" : "";
+    return `the disk has ${roundSize(this.freeBytes)} free, want ${roundSize(enough)} (disk-reserve)${deletes}`;
+  }
+
+  hasRoomFor(purpose: WritePurpose): boolean {
+    if (this.state !== "low") return this.state === "ok";
+    if (purpose === "put" || purpose === "chunk") return false;
+    if (purpose === "delete") return true;
+    return this.freeBytes >= FLOOR_SHARES[purpose] * reserveBytes(this.options, this.totalBytes);
+  }
+
+  /** A burst could use up the whole reserve between two periodic checks. */
+  noteWritten(bytes: number): void {
+    this.bytesUntilCheck -= bytes;
+    if (this.bytesUntilCheck <= 0) this.check();
   }
 
   start(): void {
@@ -58,6 +80,8 @@ export class SpaceGuard {
     this.freeBytes = freeBytes;
     this.totalBytes = totalBytes;
     const reserve = reserveBytes(this.options, totalBytes);
+    // A byte may be in the log, in a flushed table and in the output of a compaction at once.
+    this.bytesUntilCheck = Math.max(reserve * CHECK_EVERY_SHARE, (freeBytes - reserve) / 4);
     const next = nextState(this.state, freeBytes, totalBytes, reserve);
     // Only a start uses up the spare file, and `next` then says when there is space to recreate it.
     if (next === "ok" && !this.hasSpareRoom) {
@@ -88,8 +112,7 @@ export function nextState(
   reserve: number,
 ): SpaceGuard["state"] {
   if (freeBytes < reserve / 2) return "exhausted";
-  if (freeBytes < reserve)
-    return state === "exhausted" && freeBytes < reserve * 0.75 ? "exhausted" : "low";
+  if (freeBytes < reserve) return "low";
   return state === "ok" || freeBytes >= enoughBytes(reserve, totalBytes) ? "ok" : "low";
 }
 

@@ -17,7 +17,7 @@ import { HutchError, CorruptionError, messageOf } from "../base/errors.ts";
 import { Histogram } from "../base/metrics.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
-import { Admission, type WritePurpose } from "./admission.ts";
+import { Admission } from "./admission.ts";
 import { ColdReads } from "./cold/cold-reads.ts";
 import { type PageExtent, prefetchPage } from "./cold/prefetch-page.ts";
 import { Compactor } from "./compaction/compactor.ts";
@@ -38,7 +38,7 @@ import { recover, removeOrphans } from "./recovery.ts";
 import { type ScrubProgress, type ScrubResult, Scrubber } from "./scrubber.ts";
 import { type Segment, sampleRange } from "./range-sample.ts";
 import { Snapshot } from "./snapshot.ts";
-import { SpaceGuard } from "./space-guard.ts";
+import { SpaceGuard, type WritePurpose } from "./space-guard.ts";
 import type { StorePorts } from "./store-ports.ts";
 import type { ViewOwner } from "./store-view.ts";
 import { TableSet } from "./table-set.ts";
@@ -55,7 +55,7 @@ export type { VisibleIterator } from "./iterators/visible-iterator.ts";
 export { type LostRange, clipRange, lostRangeOf, removeHealed } from "./levels/lost-ranges.ts";
 export { type ClusterIds, originIdOf } from "./fork.ts";
 export type { Installer, PendingTable } from "./ingest/ingestion.ts";
-export type { WritePurpose } from "./admission.ts";
+export type { WritePurpose } from "./space-guard.ts";
 export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
 export type { Selection } from "./table/block-summary.ts";
@@ -111,7 +111,7 @@ export class Store {
     this.quarantine = new Quarantine(tables);
     this.scrubber = new Scrubber(tables, this.quarantine);
     this.compactor = new Compactor(tables, this.quarantine, this.admission);
-    this.idleCompaction = new IdleCompaction(tables, this.writePath, this.compactor);
+    this.idleCompaction = new IdleCompaction(tables, this.writePath, this.compactor, this.space);
     const { writePath, flusher, space } = this;
     this.diskSnapshots = new DiskSnapshots(tables, owner, writePath, flusher, space);
     this.ingestion = new Ingestion(tables, writePath, this.compactor, this.diskSnapshots);
@@ -155,6 +155,15 @@ export class Store {
   admit(purpose: WritePurpose = "put"): Promise<void> | undefined {
     this.failStop.refuseStopped();
     return this.admission.admit(purpose);
+  }
+
+  hasRoomFor(purpose: WritePurpose): boolean {
+    return this.space.hasRoomFor(purpose);
+  }
+
+  /** Throws `disk-full`. For a write whose purpose is known only after `admit`. */
+  expectRoomFor(purpose: WritePurpose): void {
+    this.admission.expectRoomFor(purpose);
   }
 
   /**
@@ -252,11 +261,13 @@ export class Store {
     }
   }
 
-  /** Why writes are refused with `disk-full`; "" if they are not. */
+  /** Why writes are refused; "" if they are not. */
   get refusal(): string {
     const { shortage } = this.space;
     const { lastRefusal } = this.writePath;
-    return shortage === "" && lastRefusal !== undefined ? messageOf(lastRefusal) : shortage;
+    if (shortage !== "") return shortage;
+    if (lastRefusal !== undefined) return messageOf(lastRefusal);
+    return this.admission.stall(this.flusher.lastFailure);
   }
 
   /**

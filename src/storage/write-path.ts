@@ -163,6 +163,7 @@ export class WritePath {
         active.largeValueBytes += valueBytes;
     }
     this.lastSequence += batch.count;
+    this.space.noteWritten(batch === applied ? bytes : encodedBatchBytes(applied));
     if (this.isFreezeDue) this.tryFreeze();
     return durable;
   }

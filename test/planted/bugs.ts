@@ -9,6 +9,7 @@
 
 import { ABSENCES } from "./absence-bugs.ts";
 import { CLIENT } from "./client-bugs.ts";
+import { FULL_DISK_BUGS } from "./full-disk-bugs.ts";
 import { HORIZON_BUGS } from "./horizon-bugs.ts";
 import { OLD_VALUES } from "./old-value-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
@@ -86,6 +87,8 @@ export const OWN_RUN_NAMES = [
   "restores",
   "expired exports",
   "prefix deletions",
+  "full disks",
+  "short lives",
   "absent",
   "absent strong",
   "absent scenarios",
@@ -769,6 +772,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SPREAD,
   ...RESTORES,
   ...PREFIX_DELETIONS,
+  ...FULL_DISK_BUGS,
   ...SHIPPING,
   ...ABSENCES,
   ...OLD_VALUES,

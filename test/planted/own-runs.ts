@@ -18,6 +18,7 @@ import { runDeletions } from "../support/scenarios/deletion-run.ts";
 import { runFaultyNode } from "../support/scenarios/faulty-node-run.ts";
 import { runFirstAttempts } from "../support/scenarios/first-attempt-run.ts";
 import { runFlood } from "../support/scenarios/flood-run.ts";
+import { runFullDisks } from "../support/scenarios/full-disk-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
 import { runHorizon } from "../support/scenarios/horizon-run.ts";
 import { runHorizonWaiters } from "../support/scenarios/horizon-waiters-run.ts";
@@ -44,6 +45,7 @@ import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
+import { runShortLives } from "../support/scenarios/short-lives-run.ts";
 import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
 import { runSpread } from "../support/scenarios/spread-run.ts";
 import { runStaleness } from "../support/scenarios/staleness-run.ts";
@@ -132,6 +134,8 @@ export const OWN_RUNS = {
   "expired exports": (seed) => runExpiredExports(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
+  "full disks": (seed) => runFullDisks(seed),
+  "short lives": (seed) => runShortLives(seed),
   absent: (seed, words) => runAbsent(seed, words),
   "absent strong": (seed) => runStrongBesideAbsent(seed),
   "absent scenarios": (seed) => runAbsentScenarios(seed),

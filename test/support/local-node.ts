@@ -91,6 +91,8 @@ function emptyStore(): Store {
     snapshot: () => snapshot,
     apply: () => Promise.resolve(),
     admit: () => undefined,
+    hasRoomFor: () => true,
+    expectRoomFor: () => undefined,
     whenCached: () => undefined,
     whenAllCached: () => undefined,
     whenPageCached: () => undefined,

@@ -133,6 +133,11 @@ export class Admin {
     };
   }
 
+  fenceFacts(): Pick<SelfFacts, "bucketsInDoubt"> {
+    const bucketsInDoubt = this.#node.fences.all.filter(({ isInDoubt }) => isInDoubt).length;
+    return bucketsInDoubt > 0 ? { bucketsInDoubt } : {};
+  }
+
   strongFacts(): Pick<SelfFacts, "recallWaitsFor"> {
     const names = recallWaitsFor(this.#node);
     return names.length > 0 ? { recallWaitsFor: names } : {};

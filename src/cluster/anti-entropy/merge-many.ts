@@ -3,6 +3,7 @@
  * joined and put without an `await` in between, followed by one `apply`. No record is overwritten without being read.
  *
  *   a record that cannot be merged     does not stop the others; reported as unsettled
+ *   a record without room on the disk  likewise, unless the replica can go without it (`node/disk-reserve.ts`)
  *   a suspect                          merged separately afterwards, which consults the other replicas; reported if
  *                                      it is refused
  *
@@ -22,6 +23,7 @@ import type { StateSource } from "../replica/merge-gate.ts";
 import type { Suspects } from "../tombstones/suspects.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
+import { mayGoWithout, purposeOfMissed } from "../node/disk-reserve.ts";
 
 /** Records and bytes that are merged in one turn of the event loop: about a millisecond. */
 const SLICE_RECORDS_MAX = 128;
@@ -82,7 +84,9 @@ export class ManyMerge {
       const fetching = store.whenAllCached(this.entries.slice(next, end).map(({ key }) => key));
       if (fetching !== undefined) await fetching;
       if (this.isLate) break;
-      await admitted(store);
+      // Below the reserve, `join` admits each record by itself.
+      if (this.isBulk) await admitted(store, "put");
+      else if (store.hasRoomFor("delete")) await admitted(store, "delete");
       const startMs = clock.monoMs();
       this.mergeSlice(next, end);
       next = end;
@@ -93,6 +97,11 @@ export class ManyMerge {
     await forEachConcurrently(SUSPECTS_MAX, this.suspects, (position) => this.judge(position));
     const { changed, unsettled, refused } = this;
     return { changed, unsettled: ascending(unsettled), suspects: ascending(refused) };
+  }
+
+  /** A transfer of whole ranges ends at the reserve. */
+  private get isBulk(): boolean {
+    return this.options.shipping !== undefined || this.options.isHealing === true;
   }
 
   private get isLate(): boolean {
@@ -142,6 +151,11 @@ export class ManyMerge {
       throw new HutchError("not-owner", "Cannot store the state: its key is not this node's");
     const { isHealing = false, shipping } = this.options;
     const incoming = decodeRecord(record);
+    const purpose = purposeOfMissed(this.node, key, record);
+    if (!this.isBulk && !store.hasRoomFor(purpose)) {
+      if (mayGoWithout(this.node, this.options.from, key, record)) return undefined;
+      store.expectRoomFor(purpose);
+    }
     const isVerified =
       this.options.isVerified === true ||
       shipping?.suspects.needsNoWitness(place, incoming, this.source) === true;

@@ -71,7 +71,9 @@ export class MerkleSaver {
     const { store, logger } = this.node;
     const { trees } = this;
     try {
-      for (let wait = store.admit(); wait !== undefined; wait = store.admit()) await wait;
+      // A save lets the journal shrink, which deletes and collection keep adding to.
+      for (let wait = store.admit("delete"); wait !== undefined; wait = store.admit("delete"))
+        await wait;
       if (!held.isToBeSaved || trees.held.get(held.partition) !== held) return true;
       const batch = new WriteBatch();
       saveIn(batch, held.partition, trees.basis, held);

@@ -243,7 +243,8 @@ export class KindVoter {
     if (fence.vote === undefined) return fences.lift(fence);
     const { ballot } = fence.vote;
     const outcome = await this.resolve(ballot);
-    if (outcome === "in-doubt") logger.warn("kind_change_in_doubt", { bucket: ballot.bucket });
+    fence.isInDoubt = outcome === "in-doubt";
+    if (fence.isInDoubt) logger.warn("kind_change_in_doubt", { bucket: ballot.bucket });
     else logger.info("kind_change_resolved", { bucket: ballot.bucket, outcome });
   }
 }

@@ -33,6 +33,8 @@ export interface Fence {
   /** `durable` rejects if the disk refuses the vote. */
   vote: { readonly ballot: Ballot; readonly durable: Promise<void> } | undefined;
   timer: Timer | undefined;
+  /** The voters could not find out the outcome, so the fence lasts. */
+  isInDoubt?: boolean;
 }
 
 export class BucketFences {

@@ -11,6 +11,8 @@ export const CHUNK_FORMAT = 3;
 const MARK = "~";
 const MARK_CODE = MARK.charCodeAt(0);
 const BUCKET_AT = 2;
+/** The first byte of a ticket's key (`large/chunks.ts`). */
+export const TICKET = 0;
 
 export const chunkBucketOf = (bucket: string): string => MARK + bucket;
 
@@ -21,6 +23,11 @@ export function bucketOfChunks(name: string): string | undefined {
 
 export function isChunkKey(internalKey: Uint8Array): boolean {
   return internalKey[BUCKET_AT] === MARK_CODE;
+}
+
+/** A zero byte ends the name of the bucket. */
+export function isTicketKey(internalKey: Uint8Array): boolean {
+  return isChunkKey(internalKey) && internalKey[internalKey.indexOf(0, BUCKET_AT) + 1] === TICKET;
 }
 
 /** True if the bucket accepts values that need chunks. */

@@ -29,6 +29,9 @@ import {
   type PeerReply,
   type SideEntry,
 } from "../peers/peer-messages.ts";
+import { deathOf } from "../../causality/retention.ts";
+import { decodeStored } from "../keyspace/replica-store.ts";
+import { isDeletion } from "../node/disk-reserve.ts";
 
 /** The rate to one serving target, from all nodes together. */
 const BYTES_PER_SECOND = 1024 * 1024;
@@ -43,8 +46,8 @@ const AWAITED_BACKOFF_MS_MAX = 1000;
 /** After so many passes, which take about three seconds, a refusal counts as lasting. */
 const REFUSED_PASSES_MAX = 5;
 
-/** `busy`: nothing more should be sent now. `refused`: only this record was rejected. */
-type Outcome = "stored" | "busy" | "refused";
+/** `busy` and `full`: nothing more should be sent now. `refused`: only this record was rejected. */
+type Outcome = "stored" | "busy" | "full" | "refused";
 
 export class HintSender {
   private readonly shared: Deliveries;
@@ -214,9 +217,38 @@ export class HintSender {
       await hints.remove(this.target, stored);
       return;
     }
+    const isForTarget = recipients.includes(this.target);
+    if (isForTarget && outcomes.includes("full") && hints.isTooOld(stored.hint.storedAtMs))
+      return this.bypassTarget(stored);
     counters.failed++;
-    if (outcomes.includes("busy") && recipients.includes(this.target)) this.isBusy = true;
+    if (isForTarget && outcomes.some(endsPass)) this.isBusy = true;
     else this.refusedCount++;
+  }
+
+  /**
+   * Gives an old hint to the other replicas, from which anti-entropy delivers it. It would otherwise hold up the
+   * collection that frees the target's disk. One copy is enough for a value that has expired.
+   */
+  private async bypassTarget(stored: StoredHint): Promise<void> {
+    const { node, counters } = this.shared;
+    const { record } = stored.hint;
+    const owners = this.shared.ownersOf(stored.internalKey);
+    const others = owners.filter((owner) => owner !== this.target);
+    const outcomes = await this.window.carry(stored.value.length, () =>
+      Promise.all(others.map((other) => this.sendHint(other, stored))),
+    );
+    if (this.isStopped) return;
+    const hasExpired =
+      deathOf(record) < node.nowMs() - node.config.driftMaxMs && !isDeletion(decodeStored(record));
+    const needed = !node.view.isChanging && hasExpired ? 1 : Math.floor(owners.length / 2) + 1;
+    if (outcomes.filter((outcome) => outcome === "stored").length < needed) {
+      counters.failed++;
+      this.isBusy = true;
+      return;
+    }
+    counters.rerouted++;
+    node.hints.needsRepair.mark(this.target, "too-old");
+    await node.hints.remove(this.target, stored);
   }
 
   /** The target, or else all replicas of the key. A target that is up but in no known layout is in a later one. */
@@ -273,7 +305,7 @@ export class HintSender {
       const outcome = await this.window.carry(record.length, () =>
         this.send(this.target, internalKey, record, "repair", undefined),
       );
-      if (outcome === "busy") this.isBusy = true;
+      if (endsPass(outcome)) this.isBusy = true;
       if (outcome === "refused") this.refusedCount++;
       if (outcome !== "stored") return void counters.failed++;
       counters.resent++;
@@ -298,15 +330,17 @@ function outcomeOf(reply: PeerReply): Outcome {
 }
 
 function outcomeOfError(code: ErrorCode): Outcome {
+  if (code === "disk-full") return "full";
   return BUSY_CODES.has(code) ? "busy" : "refused";
 }
+
+const endsPass = (outcome: Outcome): boolean => outcome === "busy" || outcome === "full";
 
 /** The next hint would fare no better. */
 const BUSY_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "overloaded",
   "unavailable",
   "shutting-down",
-  "disk-full",
 ]);
 
 /**

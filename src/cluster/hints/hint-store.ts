@@ -430,7 +430,7 @@ export class HintStore {
     return isKnown === true;
   }
 
-  private isTooOld(storedAtMs: number): boolean {
+  isTooOld(storedAtMs: number): boolean {
     return this.clock.wallMs() - storedAtMs > this.options.hintTtlMs;
   }
 

@@ -60,7 +60,7 @@ export class ChunkWrites {
     const recentMs = node.nowMs() - node.config.gcDelayMs / 2;
     const hlc = Math.max(counter + 1, hlcOfWallMs(recentMs));
     const record = this.recordOf(plainValue(hlc, TICKET_VALUE.encode(ticket)));
-    await this.writeOnce(ticketPlace(node, upload), record, "put");
+    await this.writeOnce(ticketPlace(node, upload), record, "delete");
   }
 
   /**

@@ -21,11 +21,10 @@ import {
 import { type Actor, joinActor } from "../../causality/actor.ts";
 import { UPLOAD_ID_BYTES } from "../../causality/large-value.ts";
 import { clusterWideNode } from "../../causality/timeline.ts";
-import { chunkBucketOf } from "../buckets/chunk-bucket.ts";
+import { TICKET, chunkBucketOf } from "../buckets/chunk-bucket.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
 
-const TICKET = 0;
 const CHUNK = 1;
 const INDEX_AT = 1 + UPLOAD_ID_BYTES;
 /** The first byte of every ticket's key in its bucket. */

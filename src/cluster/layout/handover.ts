@@ -279,7 +279,8 @@ export class Handover {
     for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
       const rest = { lower, upper: range.upper };
       await whenPageCached(store, partition, rest, DROP_KEYS, DROP_BYTES);
-      await store.admit("delete");
+      // Like garbage collection, a drop frees space, so it goes on however little is left.
+      if (store.hasRoomFor("delete")) await store.admit("delete");
       const startMs = clock.monoMs();
       const page = this.read(partition, rest);
       const { records } = page;

@@ -4,6 +4,7 @@
  *
  * Invariant: every write before the horizon has reached all replicas of its key, and no member that has kept its disk
  * holds a hint from before that was so. An earlier horizon is always true as well, so a lost one starts at 0.
+ * A full replica may lack the states that `disk-reserve.ts` lets it go without.
  */
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Message, type ValueOf, message, struct, varint } from "../../base/message-table.ts";
@@ -85,6 +86,12 @@ export class Horizon {
   /** Unix ms; `Infinity` where there is no horizon to wait for. */
   get reachedMs(): number {
     return this.isAwaited ? this.times.writesMs : Infinity;
+  }
+
+  /** True if the horizon, and not `gc-delay`, is what collection waits for. */
+  get isOverdue(): boolean {
+    const sinceMs = this.reachedMs || this.#unknownUntilMs;
+    return sinceMs < this.#parts.nowMs() - this.#parts.config.gcDelayMs;
   }
 
   /** A removal before this time may be forgotten: it is older than `gc-delay`, and so is all that competed with it. */

@@ -6,9 +6,10 @@ import { type Record, decodeRecord } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { MergeMessage, PeerReply } from "../peers/peer-messages.ts";
 import { notOwner } from "../replica/replica-rules.ts";
-import type { Store } from "../../storage/store.ts";
+import type { Store, WritePurpose } from "../../storage/store.ts";
 import type { Decision, SharedBatches } from "../replica/shared-batch.ts";
 import type { LocalNode } from "./local-node.ts";
+import { purposeOfMissed, purposeOfWrite } from "./disk-reserve.ts";
 
 /** The maximum number of back-pressure waits of a write. Each wait is short, or ends with a flush. */
 const ADMISSION_WAITS_MAX = 3;
@@ -60,7 +61,13 @@ class Merge implements Decision {
   #whenReady(): Promise<void> | undefined {
     const { store } = this.#node;
     const fetching = store.whenCached(this.#message.internalKey);
-    return fetching?.then(() => admitted(store)) ?? admitted(store);
+    return fetching?.then(() => this.#whenAdmitted()) ?? this.#whenAdmitted();
+  }
+
+  #whenAdmitted(): Promise<void> | undefined {
+    const { internalKey, record, purpose } = this.#message;
+    const purposeOf = purpose === "write" || purpose === "link" ? purposeOfWrite : purposeOfMissed;
+    return admitted(this.#node.store, purposeOf(this.#node, internalKey, record));
   }
 
   #resumeAfter(wait: Promise<void>): void {
@@ -90,17 +97,14 @@ class Merge implements Decision {
 }
 
 /** The back-pressure of the local storage; `undefined` if there is none. Throws `overloaded` and `disk-full`. */
-export function admitted(
-  store: Store,
-  purpose: "put" | "delete" = "put",
-): Promise<void> | undefined {
+export function admitted(store: Store, purpose: WritePurpose): Promise<void> | undefined {
   const pause = store.admit(purpose);
   return pause === undefined ? undefined : untilAdmitted(store, purpose, pause);
 }
 
 async function untilAdmitted(
   store: Store,
-  purpose: "put" | "delete",
+  purpose: WritePurpose,
   firstPause: Promise<void>,
 ): Promise<void> {
   let pause: Promise<void> | undefined = firstPause;

@@ -235,6 +235,7 @@ export class Replica {
         durable,
       };
     }
+    if (change.kind !== "delete") this.store.expectRoomFor("put");
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
     const decision = decideWrite(before, change, setting);
     const write = this.carryOut(place, change, decision, setting, undefined, plan, stored);

@@ -37,6 +37,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { admitted } from "../node/take-state.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
 import { hintKey } from "../hints/hint-format.ts";
+import { purposeOfRequest } from "../node/disk-reserve.ts";
 
 type NotRefused = Exclude<MintOutcome, { readonly kind: "refused" }>;
 
@@ -149,8 +150,7 @@ class LocalWrite implements Decision, Waiter<void> {
 
   /** Back-pressure; nothing has been written when it fails. */
   #whenAdmitted(): Promise<void> | undefined {
-    const purpose = this.#write.request.kind === "delete" ? "delete" : "put";
-    const pause = admitted(this.#node.store, purpose);
+    const pause = admitted(this.#node.store, purposeOfRequest(this.#write.request));
     return pause && this.#pauseFor(pause);
   }
 

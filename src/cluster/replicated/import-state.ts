@@ -17,6 +17,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { LINK_VERSION } from "../peers/peer-protocol.ts";
 import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
+import { isDeletion } from "../node/disk-reserve.ts";
 
 /**
  * Above this size of its values, reading, encoding and storing a state each take long, so other work runs in between.
@@ -62,7 +63,7 @@ export async function untilReached({ clock, replica }: LocalNode, record: Record
 export async function importState(shared: Coordination, imported: ImportedState): Promise<number> {
   const { clock, store } = shared.node;
   const { record } = imported;
-  await admitted(store);
+  await admitted(store, isDeletion(record) ? "delete" : "put");
   const preparing = untilStorable(store, record);
   if (preparing !== undefined) await preparing;
   const isLong = valueBytesOf(record) > LONG_STATE_BYTES;

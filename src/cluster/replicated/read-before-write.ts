@@ -96,6 +96,10 @@ export class ReadBeforeWrite {
   async #join(write: PendingWrite, value: Uint8Array): Promise<void> {
     const { place, request } = write;
     const shown = decodeRecord(value);
+    const { store } = this.#node;
+    // Most commands are no deletes, and must not fetch missed values into the reserve. Another replica runs them.
+    const isShort = request.condition.kind === "command" && !store.hasRoomFor("put");
+    if (isShort && !knowsAll(this.#held(place), shown)) store.expectRoomFor("put");
     const options = { encoded: value, isFromPeer: true };
     const merging = this.#node.replica.mergeAhead(place, shown, options);
     try {

@@ -11,6 +11,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { PeerError, type PeerRequest } from "../peers/peer-messages.ts";
 import type { ActingReplica } from "../view/replica-set.ts";
 import { Budget } from "../pacing/budget.ts";
+import { purposeOfMissed } from "../node/disk-reserve.ts";
 
 /** The limits for background repairs: per second, and concurrently. */
 const REPAIRS_PER_SECOND = 1000;
@@ -76,6 +77,7 @@ export class ReadRepair {
     const options = { encoded: value, isFromPeer: true };
     const fetching = owner === id ? this.node.store.whenCached(place.internalKey) : undefined;
     if (fetching !== undefined) await fetching;
+    this.node.store.expectRoomFor(purposeOfMissed(this.node, place.internalKey, value));
     if (owner !== id) await hints.add(owner, place.internalKey, value, undefined);
     // The read may have begun under an older layout, and this node may have dropped the partition since.
     else if (!this.node.isOwner(place)) return false;

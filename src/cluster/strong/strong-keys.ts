@@ -50,6 +50,8 @@ import { explainKey } from "../request/explain.ts";
 import type { RequestGate } from "../request/request-gate.ts";
 import { RetryArchive } from "./retry-archive.ts";
 import { digestOfKey } from "../../causality/timeline.ts";
+import { purposeOfRequest, purposeOfVersion } from "../node/disk-reserve.ts";
+import type { WritePurpose } from "../../storage/store.ts";
 
 /** The timeout for finding the leader in `explain`. */
 const EXPLAIN_MS = 1000;
@@ -176,7 +178,7 @@ export class StrongKeys implements KeyProtocol {
   private async writeHere(write: PendingWrite): Promise<CoordinatedWrite> {
     const fetching = this.whenRetriesCached(write);
     if (fetching !== undefined) await fetching;
-    await this.prepared();
+    await this.prepared(purposeOfRequest(write.request));
     return this.writes.write({ ...write, sets: this.owners.setsOf(write.place) });
   }
 
@@ -190,9 +192,9 @@ export class StrongKeys implements KeyProtocol {
   }
 
   /** Waits until the store admits writes, and raises its format so that versions without strong keys refuse it. */
-  private async prepared(): Promise<void> {
+  private async prepared(purpose: WritePurpose): Promise<void> {
     const { store } = this.node;
-    await admitted(store);
+    await admitted(store, purpose);
     if (store.format < MERGING_FORMAT) await store.raiseFormat(MERGING_FORMAT);
   }
 
@@ -257,8 +259,13 @@ export class StrongKeys implements KeyProtocol {
       const single = await this.reads.settle(place, source, deadlineMonoMs);
       return { ...YES, isSame: false, record: single && encodedSingle(single) };
     }
+    // A delete may need a promise, and room among the retries of its key.
+    const purpose =
+      question.kind === "accept"
+        ? purposeOfVersion(this.node, place.internalKey, question.record)
+        : "delete";
     // There must be no `await` between checking the promise and storing, so this wait comes first.
-    await this.prepared();
+    await this.prepared(purpose);
     if (question.kind === "archive")
       return this.archive.store(place, question.retries, false).then(() => YES);
     return question.kind === "promise"

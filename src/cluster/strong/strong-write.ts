@@ -182,6 +182,7 @@ export class StrongWrites {
       const { change, result } = made;
       if (change === undefined && held === undefined)
         return { kind: "unchanged", stored: undefined, result };
+      if (change?.kind === "put") this.node.store.expectRoomFor("put");
       const storing =
         change === undefined
           ? leader.confirm(write, lead, held!)

@@ -46,6 +46,7 @@ export function findingsOf(
     ...openFileFindings(checked),
     ...refusalFindings(checked),
     ...ofBuckets,
+    ...fenceFindings(checked),
     ...strongFindings(checked),
     ...collectionFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),
@@ -342,9 +343,26 @@ function refusalFindings(nodes: readonly CheckedNode[]): Finding[] {
     {
       code: "writes-refused",
       severity: "problem",
-      remedy: "Free disk space, for example by removing old snapshots, or add a node.",
+      remedy:
+        "Free disk space, for example by removing old snapshots, or by deleting keys and running " +
+        "`hutch maintain compact`, or add a node. If the disk has room, the log says what fails.",
     },
     (names, { name, writeRefusal }) => `Writes are refused on ${names} (${name}: ${writeRefusal}).`,
+  );
+}
+
+function fenceFindings(nodes: readonly CheckedNode[]): Finding[] {
+  return about(
+    nodes.filter(({ bucketsInDoubt = 0 }) => bucketsInDoubt > 0),
+    {
+      code: "kind-change-in-doubt",
+      severity: "problem",
+      remedy:
+        "Start the member that does not respond, or run `hutch remove` if it is lost for good. " +
+        "The log event `kind_change_in_doubt` names the bucket.",
+    },
+    (names) =>
+      `Reads and writes of a bucket are refused on ${names}, because a change of its kind is undecided.`,
   );
 }
 

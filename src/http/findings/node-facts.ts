@@ -41,6 +41,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("the member for which tombstones wait beyond gc-delay; empty for a layout change"),
   quarantinedKeys: z.number().optional().describe("absent if the quarantine is empty"),
+  bucketsInDoubt: z
+    .number()
+    .optional()
+    .describe("buckets that are refused until a change of their kind is decided"),
   recallWaitsFor: z
     .array(z.string())
     .optional()

@@ -6,13 +6,16 @@
  *
  * The space that deletes hide is an estimate. A round that frees little for the bytes that it writes doubles the pause
  * before the next one, up to `REST_MS_MAX`. Tidying pauses so that it reads no more than the scrub does.
+ *
+ * While the disk refuses puts, every deletion is worth a step that fits, because no new write will cause one.
  */
 import type { Timer } from "../../ports/clock.ts";
 import { levelBytes } from "../levels/levels.ts";
 import type { TableSet } from "../table-set.ts";
 import type { WritePath } from "../write-path.ts";
-import type { Compactor } from "./compactor.ts";
-import { isWorthFlushing, pickReclaiming, pickTidying } from "./pick-idle.ts";
+import type { Compactor, IdlePick } from "./compactor.ts";
+import { isWorthFlushing, pickDeletions, pickReclaiming, pickTidying } from "./pick-idle.ts";
+import type { SpaceGuard } from "../space-guard.ts";
 
 const LOOK_MS = 5000;
 const REST_MS_MAX = 3_600_000;
@@ -23,6 +26,7 @@ export class IdleCompaction {
   private readonly tables: TableSet;
   private readonly writePath: WritePath;
   private readonly compactor: Compactor;
+  private readonly space: SpaceGuard;
   private timer: Timer | undefined;
   private isStopped = false;
   private restMs = 0;
@@ -30,7 +34,8 @@ export class IdleCompaction {
   private reclaimAtMs = 0;
   private tidyAtMs = 0;
 
-  constructor(tables: TableSet, writePath: WritePath, compactor: Compactor) {
+  constructor(tables: TableSet, writePath: WritePath, compactor: Compactor, space: SpaceGuard) {
+    this.space = space;
     this.tables = tables;
     this.writePath = writePath;
     this.compactor = compactor;
@@ -67,14 +72,26 @@ export class IdleCompaction {
     const { manifest, options, views } = this.tables;
     const { keyCount, deletionCount } = views.current.active;
     const unflushed = { keyCount, deletionCount, logBytes: this.writePath.log.currentBytes };
-    if (isWorthFlushing(manifest.state.levels, options, unflushed)) this.writePath.tryFreeze();
+    const isUrgent = deletionCount > 0 && this.isUrgent(unflushed.logBytes);
+    if (isUrgent || isWorthFlushing(manifest.state.levels, options, unflushed))
+      this.writePath.tryFreeze();
   }
+
+  private isUrgent(writtenBytesMax: number): boolean {
+    return this.space.state !== "ok" && writtenBytesMax < this.space.freeBytes;
+  }
+
+  private readonly pick: IdlePick = (levels, options) => {
+    const step = this.space.state === "ok" ? undefined : pickDeletions(levels, options);
+    const isUrgent = step !== undefined && this.isUrgent(levelBytes(step.inputs));
+    return isUrgent ? step : pickReclaiming(levels, options);
+  };
 
   private async reclaim(): Promise<void> {
     const { compactor } = this;
     const before = { written: compactor.bytesWritten, freed: compactor.bytesFreed };
     let stepCount = 0;
-    while ((await compactor.compactIdle(pickReclaiming)) !== undefined) stepCount++;
+    while ((await compactor.compactIdle(this.pick)) !== undefined) stepCount++;
     if (stepCount === 0) return;
     const writtenBytes = compactor.bytesWritten - before.written;
     const freedBytes = compactor.bytesFreed - before.freed;

@@ -39,13 +39,19 @@ export function isWorthFlushing(
   return isWorthFreeing(hiddenBytes, logBytes + totalOf(levels.tables, "dataBytes"), options);
 }
 
-/** One step down for the deletions of the level that has most. */
 export function pickReclaiming(levels: Levels, options: CompactionOptions): Compaction | undefined {
   const { tables } = levels;
   const hiddenBytes = hiddenBy(levels, totalOf(tables, "deletionCount"));
   if (!isWorthFreeing(hiddenBytes, totalOf(tables, "dataBytes"), options)) return undefined;
+  return pickDeletions(levels, options);
+}
+
+/** One step down for the deletions of the level that has most, however few they are. */
+export function pickDeletions(levels: Levels, options: CompactionOptions): Compaction | undefined {
+  const { tables } = levels;
   const counts = tables.map((level) => sumsOf(level).deletionCount);
   const level = counts.indexOf(Math.max(...counts));
+  if (counts[level] === 0) return undefined;
   const sizes = new LevelSizes(levels, options);
   if (level === 0) return mergeLevel0(levels, sizes);
   if (level < LAST_LEVEL)

@@ -425,6 +425,8 @@ describe("anti-entropy: damage", () => {
         apply,
         snapshot,
         admit: (purpose) => store.admit(purpose),
+        hasRoomFor: (purpose) => store.hasRoomFor(purpose),
+        expectRoomFor: (purpose) => store.expectRoomFor(purpose),
         whenCached: (key) => store.whenCached(key),
         whenAllCached: (keys) => store.whenAllCached(keys),
         whenPageCached: (page) => store.whenPageCached(page),

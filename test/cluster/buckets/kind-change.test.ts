@@ -142,9 +142,11 @@ test("kind change: a voter that dies during the vote leaves the bucket unavailab
   cluster.world.run(10_000);
   for (const answer of [put(cluster, 1, "k", "x"), get(cluster, 1, "k")])
     expect(codeOf(answer)).toBe("503 unavailable");
+  expect(cluster.request(1, "/v1/cluster/findings").text).toContain("kind-change-in-doubt");
   cluster.restart(2);
   cluster.quiesce();
   cluster.world.run(3000);
+  expect(cluster.request(1, "/v1/cluster/findings").text).not.toContain("kind-change-in-doubt");
   for (const index of cluster.present)
     expect(cluster.json(index, "/v1/buckets/b")).toMatchObject(STRONG);
   expect(put(cluster, 1, "k", "x").status).toBe(204);

@@ -55,6 +55,7 @@ test("damage that it meets is reported, so that it does not wait until somebody 
     }),
     apply: () => Promise.resolve(),
     admit: () => undefined,
+    hasRoomFor: () => true,
     whenPageCached: () => undefined,
     onRollback: () => undefined,
     commitAfter: () => undefined,

@@ -253,6 +253,8 @@ test("the own store failing is no end: others stand in", async () => {
   const damaged: unknown[] = [];
   model.cluster.wrapOwn = (store) => ({
     admit: (purpose) => store.admit(purpose),
+    hasRoomFor: (purpose) => store.hasRoomFor(purpose),
+    expectRoomFor: (purpose) => store.expectRoomFor(purpose),
     get: (key) => store.get(key),
     apply: (batch) => store.apply(batch),
     ...hooksAndWaitsOf(store),

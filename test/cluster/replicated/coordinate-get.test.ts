@@ -329,6 +329,8 @@ function damagedAt(index: () => number): ManyNodesOptions {
         return store.failure;
       },
       admit: (purpose) => store.admit(purpose),
+      hasRoomFor: (purpose) => store.hasRoomFor(purpose),
+      expectRoomFor: (purpose) => store.expectRoomFor(purpose),
       apply: (batch) => store.apply(batch),
       ...hooksAndWaitsOf(store),
       whenDurable: (sequence) => store.whenDurable(sequence),

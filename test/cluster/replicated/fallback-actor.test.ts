@@ -75,6 +75,8 @@ test("a lease is on disk before the first name of it is used, and only then", as
   const slow: Store = {
     failure: undefined,
     admit: () => undefined,
+    hasRoomFor: () => true,
+    expectRoomFor: () => undefined,
     get: (key) => store.get(key),
     ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
@@ -116,6 +118,8 @@ test("a renewal that the disk refuses is tried again", async () => {
   const faulty: Store = {
     failure: undefined,
     admit: () => undefined,
+    hasRoomFor: () => true,
+    expectRoomFor: () => undefined,
     get: (key) => store.get(key),
     ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),
@@ -141,6 +145,8 @@ test("where the lease is lost with a table, names go on above all that were used
   const damaged: Store = {
     failure: undefined,
     admit: () => undefined,
+    hasRoomFor: () => true,
+    expectRoomFor: () => undefined,
     get: () => {
       throw new CorruptionError("Cannot read block", "000001.sst", 0);
     },

@@ -163,6 +163,8 @@ test("explain answers over a damaged copy, here or there, and does not call it e
       return store.failure;
     },
     admit: (purpose) => store.admit(purpose),
+    hasRoomFor: (purpose) => store.hasRoomFor(purpose),
+    expectRoomFor: (purpose) => store.expectRoomFor(purpose),
     apply: (batch) => store.apply(batch),
     ...hooksAndWaitsOf(store),
     whenDurable: (sequence) => store.whenDurable(sequence),

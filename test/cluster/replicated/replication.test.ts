@@ -42,6 +42,8 @@ class Watched {
         return store.failure;
       },
       admit: (purpose) => store.admit(purpose),
+      hasRoomFor: (purpose) => store.hasRoomFor(purpose),
+      expectRoomFor: (purpose) => store.expectRoomFor(purpose),
       get: (key) => store.get(key),
       ...hooksAndWaitsOf(store),
       whenDurable: (sequence) => store.whenDurable(sequence),

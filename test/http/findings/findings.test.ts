@@ -52,6 +52,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["cache-full", { fullCaches: ["sessions"] }],
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
+  ["kind-change-in-doubt", { bucketsInDoubt: 1 }],
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
   ["values-quarantined", { quarantinedKeys: 3 }],
   ["clock-stepped", { clockStepMs: HOUR }],

@@ -1,0 +1,96 @@
+/** Mistakes that keep dead data on the disks, or that free it too eagerly. */
+import type { OwnRun, PlantedBug } from "./bugs.ts";
+
+const RESERVE = "cluster/node/disk-reserve.ts";
+const SENDER = "cluster/handoff/hint-sender.ts";
+const KEEPER = "cluster/horizon/horizon-keeper.ts";
+
+function bug(
+  name: string,
+  what: string,
+  [file, find, replace]: readonly [string, string, string],
+  foundBy: OwnRun = "full disks",
+): PlantedBug {
+  return { name, what, foundBy, edits: [{ file, find, replace }] };
+}
+
+export const FULL_DISK_BUGS: readonly PlantedBug[] = [
+  bug("tombstone-admitted-as-put", "A replica below its reserve refuses tombstones.", [
+    RESERVE,
+    "isDeletion(decoded(encoded)) || ",
+    "",
+  ]),
+  bug("ticket-admitted-as-put", "A replica below its reserve refuses to mark chunks as unused.", [
+    RESERVE,
+    " || isTicketKey(internalKey) ?",
+    " ?",
+  ]),
+  bug(
+    "confirmation-admitted-as-put",
+    "Strong keys cannot be read in a new term below the reserve.",
+    [RESERVE, " || isHeld", ""],
+  ),
+  bug("command-uses-reserve", "Any Redis command may write into the reserve.", [
+    "cluster/replica/replica.ts",
+    'this.store.expectRoomFor("put");',
+    ";",
+  ]),
+  bug(
+    "missed-write-refused",
+    "A full replica refuses the live values that the horizon waits for.",
+    [RESERVE, 'return "repair";', 'return "put";'],
+  ),
+  bug(
+    "expiring-write-refused",
+    "A trickle of expiring values keeps the horizon from a full replica.",
+    [RESERVE, "horizon.isOverdue &&", "false &&"],
+  ),
+  bug(
+    "horizon-waits-for-expired",
+    "The horizon waits until a full replica has stored expired values.",
+    [RESERVE, "return isKept &&", "return false &&"],
+  ),
+  bug("full-replica-skips-live", "The horizon passes a live value that a full replica lacks.", [
+    RESERVE,
+    "deathOf(encoded) >= node.nowMs() - node.config.driftMaxMs",
+    "false",
+  ]),
+  bug(
+    "full-replica-skips-overwrite",
+    "The horizon passes an overwrite whose old value a full replica holds.",
+    [RESERVE, "storedAt(node, internalKey)?.length !== 0", "false"],
+  ),
+  bug(
+    "hint-waits-for-full-target",
+    "A fallback node keeps its hints until a full replica has room.",
+    [SENDER, 'outcomes.includes("full")', "false"],
+  ),
+  bug("hint-bypass-leaves-one-copy", "A hint of a live value is dropped when one replica has it.", [
+    SENDER,
+    "hasExpired ? 1",
+    "true ? 1",
+  ]),
+  bug(
+    "full-disk-waits-for-a-tenth",
+    "A full node compacts only if deletions seem to hide a tenth of it.",
+    ["storage/compaction/idle-compaction.ts", 'this.space.state !== "ok" &&', "false &&"],
+  ),
+  bug(
+    "first-round-waits",
+    "After a restart, the horizon waits for its regular rounds.",
+    [KEEPER, "this.#sinceMs >= wantedMs", "true"],
+    "short lives",
+  ),
+  bug(
+    "horizon-age-restarts",
+    "The age of a missing horizon counts from the start of the process.",
+    [KEEPER, "Math.min(firstOwnedMs, node.nowMs())", "node.nowMs()"],
+    "short lives",
+  ),
+  bug(
+    "first-chunk-sweep-waits",
+    "After a restart, the first sweep of chunks waits for an hour.",
+    ["cluster/large/chunk-sweep.ts", "node.store.isNew", "true"],
+    "short lives",
+  ),
+];
