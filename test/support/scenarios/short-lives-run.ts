@@ -53,7 +53,26 @@ export function restartHidesNoDelay(seed: number): void {
     throw new Error(`no round has run for a day, and the horizon's age is ${ageSeconds} s`);
 }
 
-export const SHORT_LIFE_SCENARIOS = [horizonAdvances, chunksAreFreed, restartHidesNoDelay];
+export function tombstonesAreCollected(seed: number): void {
+  const cluster = laptop(seed);
+  expectStatus(cluster, 0, "PUT kv/plain/k", 200, "v");
+  expectStatus(cluster, 0, "DELETE kv/plain/k", 200);
+  // A first sweep comes within a minute, and may come before the horizon or the other replicas.
+  for (let day = 0; day < 5; day++) {
+    nextDay(cluster);
+    cluster.world.run(LIFE_MS + 5000);
+    if (cluster.present.some((at) => metric(cluster, at, "hutch_collect_collected_total") > 0))
+      return;
+  }
+  throw cluster.broken("the tombstone is not collected");
+}
+
+export const SHORT_LIFE_SCENARIOS = [
+  horizonAdvances,
+  chunksAreFreed,
+  restartHidesNoDelay,
+  tombstonesAreCollected,
+];
 
 /** Returns what is wrong, "" for nothing. */
 export const runShortLives = (seed: number): string => firstFailure(SHORT_LIFE_SCENARIOS, seed);
