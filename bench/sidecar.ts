@@ -2,7 +2,8 @@
  * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,bursts,hung] [--other CHECKOUT]
  *
  * Hot keys with a staleness bound, the CPU time of a call, and bursts, each beside its peer in the same rounds.
- * `hung` stops one of three nodes for `--hang SECONDS`. `--scale 0.01` shrinks the bursts for a quick trial.
+ * `hung` stops one of three nodes for `--hang SECONDS`. `--scale 0.01` shrinks the bursts for a quick trial, and
+ * `--protocols https` leaves out those over HTTP.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
  */
 import { Database } from "bun:sqlite";
@@ -35,6 +36,7 @@ const { values: options } = parseArgs({
     only: { type: "string", default: "hot,calls,bursts,hung" },
     other: { type: "string" },
     hang: { type: "string", default: "120" },
+    protocols: { type: "string", default: "http,https" },
     scale: { type: "string", default: "1" },
   },
 });
@@ -258,6 +260,7 @@ async function burstRow(path: string, { urls, ca }: ClientCluster, burst: Burst)
 async function bursts(): Promise<void> {
   const path = await bundled("client-bursts");
   for (const protocol of ["http", "https"] as const) {
+    if (!options.protocols.split(",").includes(protocol)) continue;
     const cluster = await startClientCluster(protocol);
     // This burst warms up the nodes.
     await burstRow(path, cluster, { on: "Bun", kind: "put", count: 10_000 });
