@@ -336,6 +336,10 @@ export const SETTINGS = {
   passOverAfterMs: setting("cluster", duration("0", "365d"), ms("5m"),
     "The downtime after which a layout change continues without a member, if that member is not leaving and the " +
     "partitions that move keep a majority of their replicas. 0 means that it always waits."),
+  removeDeadAfterMs: setting("cluster", duration("0", "365d"), 0,
+    "The downtime after which the cluster removes the nodes of one host for good, and restores their replicas on " +
+    "the others. Writes that only those nodes hold, such as writes at ONE, are given up. Every node needs this " +
+    "setting. 0 turns it off."),
 
   logLevel: setting("logging", choice("debug", "info", "warn", "error"), "info",
     "The lowest severity that is logged."),

@@ -29,6 +29,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       ...admin.collectionFacts(),
       ...admin.fenceFacts(),
       ...admin.strongFacts(),
+      ...admin.removalFacts(),
     }),
     settings: () => shownSettings(config),
   };

@@ -251,6 +251,7 @@ async function assemble(
     }),
   );
   const app = appOn(services);
+  local.events.deadRemoved.on((names) => services.audit.removedAutomatically(names));
   parts.alive.start();
   if (cluster !== undefined) local.state.expectAllAmendments();
   local.state.start();

@@ -13,6 +13,7 @@ import { HintedHandoff } from "./handoff/hinted-handoff.ts";
 import { Healer } from "./healing/healer.ts";
 import { Restorer } from "./healing/restorer.ts";
 import { HorizonKeeper } from "./horizon/horizon-keeper.ts";
+import { AutomaticRemoval } from "./layout/automatic-removal.ts";
 import type { LayoutManager } from "./layout/layout-manager.ts";
 import { RingChange } from "./layout/ring-change.ts";
 import { Links } from "./links/links.ts";
@@ -36,6 +37,7 @@ export class ClusterNode {
   readonly antiEntropy: AntiEntropy;
   readonly horizon: HorizonKeeper;
   readonly ring: RingChange;
+  readonly removal: AutomaticRemoval;
   readonly membership: NodeMembership;
   readonly coordinator: Coordinator;
   readonly links: Links;
@@ -68,6 +70,7 @@ export class ClusterNode {
     const buckets = new BucketExchange(node);
     this.ring = new RingChange(node, antiEntropy, buckets);
     const { layouts } = this.ring;
+    this.removal = new AutomaticRemoval(node, layouts);
     const membership = new NodeMembership(node, peers, datagrams, antiEntropy, layouts, buckets);
     node.stages.checkPause = () => membership.guard.check();
     const coordinator = new Coordinator(node, buckets, membership.guard, layouts);
@@ -95,6 +98,7 @@ export class ClusterNode {
       this.links,
       this.healer,
       this.ring,
+      this.removal,
       load,
       this.others,
       this.strain,

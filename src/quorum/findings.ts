@@ -6,6 +6,9 @@ export const FINDING_CODES = [
   "node-unreachable",
   "node-not-checked",
   "node-too-old",
+  "removal-pending",
+  "removal-blocked",
+  "removal-setting-missing",
   "versions-differ",
   "tokens-differ",
   "cluster-keys-differ",
@@ -80,6 +83,14 @@ export interface CollectionHeldUp {
   readonly by: string;
 }
 
+/** The members that are down, in a cluster with `remove-dead-after`. */
+export interface PendingRemoval {
+  readonly nodes: string[];
+  readonly leftMs: number;
+  /** The condition that is missing; empty if only the time is. */
+  readonly obstacle: string;
+}
+
 /** The facts that a node knows apart from its tokens and links. `http/findings/node-facts.ts` describes them. */
 export interface SelfFacts {
   readonly version: string;
@@ -97,4 +108,6 @@ export interface SelfFacts {
   readonly quarantinedKeys?: number;
   readonly bucketsInDoubt?: number;
   readonly recallWaitsFor?: string[];
+  readonly removeDeadAfterMs?: number;
+  readonly removal?: PendingRemoval;
 }

@@ -61,6 +61,11 @@ export class SpaceGuard {
     if (this.bytesUntilCheck <= 0) this.check();
   }
 
+  /** The free space beyond the reserve. */
+  get spareBytes(): number {
+    return Math.max(0, this.freeBytes - reserveBytes(this.options, this.totalBytes));
+  }
+
   start(): void {
     this.check();
     this.timer = this.ports.clock.after(CHECK_INTERVAL_MS, () => this.start());

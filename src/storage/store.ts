@@ -261,6 +261,11 @@ export class Store {
     }
   }
 
+  /** The disk space that puts may still use. */
+  get spareBytes(): number {
+    return this.refusal === "" ? this.space.spareBytes : 0;
+  }
+
   /** Why writes are refused; "" if they are not. */
   get refusal(): string {
     const { shortage } = this.space;

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { PASSED_ANSWER, PASSED_REQUEST } from "../../src/cluster/admin/other-nodes.ts";
 import { SCRIPT_NEWS } from "../../src/cluster/broadcast/shared-scripts.ts";
 import { CURSOR_ANSWER, CURSOR_QUESTION } from "../../src/cluster/listing/shared-cursors.ts";
+import { OUTAGE_REPORT } from "../../src/cluster/layout/removal-conditions.ts";
 import { REMEMBERED } from "../../src/cluster/node/remembered-versions.ts";
 import * as message from "../../src/cluster/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
@@ -134,6 +135,12 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     refusals: ["decode"],
   }),
   decoder({
+    name: "report of an outage",
+covers: ["cluster/layout/removal-conditions.ts OUTAGE_REPORT"],
+valid: fc.record({
+leftMs: fc.option(whole, { nil: undefined }), down: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 3 }), layoutHash: fc.nat(), copiesVersion: fc.nat(), storedBytes: whole, spareBytes: whole }).map(OUTAGE_REPORT.encode),
+...OUTAGE_REPORT, refusals: ["decode"] }),
+decoder({
     name: "strain of a node",
     covers: ["cluster/admin/strain.ts STRAIN_ANSWER"],
     valid: fc

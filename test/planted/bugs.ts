@@ -24,6 +24,7 @@ import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
 import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
 import { RECOVERY } from "./recovery-bugs.ts";
+import { REMOVALS } from "./removal-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
@@ -84,6 +85,7 @@ export const OWN_RUN_NAMES = [
   "cold disk",
   "copies",
   "layout spread",
+  "automatic removal",
   "restores",
   "expired exports",
   "prefix deletions",
@@ -770,6 +772,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...BUCKETS,
   ...COPIES,
   ...SPREAD,
+  ...REMOVALS,
   ...RESTORES,
   ...PREFIX_DELETIONS,
   ...FULL_DISK_BUGS,

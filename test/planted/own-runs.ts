@@ -42,6 +42,7 @@ import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts"
 import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
+import { runRemoval } from "../support/scenarios/removal-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
@@ -131,6 +132,7 @@ export const OWN_RUNS = {
   "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
   copies: (seed) => runCopies(seed),
   "layout spread": (seed) => runSpread(seed),
+  "automatic removal": (seed) => runRemoval(seed),
   "expired exports": (seed) => runExpiredExports(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),

@@ -66,6 +66,7 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
       hintBytesMax: 2 ** 26,
       hintReplayDelayMs: 1000,
       passOverAfterMs: 0,
+      removeDeadAfterMs: 0,
       repairIntervalMs: 10 * 60_000,
       ...config,
     },

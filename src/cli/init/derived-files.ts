@@ -11,6 +11,10 @@ import { SYSTEMD_FILES } from "./systemd.generated.ts";
 export const BACKUP_DIRECTORY = "/var/backups/hutch";
 export const BACKUP_FILE = "backup.env";
 
+const OPTIONAL_SETTINGS = `# Removes a machine that stays down, and gives up the writes that only it holds. Set it on all machines.
+#remove-dead-after = "1h"
+`;
+
 /**
  * Returns the texts by their paths in the directory.
  * @param caPath the absolute path of the operator's `ca.pem`
@@ -80,9 +84,8 @@ function configText(deployment: Deployment, index: number): string {
     "peer-key": "key.pem",
     "peer-ca": "ca.pem",
   };
-  return Object.entries(settings)
-    .map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`)
-    .join("");
+  const lines = Object.entries(settings).map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`);
+  return lines.join("") + OPTIONAL_SETTINGS;
 }
 
 function backupVariables(urls: string, token: string): string {

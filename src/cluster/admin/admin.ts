@@ -15,6 +15,7 @@ import type { StoreStats } from "../../storage/store.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import type { Healer } from "../healing/healer.ts";
 import type { HorizonKeeper } from "../horizon/horizon-keeper.ts";
+import type { AutomaticRemoval } from "../layout/automatic-removal.ts";
 import type { LayoutManager } from "../layout/layout-manager.ts";
 import type { NodeMembership } from "../membership/node-membership.ts";
 import { recallWaitsFor } from "../strong/recall.ts";
@@ -40,6 +41,7 @@ export interface ClusterMechanisms {
   readonly healer: Healer;
   readonly horizon: HorizonKeeper;
   readonly load: OwnLoad;
+  readonly removal: AutomaticRemoval;
   readonly strain: Strain;
 }
 
@@ -141,6 +143,13 @@ export class Admin {
   strongFacts(): Pick<SelfFacts, "recallWaitsFor"> {
     const names = recallWaitsFor(this.#node);
     return names.length > 0 ? { recallWaitsFor: names } : {};
+  }
+
+  removalFacts(): Pick<SelfFacts, "removeDeadAfterMs" | "removal"> {
+    const { removeDeadAfterMs } = this.#node.config;
+    if (removeDeadAfterMs === 0) return {};
+    const removal = this.#cluster?.removal.pending();
+    return { removeDeadAfterMs, ...(removal && { removal }) };
   }
 
   storage(): StoreStats {

@@ -208,6 +208,11 @@ export class LayoutManager {
     await this.adopt({ layout: current.nextAs(newest, change), lost: [] }, false);
   }
 
+  /** Puts a version to the vote without staging it. Rejects as `apply` does; see `LayoutVotes.elect` for `confirm`. */
+  propose(wanted: Proposal, confirm?: () => void): Promise<Layout> {
+    return this.adopt(wanted, false, confirm);
+  }
+
   /** A failed attempt is proposed again. */
   private async passOver(proposal: Proposal | undefined): Promise<void> {
     if (proposal === undefined) return;
@@ -222,10 +227,10 @@ export class LayoutManager {
   }
 
   /** Takes a vote, because two layouts with one version would split the cluster. */
-  private async adopt(wanted: Proposal, isForced: boolean): Promise<Layout> {
+  private async adopt(wanted: Proposal, isForced: boolean, confirm?: () => void): Promise<Layout> {
     // Throws for an unusable layout, which would block all other changes once it had won.
     this.current.withLayout(wanted.layout, wanted.lost, wanted.absent);
-    const { layout, lost, absent } = await this.elected(wanted, isForced);
+    const { layout, lost, absent } = await this.elected(wanted, isForced, confirm);
     await this.become(this.current.withLayout(layout, lost, absent));
     this.node.logger.info("layout_applied", { version: layout.version });
     await this.spreading.tell();
@@ -242,9 +247,9 @@ export class LayoutManager {
    * Force overrides only a missing majority and an unusable winner. Otherwise two concurrent forced changes are still
    * serialised.
    */
-  private async elected(wanted: Proposal, isForced: boolean): Promise<Proposal> {
+  private async elected(wanted: Proposal, isForced: boolean, confirm?: () => void): Promise<Proposal> {
     try {
-      const chosen = await this.votes.elect(wanted);
+      const chosen = await this.votes.elect(wanted, confirm);
       const next = this.current.withLayout(chosen.layout, chosen.lost, chosen.absent);
       // Members that have lost their promises ask only members whether a vote was won.
       if (!this.node.view.isMember) await this.spreading.entrust(next);

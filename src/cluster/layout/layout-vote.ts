@@ -167,8 +167,10 @@ export class LayoutVotes {
   /**
    * Returns the proposal chosen for the version of `wanted`: `wanted` itself, or an earlier one of another node.
    * Rejects with `layout-conflict` if there is no majority.
+   *
+   * @param confirm is called before members are asked to accept `wanted`, and throws to withdraw it
    */
-  async elect(wanted: Proposal): Promise<Proposal> {
+  async elect(wanted: Proposal, confirm?: () => void): Promise<Proposal> {
     const { clock, random, id: self } = this.node;
     const { state } = this.node.view;
     const base = state.newest;
@@ -190,6 +192,7 @@ export class LayoutVotes {
       if (granted < needed) continue;
       const earlier = highestOf(kept)?.proposal;
       const proposal = earlier === undefined || isTooLate(earlier, state) ? wanted : earlier;
+      if (proposal === wanted) confirm?.();
       const accept = { kind: "accept", ...about, proposal } as const;
       const votes = await this.askAll(voters, accept, shortened(accept, state));
       granted = votes.filter(({ isGranted }) => isGranted).length;
@@ -201,6 +204,13 @@ export class LayoutVotes {
         `${needed}; another change may be under way, or too few members are up`,
       { retry: "safe", data: { granted, needed } },
     );
+  }
+
+  /** The proposal that this node has accepted for the next version, if it declares members lost. */
+  async acceptedRemoval(): Promise<Proposal | undefined> {
+    await this.whenCached();
+    const proposal = this.promised(this.node.view.state.nextVersion).accepted?.proposal;
+    return proposal !== undefined && proposal.lost.length > 0 ? proposal : undefined;
   }
 
   private readersOfRemovals(voters: readonly NodeId[]): NodeId[] {

@@ -34,6 +34,8 @@ export interface NodeConfig {
   readonly hintReplayDelayMs: number;
   /** A layout change passes over members that have been down for this long; 0 for never. */
   readonly passOverAfterMs: number;
+  /** The cluster removes the members of one host that have been down for this long; 0 for never. */
+  readonly removeDeadAfterMs: number;
   readonly repairIntervalMs: number;
   readonly linkCheckMs: number;
   readonly linkTimeoutMs: number;

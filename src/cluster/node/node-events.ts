@@ -54,6 +54,8 @@ export class NodeEvents {
   readonly clockJudged = new Signal();
   /** The hybrid clock was set back, so earlier ticks of this process no longer compare with later ones. */
   readonly hybridClockSetBack = new Signal();
+  /** This node has removed the members with these names, without an operator. */
+  readonly deadRemoved = new Signal<readonly string[]>();
   /** The node cannot continue, because a later process has its id or the cluster rejects it. */
   readonly failed = new Signal<HutchError>();
   /** The node has left or was removed. It should exit, and must not return with its data. */

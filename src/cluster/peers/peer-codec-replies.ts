@@ -68,6 +68,7 @@ export const REPLY_CODES = {
   clock: 157,
   horizon: 156,
   losses: 158,
+  outage: 159,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -69,6 +69,7 @@ export const REQUEST_CODES = {
   horizon: 30,
   losses: 32,
   list: 33,
+  outage: 34,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

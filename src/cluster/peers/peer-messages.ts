@@ -159,6 +159,8 @@ export const TOPIC_KINDS = {
   horizon: BODY,
   /** Has the receiver gone back in time since a watcher's position (`watching/lost-history.ts`)? */
   losses: BODY,
+  /** Which members does the receiver see down, and for how long (`layout/automatic-removal.ts`)? */
+  outage: BODY,
 };
 
 const SCAN_FIELDS = {

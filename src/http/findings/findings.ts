@@ -37,6 +37,7 @@ export function findingsOf(
 ): FindingsReport {
   const findings = [
     ...uncheckedFindings(unchecked),
+    ...removalFindings(checked),
     ...unreachableFindings(checked),
     ...clockFindings(checked),
     ...differenceFindings(checked),
@@ -109,6 +110,28 @@ function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
         `${names} could not be checked: an earlier release without this report runs there.`,
     ),
   ];
+}
+
+function removalFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const down = nodes.flatMap(({ removal }) => removal?.nodes.map((name) => ({ ...removal, name })) ?? []);
+  const without = nodes.filter(({ removeDeadAfterMs }) => removeDeadAfterMs === undefined);
+  return [
+    ...about(down.filter(({ obstacle }) => obstacle === ""), {
+      code: "removal-pending", severity: "warning", remedy: "To keep a node, start it before then." },
+      (names, { leftMs }) => `${names} will be removed in ${countdownText(leftMs)}.`),
+    ...about(down.filter(({ obstacle }) => obstacle !== ""), {
+      code: "removal-blocked", severity: "problem", remedy: "Resolve that, or start, replace or remove each node yourself." },
+      (names, { obstacle }) => `${names} cannot be removed automatically: ${obstacle}.`),
+    ...about(without.length < nodes.length ? without : [], {
+      code: "removal-setting-missing", severity: "warning", remedy: "Set `remove-dead-after` on every node, or on none." },
+      (names) => `Automatic removal needs all nodes, but is off on ${names}.`),
+  ];
+}
+
+function countdownText(ms: number): string {
+  if (ms >= 2 * HOUR_MS) return spanText(ms);
+  const seconds = Math.ceil(ms / 1000);
+  return seconds >= 120 ? `${Math.floor(seconds / 60)} minutes` : `${seconds} s`;
 }
 
 function unreachableFindings(nodes: readonly CheckedNode[]): Finding[] {

@@ -73,6 +73,12 @@ export class Audit {
     }
   }
 
+  /** Writes a line for each node that the cluster has removed without a request. */
+  removedAutomatically(nodes: readonly string[]): void {
+    const origin = { who: "remove-dead-after", from: "", requestId: "" };
+    for (const node of nodes) this.#write({ ...origin, act: `remove ${node}`, status: 200 });
+  }
+
   /** Adds the properties that differ to the line of this request, as in `n: 3 -> 5, ttl: 0 -> 60`. */
   noteChanges(requester: Requester, before: object, after: object): void {
     const old = new Map(Object.entries(before));

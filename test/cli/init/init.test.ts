@@ -390,3 +390,10 @@ test("cluster.json of a later version is refused", () => {
   edit("operator/cluster.json", '"version": 2', '"version": 3');
   expect(() => run({})).toThrow("a later version of hutch");
 });
+
+test("automatic removal is off until its line is uncommented", () => {
+  run({ machines: "a=10.0.0.1,b=10.0.0.2,c=10.0.0.3" });
+  expect(configOf("a").removeDeadAfterMs).toBe(0);
+  fs.writeFileSync(at("a/hutch.toml"), files()["a/hutch.toml"]!.replace("#remove-", "remove-"));
+  expect(configOf("a").removeDeadAfterMs).toBe(3_600_000);
+});

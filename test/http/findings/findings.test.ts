@@ -54,6 +54,8 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
   ["kind-change-in-doubt", { bucketsInDoubt: 1 }],
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
+  ["removal-pending", { removal: { nodes: ["b"], leftMs: HOUR, obstacle: "" } }],
+  ["removal-blocked", { removal: { nodes: ["b"], leftMs: 0, obstacle: "the layout is changing" } }],
   ["values-quarantined", { quarantinedKeys: 3 }],
   ["clock-stepped", { clockStepMs: HOUR }],
   ["writes-refused", { writeRefusal: "the disk is full" }],
@@ -88,6 +90,7 @@ describe("rules", () => {
       node(`n${at}`, {
         ...FAULTS[at % FAULTS.length]![1],
         tokens: `t${at}`,
+        ...(at === 0 && { removeDeadAfterMs: HOUR }),
         lastBackupMs: 0,
         collectionHeldUp: { forMs: 1000, by: `u${at}` },
         uncallable: [{ name: `u${at}`, address: `10.0.0.1:${at}` }],

@@ -1,0 +1,217 @@
+/**
+ * Removes the members of one host that have been down for `remove-dead-after` (automatic removal).
+ *
+ *   every member     counts for how long the same members have been down, and reports that on request
+ *   the first one    collects the reports, checks `removal-conditions.ts`, and proposes the next layout
+ *   any voter        completes a removal that it has accepted, if the vote was interrupted
+ *
+ * Without the setting, a node only responds that it lacks it.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { HutchError, messageOf } from "../../base/errors.ts";
+import { Semaphore } from "../../base/semaphore.ts";
+import type { NodeId } from "../../gossip/member.ts";
+import type { PendingRemoval } from "../../quorum/findings.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
+import { layoutHash } from "../../ring/layout.ts";
+import { nextLayout } from "../../ring/next-layout.ts";
+import { copiesIn } from "../buckets/replica-count.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import type { Mechanism } from "../node/mechanism.ts";
+import { Routine } from "../pacing/routine.ts";
+import { type Topics, hear, survey } from "../peers/topics.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
+import type { LayoutManager } from "./layout-manager.ts";
+import type { Proposal } from "./layout-vote.ts";
+import {
+  OUTAGE_REPORT,
+  type OutageReport,
+  type OutageReports,
+  majorityLeftMs,
+  membershipObstacle,
+  remainingIn,
+  replicaObstacle,
+  reportObstacle,
+  spaceObstacle,
+} from "./removal-conditions.ts";
+
+const CHECKS_PER_DELAY = 20;
+const CHECK_EVERY_MS_MIN = 500;
+const CHECK_EVERY_MS_MAX = 30_000;
+const REPORT_TIMEOUT_MS = 2000;
+/** Further members wait for their turn. */
+const REQUESTS_MAX = 64;
+
+/** A time in which this process has run without a pause, and the same members have been down. */
+interface Outage {
+  readonly down: readonly NodeId[];
+  readonly sinceMs: number;
+  /** The result of the last check, on the member that proposes. */
+  verdict?: { readonly obstacle: string; readonly dueMs: number };
+}
+
+export class AutomaticRemoval implements Mechanism {
+  readonly topics: Topics = { outage: async () => OUTAGE_REPORT.encode(this.#report()) };
+  readonly #node: LocalNode;
+  readonly #layouts: LayoutManager;
+  readonly #afterMs: number;
+  readonly #checking: Routine;
+  #outage: Outage = { down: [], sinceMs: 0 };
+  /** The version of the removal that this node had accepted at the last check. */
+  #acceptedVersion: number | undefined;
+
+  constructor(node: LocalNode, layouts: LayoutManager) {
+    this.#node = node;
+    this.#layouts = layouts;
+    this.#afterMs = node.config.removeDeadAfterMs;
+    const everyMs = Math.max(CHECK_EVERY_MS_MIN, this.#afterMs / CHECKS_PER_DELAY);
+    this.#checking = new Routine(node.clock, Math.min(CHECK_EVERY_MS_MAX, everyMs), () =>
+      this.#check(),
+    );
+  }
+
+  start(): void {
+    if (this.#afterMs === 0) return;
+    const { events } = this.#node;
+    this.#countAgain();
+    events.paused.on(() => this.#countAgain());
+    events.viewChanged.on(() => {
+      if (this.#node.view.down.toSorted().join() !== this.#outage.down.join()) this.#countAgain();
+    });
+    this.#checking.start();
+  }
+
+  stop(): void {
+    this.#checking.stop();
+  }
+
+  /** The removal that this node is waiting to propose, if any. */
+  pending(): PendingRemoval | undefined {
+    if (!this.#isProposer()) return undefined;
+    const { view, clock } = this.#node;
+    const { down, sinceMs, verdict } = this.#outage;
+    const dueMs = verdict?.dueMs ?? sinceMs + this.#afterMs;
+    return {
+      nodes: down.map((id) => view.nameOf(id)).sort(),
+      leftMs: Math.max(0, Math.ceil(dueMs - clock.monoMs())),
+      obstacle: verdict?.obstacle ?? this.#localObstacle(),
+    };
+  }
+
+  #countAgain(): void {
+    const { view, clock } = this.#node;
+    this.#outage = { down: view.down.toSorted(), sinceMs: clock.monoMs() };
+  }
+
+  #isProposer(): boolean {
+    const { view } = this.#node;
+    return this.#outage.down.length > 0 && remainingIn(view)[0] === view.self;
+  }
+
+  #report(): OutageReport {
+    const { view, clock, copies, store } = this.#node;
+    const { down, sinceMs } = this.#outage;
+    const { tableBytes, walBytes } = store.stats();
+    const leftMs = Math.max(0, sinceMs + this.#afterMs - clock.monoMs());
+    return {
+      leftMs: this.#afterMs === 0 ? undefined : leftMs,
+      down,
+      layoutHash: layoutHash(view.layout),
+      copiesVersion: copies.version(),
+      storedBytes: tableBytes + walBytes,
+      spareBytes: Math.min(store.spareBytes, Number.MAX_SAFE_INTEGER),
+    };
+  }
+
+  /** The next check repeats an attempt that has failed. */
+  async #check(): Promise<void> {
+    const outage = this.#outage;
+    try {
+      await this.#completeInterrupted();
+      if (this.#isProposer()) await this.#removeIfDue(outage);
+    } catch (thrown) {
+      this.#node.store.reportDamage(thrown);
+      this.#node.logger.warn("removal_failed", { reason: messageOf(thrown) });
+      const obstacle = `the last attempt has failed (${messageOf(thrown)})`;
+      outage.verdict = { obstacle, dueMs: 0 };
+    }
+  }
+
+  /** A vote counts as interrupted if two checks in a row find it open. */
+  async #completeInterrupted(): Promise<void> {
+    const accepted = await this.#layouts.votes.acceptedRemoval();
+    const seenVersion = this.#acceptedVersion;
+    this.#acceptedVersion = accepted?.layout.version;
+    if (accepted === undefined || accepted.layout.version !== seenVersion) return;
+    const { view } = this.#node;
+    const doAllServe = accepted.layout.members.every(({ id }) => view.isServing(id));
+    if (doAllServe && !accepted.lost.includes(view.self)) await this.#remove(accepted);
+  }
+
+  async #removeIfDue(outage: Outage): Promise<void> {
+    const { view } = this.#node;
+    const known = this.#localObstacle();
+    if (known !== "") return this.#note(outage, known);
+    const own = this.#report();
+    const reports = await this.#survey(view, own);
+    const proposal = this.#removalOf(view);
+    const obstacle =
+      reportObstacle(view, own, reports) || spaceObstacle(view, proposal.layout, reports);
+    if (obstacle !== "") return this.#note(outage, obstacle);
+    const leftMs = majorityLeftMs(view.layout, reports);
+    if (leftMs === Infinity) return this.#note(outage, "no majority of the hosts is up");
+    this.#note(outage, "", leftMs);
+    if (leftMs > 0 || this.#checking.isStopped) return;
+    await this.#remove(proposal, () => {
+      if (this.#outage === outage && this.#localObstacle() === "") return;
+      throw new HutchError("layout-conflict", "Cannot remove the nodes: the cluster has changed");
+    });
+  }
+
+  #localObstacle(): string {
+    const { view } = this.#node;
+    return membershipObstacle(view) || replicaObstacle(view, this.#factors());
+  }
+
+  /** A cache has no stored keys to lose. */
+  #factors(): number[] {
+    const { view, copies, buckets } = this.#node;
+    const factors = new Set([DEFAULT_BUCKET_PROPERTIES.n]);
+    for (const [name, count] of copies.unusual())
+      if (buckets.get(name).properties.cache === null) factors.add(copiesIn(view.layout, count));
+    return [...factors];
+  }
+
+  #survey(view: ClusterView, own: OutageReport): Promise<OutageReports> {
+    const question = { topic: "outage", body: EMPTY_BYTES } as const;
+    const turns = new Semaphore(REQUESTS_MAX);
+    const askOne = (id: NodeId): Promise<OutageReport | undefined> =>
+      hear(this.#node.peers, id, question, OUTAGE_REPORT, REPORT_TIMEOUT_MS, "client");
+    return survey(remainingIn(view), (id) => (id === view.self ? own : turns.run(() => askOne(id))));
+  }
+
+  #removalOf({ state, down }: ClusterView): Proposal {
+    const { newest, nextVersion: version, removed } = state;
+    const changes = down.map((node) => ({ kind: "remove", node }) as const);
+    const layout = nextLayout({ newest, version, n: this.#node.config.n, changes, removed });
+    return { layout, lost: down };
+  }
+
+  #note(outage: Outage, obstacle: string, leftMs = 0): void {
+    const { view, clock, logger } = this.#node;
+    const isNews = outage.verdict?.obstacle !== obstacle;
+    outage.verdict = { obstacle, dueMs: clock.monoMs() + leftMs };
+    if (!isNews) return;
+    const nodes = outage.down.map((id) => view.nameOf(id)).join();
+    if (obstacle === "") logger.warn("removal_pending", { nodes, leftMs: Math.ceil(leftMs) });
+    else logger.warn("removal_blocked", { nodes, reason: obstacle });
+  }
+
+  async #remove(proposal: Proposal, confirm?: () => void): Promise<void> {
+    const { view, logger, events } = this.#node;
+    const nodes = proposal.lost.map((id) => view.nameOf(id)).sort();
+    const { version } = await this.#layouts.propose(proposal, confirm);
+    logger.warn("dead_members_removed", { version, nodes: nodes.join() });
+    events.deadRemoved.tell(nodes);
+  }
+}

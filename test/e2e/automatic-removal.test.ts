@@ -1,0 +1,49 @@
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { explain, put, until, untilAllUp } from "../support/cluster-eyes.ts";
+import { type ClusterProcess, hutch, withCluster, withDirectory } from "./node-process.ts";
+
+const KEYS = Array.from({ length: 60 }, (_, at) => `k${at}`);
+const REMAINING = [0, 1, 2];
+const WAIT_MS = 90_000;
+
+/** The keys that one of the remaining nodes lacks. Unlike a read, this repairs nothing. */
+async function incomplete(cluster: ClusterProcess): Promise<string[]> {
+  const keys: string[] = [];
+  for (const key of KEYS) {
+    const { owners, equal } = await explain(cluster, 0, "app", key);
+    const holders = owners.filter(({ stateHash }) => stateHash !== "").map(({ node }) => node);
+    if (!equal || holders.sort().join() !== "n1,n2,n3") keys.push(key);
+  }
+  return keys;
+}
+
+async function loseOne(cluster: ClusterProcess, audited: () => Promise<string>): Promise<void> {
+  await untilAllUp(cluster);
+  for (const key of KEYS) expect((await put(cluster.key(0, "app", key), key)).status).toBe(204);
+  expect(await incomplete(cluster)).not.toEqual([]);
+  await cluster.kill(3);
+  const status = async () => (await hutch(["status", "--url", cluster.url(0)])).stdout;
+  await until("status counts down", status, (text) => /n4 will be removed in/.test(text), WAIT_MS);
+  await until("the audit has it", audited, (text) => text.includes(`"remove n4"`), WAIT_MS);
+  const lacking = () => incomplete(cluster);
+  await until("all keys have three replicas", lacking, (keys) => keys.length === 0, WAIT_MS);
+  const headers = { "X-Consistency": "ALL" };
+  for (const key of KEYS)
+    expect(await (await fetch(cluster.key(0, "app", key), { headers })).text()).toBe(key);
+  const logs = REMAINING.map((index) => cluster.node(index).log());
+  await cluster.stop();
+  expect((await Promise.all(logs)).join()).toContain("dead_members_removed");
+}
+
+test("four nodes lose one for good, and return to three replicas of every key", async () => {
+  await withDirectory(async (directory) => {
+    const auditOf = (index: number): string => join(directory, `audit${index}.log`);
+    const audited = async () => REMAINING.map((at) => readFileSync(auditOf(at), "utf8")).join();
+    await withCluster(4, (cluster) => loseOne(cluster, audited), {
+      args: ["--partitions", "16", "--remove-dead-after", "15s"],
+      argsOf: (index) => ["--audit-log", auditOf(index)],
+    });
+  });
+}, 240_000);

@@ -1,0 +1,92 @@
+/** Mistakes in the automatic removal of members that stay down. */
+import type { PlantedBug } from "./bugs.ts";
+
+const REMOVAL = "cluster/layout/automatic-removal.ts";
+const CONDITIONS = "cluster/layout/removal-conditions.ts";
+
+export const REMOVALS: readonly PlantedBug[] = [
+  {
+ name: "removes-two-hosts",
+ what: "Any minority of the hosts may be removed.",
+ foundBy: "automatic removal",
+ firstSeed: 3,
+ edits: [{ file: CONDITIONS, find: 'affected.length > 1', replace: 'affected.length * 2 >= hostsOf(view.layout).length' }],
+ },
+  {
+ name: "countdown-survives-return",
+ what: "The countdown goes on when some of the members return.",
+ foundBy: "automatic removal",
+ firstSeed: 3,
+ edits: [{ file: REMOVAL, find: 'sinceMs: clock.monoMs() };', replace: 'sinceMs: view.down.length < this.#outage.down.length ? this.#outage.sinceMs : clock.monoMs() };' }],
+ },
+  {
+ name: "countdown-counts-pause",
+ what: "The time in which a process was paused counts as downtime.",
+ foundBy: "automatic removal",
+ firstSeed: 5,
+ edits: [{ file: REMOVAL, find: 'events.paused.on(() => this.#countAgain());', replace: '' }],
+ },
+  {
+ name: "fastest-clock-removes",
+ what: "The first host whose time is up decides.",
+ foundBy: "automatic removal",
+ firstSeed: 6,
+ edits: [{ file: CONDITIONS, find: '[Math.floor(votes.length / 2)]', replace: '[0]' }],
+ },
+  {
+ name: "removal-ignores-bucket-n",
+ what: "Only the default replication factor is checked.",
+ foundBy: "automatic removal",
+ firstSeed: 8,
+ edits: [{ file: CONDITIONS, find: 'for (const n of factors)', replace: 'for (const n of factors.slice(0, 1))' }],
+ },
+  {
+ name: "removal-fills-disks",
+ what: "Any free disk space counts as enough.",
+ foundBy: "automatic removal",
+ firstSeed: 9,
+ edits: [{ file: CONDITIONS, find: 'SPACE_FACTOR = 2', replace: 'SPACE_FACTOR = 0' }],
+ },
+  {
+ name: "removal-drops-staged",
+ what: "A removal discards the changes that an operator has staged.",
+ foundBy: "automatic removal",
+ firstSeed: 10,
+ edits: [{ file: CONDITIONS, find: 'staged.size > 0', replace: 'false' }],
+ },
+  {
+ name: "removal-without-consent",
+ what: "A member without the setting is outvoted.",
+ foundBy: "automatic removal",
+ firstSeed: 11,
+ edits: [{ file: CONDITIONS, find: 'report.leftMs === undefined', replace: 'false' }],
+ },
+  {
+ name: "removal-not-confirmed",
+ what: "The proposer does not check again during the vote.",
+ foundBy: "automatic removal",
+ firstSeed: 12,
+ edits: [{ file: REMOVAL, find: 'propose(proposal, confirm)', replace: 'propose(proposal)' }],
+ },
+  {
+ name: "removal-left-open",
+ what: "An accepted removal waits for the next layout change.",
+ foundBy: "automatic removal",
+ firstSeed: 13,
+ edits: [{ file: REMOVAL, find: 'await this.#completeInterrupted();', replace: '' }],
+ },
+  {
+ name: "removal-underreplicates",
+ what: "The nodes are counted before the removal.",
+ foundBy: "automatic removal",
+ firstSeed: 14,
+ edits: [{ file: CONDITIONS, find: 'remaining.length < most', replace: 'members.length < most' }],
+ },
+  {
+ name: "removal-narrows-zones",
+ what: "The zones are counted before the removal.",
+ foundBy: "automatic removal",
+ firstSeed: 15,
+ edits: [{ file: CONDITIONS, find: 'zoneLevels(remaining)', replace: 'zoneLevels(members)' }],
+ },
+];

@@ -1,0 +1,8 @@
+import { expect, test } from "bun:test";
+import { REMOVAL_SCENARIOS, runRemoval } from "../support/scenarios/removal-run.ts";
+
+test.each(REMOVAL_SCENARIOS.map(([name], at) => [name, at + 1] as const))(
+  "automatic removal: %s",
+  (_, seed) => expect(runRemoval(seed)).toBe(""),
+  120_000,
+);
