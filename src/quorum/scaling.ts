@@ -8,6 +8,8 @@ export interface ScaleLimits {
   readonly max: number;
   /** The target requests per second of a node, whatever its utilization; 0 for as many as it can serve. */
   readonly perNode: number;
+  /** The longest estimated rebalancing that the load may cause; two hours if omitted. */
+  readonly changeMsMax?: number;
 }
 
 export interface ScaleQuestion extends ScaleLimits {

@@ -66,3 +66,8 @@ export const WINDOW_OPTION = [
   "period of load to judge, 30s to 1h. Nodes are added after a quarter of it, and removed after all of it " +
     "(default: 30m)",
 ] as const;
+export const CHANGE_TIME_OPTION = [
+  "--max-change-time <TIME>",
+  "longest estimated rebalancing to start. A node is removed only if it could be added again in this time " +
+    "(default: 2h)",
+] as const;

@@ -10,12 +10,13 @@ import { note, visible } from "../console/terminal.ts";
 /** The most nodes that a layout can have. */
 export const NODES_MAX = 1024;
 const REQUESTS_MAX = 1e9;
+const CHANGE_MS = { min: 1000, max: 30 * 86_400_000 } as const;
 const WINDOW_MS = { min: 30_000, max: 3_600_000, usual: 1_800_000 } as const;
 /** Only the newest seconds change the advice, so more frequent polls would show nothing new. */
 const SPANS = 30;
 const LOOK_MS_MAX = 10_000;
 
-/** `--per-node` and `--window`. @throws HutchError `bad-config` */
+/** `--per-node`, `--window` and `--max-change-time`. @throws HutchError `bad-config` */
 export function questionFrom(
   options: Options,
   { min, max }: Pick<ScaleLimits, "min" | "max">,
@@ -23,13 +24,16 @@ export function questionFrom(
   const perNode = numberIfGiven(options, "perNode", REQUESTS_MAX) ?? 0;
   const windowMs =
     durationIfGiven(options, "window", WINDOW_MS.min, WINDOW_MS.max) ?? WINDOW_MS.usual;
-  return { min, max, perNode, windowMs };
+  const changeMsMax = durationIfGiven(options, "maxChangeTime", CHANGE_MS.min, CHANGE_MS.max);
+  return { min, max, perNode, windowMs, ...(changeMsMax !== undefined && { changeMsMax }) };
 }
 
 export async function askAdvice(client: Client, question: ScaleQuestion): Promise<ScaleSummary> {
-  const { min, max, perNode, windowMs } = question;
+  const { min, max, perNode, windowMs, changeMsMax } = question;
   const query = new URLSearchParams({ min: `${min}`, max: `${max}`, window: `${windowMs}ms` });
   if (perNode > 0) query.set("perNode", `${perNode}`);
+  // A node of an earlier release refuses this parameter.
+  if (changeMsMax !== undefined) query.set("maxChangeTime", `${changeMsMax}ms`);
   // The response comes from our own server, and its OpenAPI document defines the fields.
   return (await client.json(`/v1/cluster/scale?${query}`)) as ScaleSummary;
 }
@@ -82,6 +86,11 @@ export interface Hand {
   isOver?(): boolean;
 }
 
+/** The change or the reason to wait, without the figures that differ at each look; "" if there is neither. */
+function gistOf({ nodes, wanted, hold }: ScaleSummary): string {
+  return wanted === nodes ? hold.replace(/(^| )\d\S*/g, "") : `${nodes}>${wanted}`;
+}
+
 /** An unresponsive node or a failing actuator is reported once, and retried. */
 export async function followAdvice(
   client: () => Client,
@@ -89,14 +98,14 @@ export async function followAdvice(
   hand: Hand,
 ): Promise<void> {
   let told = "";
-  const tell = (text: string): void => {
-    if (text !== told && text !== "") note(text);
-    told = text;
+  const tell = (text: string, gist = text): void => {
+    if (gist !== told && gist !== "") note(text);
+    told = gist;
   };
   while (hand.isOver?.() !== true) {
     try {
       const advice = await askAdvice(client(), question);
-      tell(advice.wanted === advice.nodes ? "" : adviceText(advice));
+      tell(adviceText(advice), gistOf(advice));
       await hand.follow(advice);
     } catch (error) {
       if (hand.isOver?.() !== true) tell(`hutch: ${visible(messageOf(error))}`);

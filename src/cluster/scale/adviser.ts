@@ -4,7 +4,7 @@
  *
  *   load    the target is 1: the highest of busy, requests, memory and disk, each as a fraction of its limit
  *   up      above 1.1 in each of the last 7 spans: as many nodes as bring it back to 1
- *   down    with one node less below 0.8 in each of the 30: one node less
+ *   down    with one node less below 0.8 in each of the 30: one node less, if it could be added again
  *   hold    the reason why a change has to wait
  *
  * A joining node costs the others time, and takes its share only after rebalancing. So a five-minute spike changes
@@ -13,6 +13,7 @@
  */
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { ScaleAdvice, ScaleLimits, ScaleSignal } from "../../quorum/scaling.ts";
+import { SHARE_MIN } from "../pacing/background-pace.ts";
 
 export const SPAN_COUNT = 30;
 /** A load that lasts for 5 spans touches 6 of them. */
@@ -29,11 +30,10 @@ const FULL = 0.6;
 const GROWTH_MAX = 1.5;
 /** Other autoscalers ignore a change of a tenth or less. */
 const GROWTH_MIN = 1.1;
-/** The rate at which a joining node receives data under load, and a leaving node sends it when idle. */
-const BYTES_PER_SECOND_IN = 2 * 1024 * 1024;
-const BYTES_PER_SECOND_OUT = 20 * 1024 * 1024;
+/** The rate at which one idle node fills another, as `bench depth --rows fill` measures it. */
+const FILL_BYTES_PER_SECOND = 35 * 1024 * 1024;
 /** An operator has to decide on longer changes, unless the disks are filling up. */
-const SECONDS_MAX = 7200;
+const DEFAULT_CHANGE_MS_MAX = 7_200_000;
 
 /** A node's average load in one span. */
 export interface LoadSpan {
@@ -77,8 +77,8 @@ export function advise(cluster: ClusterLoad, limits: ScaleLimits): ScaleAdvice {
   const [load, signal] = highest(newestSignals(nodes, limits));
   const isOutside = nodes.length < limits.min || nodes.length > limits.max;
   const target = isOutside ? towards(nodes.length, limits) : targetOf(cluster, limits, load);
-  const moves = movesTo(target, nodes);
-  const hold = holdOf(cluster, limits, { target, isOutside, seconds: moves.seconds });
+  const moves = movesBetween(nodes.length, target, nodes);
+  const hold = target === nodes.length ? overloadHold(cluster, limits, load) : holdOf(cluster, limits, { target, isOutside });
   return {
     nodes: nodes.length,
     wanted: hold === "" ? target : nodes.length,
@@ -106,7 +106,7 @@ function towards(count: number, { min }: ScaleLimits): number {
 function targetOf({ nodes, copies }: ClusterLoad, limits: ScaleLimits, load: number): number {
   const count = nodes.length;
   const isHigh = eachSpan(SPANS_UP, (at) => highest(signalsAt(nodes, at, limits))[0] > LOAD_HIGH);
-  if (isHigh) return Math.min(limits.max, grown(count, load));
+  if (isHigh) return stepTowards(Math.min(limits.max, grown(count, load)), nodes, limits);
   if (count <= Math.max(limits.min, copies)) return count;
   const share = count / (count - 1);
   const isLow = eachSpan(SPAN_COUNT, (at) => {
@@ -115,6 +115,15 @@ function targetOf({ nodes, copies }: ClusterLoad, limits: ScaleLimits, load: num
     return Math.max(memory, disk) * share <= 1 && Math.max(busy, requests) * share < LOAD_LOW;
   });
   return isLow ? count - 1 : count;
+}
+
+/** The largest step that ends in time, or else the smallest one. Disks that fill up get the whole step. */
+function stepTowards(wanted: number, nodes: readonly NodeLoad[], limits: ScaleLimits): number {
+  if (fullestDisk(nodes) > LOAD_HIGH) return wanted;
+  const count = nodes.length;
+  let target = wanted;
+  while (target > count + 1 && isTooLong(movesBetween(count, target, nodes), limits)) target--;
+  return target;
 }
 
 function grown(count: number, load: number): number {
@@ -168,12 +177,13 @@ function mean(values: readonly number[]): number {
 }
 
 /** Estimates the bytes that rebalancing moves, and how long its slowest node takes. */
-function movesTo(target: number, nodes: readonly NodeLoad[]): ScaleAdvice["moves"] {
+function movesBetween(count: number, target: number, nodes: readonly NodeLoad[]): ScaleAdvice["moves"] {
   const stored = nodes.reduce((sum, { bytes }) => sum + bytes, 0);
-  const change = target - nodes.length;
+  const change = target - count;
   // Each joining node will have an equal share of the data, and each leaving node has one now.
-  const share = stored / Math.max(1, target, nodes.length);
-  const rate = change > 0 ? BYTES_PER_SECOND_IN : BYTES_PER_SECOND_OUT;
+  const share = stored / Math.max(1, target, count);
+  // Nodes are added under load, when each sender has only its least share of time for all of them.
+  const rate = FILL_BYTES_PER_SECOND * (change > 0 ? Math.min(1, (count * SHARE_MIN) / change) : 1);
   const seconds = change === 0 ? 0 : Math.round(share / rate);
   return { bytes: Math.round(share * Math.abs(change)), seconds };
 }
@@ -182,16 +192,21 @@ interface Plan {
   readonly target: number;
   /** The number of nodes is outside the allowed range, regardless of load. */
   readonly isOutside: boolean;
-  readonly seconds: number;
+}
+
+/** Why a cluster gets no further node although its load is high; "" if it is not. */
+function overloadHold({ nodes, spanMs }: ClusterLoad, { max }: ScaleLimits, load: number): string {
+  if (load <= LOAD_HIGH) return "";
+  if (nodes.length >= max) return `more nodes are needed, but the maximum is ${max}`;
+  return `the load has to stay above ${LOAD_HIGH} for ${formatDurationMs(SPANS_UP * spanMs)}`;
 }
 
 /** Why the cluster should not change to `target` nodes yet; "" if nothing has to wait. */
 function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   const { nodes, obstacle, copies, settledSpans, spanMs } = cluster;
-  const { target, isOutside, seconds } = plan;
+  const { target, isOutside } = plan;
   const isMore = target > nodes.length;
   const disk = fullestDisk(nodes);
-  if (target === nodes.length) return "";
   if (obstacle !== "") return obstacle;
   // Overloaded nodes cause hints too, so hints do not hold back scaling up.
   if (!isMore && cluster.hints > 0) return `${cluster.hints} writes still wait for their replicas`;
@@ -210,6 +225,17 @@ function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   if (isMore && disk > LOAD_HIGH) return "";
   if (isMore && cluster.isMachineFull && limits.perNode === 0)
     return "all nodes run on one machine, which has no idle core for another one";
-  if (seconds > SECONDS_MAX) return `it would take about ${Math.round(seconds / 3600)} hours`;
-  return "";
+  if (isMore) return durationHold("it", movesBetween(nodes.length, target, nodes), limits);
+  // The way back is never the faster one.
+  return durationHold("adding the node again", movesBetween(target, nodes.length, nodes), limits);
+}
+
+function isTooLong({ seconds }: ScaleAdvice["moves"], { changeMsMax }: ScaleLimits): boolean {
+  return seconds * 1000 > (changeMsMax ?? DEFAULT_CHANGE_MS_MAX);
+}
+
+function durationHold(what: string, moves: ScaleAdvice["moves"], limits: ScaleLimits): string {
+  if (!isTooLong(moves, limits)) return "";
+  const time = formatDurationMs(Math.ceil(moves.seconds / 60) * 60_000);
+  return `${what} would take about ${time}, which is above --max-change-time`;
 }

@@ -31,6 +31,7 @@ const REQUESTS_MAX = 1e9;
 const WINDOW_SECONDS_MIN = 30;
 const WINDOW_SECONDS_MAX = 3600;
 const WINDOW_SECONDS = 1800;
+const CHANGE_SECONDS_MAX = 30 * 86_400;
 
 const name = z.string().min(1).max(NAME_LENGTH_MAX);
 /** The strings that `--dc`, `--rack` and `--host` take. */
@@ -81,6 +82,7 @@ const SCALE_QUERY = z.object({
   window: spelledSeconds(z.number().min(WINDOW_SECONDS_MIN).max(WINDOW_SECONDS_MAX))
     .optional()
     .describe("period of load to judge, 30s to 1h, 30m by default"),
+  maxChangeTime: spelledSeconds(z.number().min(1).max(CHANGE_SECONDS_MAX)).optional().describe("longest estimated rebalancing to recommend, 1s to 30d, 2h by default"),
 });
 const RING_QUERY = z.object({
   key: z.string().optional().describe("bucket/key"),
@@ -230,7 +232,8 @@ function questionOf({ query }: Exchange): ScaleQuestion {
   const texts = query.names().map((name) => [name, query.text(name)] as const);
   const asked = SCALE_QUERY.parse(Object.fromEntries(texts)); // it was looked at before
   const { min = 1, max = NODES_MAX, perNode = 0, window = WINDOW_SECONDS } = asked;
-  if (min <= max) return { min, max, perNode, windowMs: window * 1000 };
+  const limit = asked.maxChangeTime !== undefined && { changeMsMax: asked.maxChangeTime * 1000 };
+  if (min <= max) return { min, max, perNode, windowMs: window * 1000, ...limit };
   throw new HutchError("bad-request", `Cannot advise from ${min} to ${max} nodes: want min <= max`);
 }
 

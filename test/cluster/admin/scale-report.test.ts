@@ -105,7 +105,7 @@ test("ScaleReport.summary() asks every member, and shows the load of each", asyn
     load: 1.33,
     because: "busy",
     hold: "",
-    moves: { bytes: 805_306_368, seconds: 384 },
+    moves: { bytes: 805_306_368, seconds: 73 },
     of: [
       { node: "n1", load: 1.5, weight: 1 },
       { node: "n2", load: 1.5, weight: 1 },

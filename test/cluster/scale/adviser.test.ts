@@ -48,7 +48,7 @@ describe("advise() asks for", () => {
     ["no less where it would not", many(5, { busy: 0.2, memory: 0.55 }), 5, "memory"],
     ["no less where it would be high then", many(5, { busy: 0.4 }), 5, "busy"],
     ["no less than copies want", many(3, { busy: 0.01 }), 3, "memory"],
-    ["at most max", many(12, { busy: 1 }), 12, "busy"],
+    ["at most max", many(11, { busy: 1 }), 12, "busy"],
     [
       "more for want of memory on one node",
       [...many(4, {}), nodeWith({ memory: 0.7 })],
@@ -103,9 +103,12 @@ describe("advise() holds back", () => {
     ["growth on a full machine", clusterOf(high, { isMachineFull: true }), /no idle core/],
     [
       "what takes hours",
-      clusterOf(many(4, { busy: 0.9 }, { bytes: 40 * GIB, diskBytes: 400 * GIB })),
-      /^it would take about 4 hours$/,
+      clusterOf(many(4, { busy: 0.9 }, { bytes: 200 * GIB, diskBytes: 2000 * GIB })),
+      /^it would take about 196m, which is above --max-change-time$/,
     ],
+    ["shrinking that it would not reverse", clusterOf(many(4, { busy: 0.1 }, { bytes: 100 * GIB, diskBytes: 2000 * GIB })), /^adding the node again would take about 163m/],
+    ["growth beyond max", clusterOf(many(12, { busy: 1 })), /but the maximum is 12$/],
+    ["growth for a load that has just begun", clusterOf(many(4, {}, { spans: [{ ...CALM, busy: 1 }] })), /above 1.1 for 7m$/],
     [
       "fewer nodes than copies",
       clusterOf(many(5, {}), { copies: 5 }),
@@ -129,6 +132,24 @@ describe("advise() holds back", () => {
       isMachineFull: true,
     });
     expect(advise(full, LIMITS)).toMatchObject({ wanted: 6, because: "disk", hold: "" });
+  });
+});
+
+describe("advise() with much data", () => {
+  const wantedOf = (count: number, busy: number, totalGib: number, limits = LIMITS): number => {
+    const sizes = { bytes: (totalGib * GIB) / count, diskBytes: 1e6 * GIB };
+    return advise(clusterOf(many(count, { busy }, sizes)), limits).wanted;
+  };
+
+  test("grows three nodes of up to 98 GiB, and larger ones if it may take longer", () => {
+    expect([98, 99].map((gib) => wantedOf(3, 1, 3 * gib))).toEqual([4, 3]);
+    expect(wantedOf(3, 1, 3 * 99, { ...LIMITS, changeMsMax: 3 * 3_600_000 })).toBe(4);
+  });
+
+  test("shrinks exactly the clusters that it would grow again", () => {
+    for (let count = 4; count <= LIMITS.max; count++)
+      for (let gib = 1; gib < 10_000; gib *= 1.3)
+        expect(wantedOf(count, 0.01, gib) < count).toBe(wantedOf(count - 1, 1, gib) >= count);
   });
 });
 
