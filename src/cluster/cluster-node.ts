@@ -70,7 +70,7 @@ export class ClusterNode {
     const buckets = new BucketExchange(node);
     this.ring = new RingChange(node, antiEntropy, buckets);
     const { layouts } = this.ring;
-    this.removal = new AutomaticRemoval(node, layouts);
+    this.removal = new AutomaticRemoval(node, peers, layouts);
     const membership = new NodeMembership(node, peers, datagrams, antiEntropy, layouts, buckets);
     node.stages.checkPause = () => membership.guard.check();
     const coordinator = new Coordinator(node, buckets, membership.guard, layouts);

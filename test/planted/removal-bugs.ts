@@ -13,11 +13,11 @@ export const REMOVALS: readonly PlantedBug[] = [
  edits: [{ file: CONDITIONS, find: 'affected.length > 1', replace: 'affected.length * 2 >= hostsOf(view.layout).length' }],
  },
   {
- name: "countdown-survives-return",
- what: "The countdown goes on when some of the members return.",
+ name: "removal-before-settling",
+ what: "The last host to return from a network partition is overdue at once.",
  foundBy: "automatic removal",
  firstSeed: 3,
- edits: [{ file: REMOVAL, find: 'sinceMs: clock.monoMs() };', replace: 'sinceMs: view.down.length < this.#outage.down.length ? this.#outage.sinceMs : clock.monoMs() };' }],
+edits: [{ file: "cluster/layout/outage.ts", find: 'SETTLE_MS_MAX = 300_000', replace: 'SETTLE_MS_MAX = 0' }],
  },
   {
  name: "countdown-counts-pause",
@@ -34,6 +34,7 @@ export const REMOVALS: readonly PlantedBug[] = [
  edits: [{ file: CONDITIONS, find: '[Math.floor(votes.length / 2)]', replace: '[0]' }],
  },
   {
+name: "wrong-clock-removed", what: "A member that refuses links because of its clock counts as dead.", foundBy: "automatic removal", firstSeed: 7, edits: [{ file: REMOVAL, find: "?.refusedMs ?? -Infinity) > sinceMs", replace: "?.refusedMs ?? -Infinity) > Infinity" }] }, {
  name: "removal-ignores-bucket-n",
  what: "Only the default replication factor is checked.",
  foundBy: "automatic removal",

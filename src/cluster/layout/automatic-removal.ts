@@ -1,7 +1,7 @@
 /**
  * Removes the members of one host that have been down for `remove-dead-after` (automatic removal).
  *
- *   every member     counts for how long the same members have been down, and reports that on request
+ *   every member     counts the downtime (`outage.ts`), and reports that on request
  *   the first one    collects the reports, checks `removal-conditions.ts`, and proposes the next layout
  *   any voter        completes a removal that it has accepted, if the vote was interrupted
  *
@@ -16,13 +16,16 @@ import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { layoutHash } from "../../ring/layout.ts";
 import { nextLayout } from "../../ring/next-layout.ts";
 import { copiesIn } from "../buckets/replica-count.ts";
+import { readClock } from "../clocks/clock-messages.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Mechanism } from "../node/mechanism.ts";
 import { Routine } from "../pacing/routine.ts";
+import type { PeerClient } from "../peers/peer-client.ts";
 import { type Topics, hear, survey } from "../peers/topics.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { LayoutManager } from "./layout-manager.ts";
 import type { Proposal } from "./layout-vote.ts";
+import { Outage } from "./outage.ts";
 import {
   OUTAGE_REPORT,
   type OutageReport,
@@ -39,29 +42,33 @@ const CHECKS_PER_DELAY = 20;
 const CHECK_EVERY_MS_MIN = 500;
 const CHECK_EVERY_MS_MAX = 30_000;
 const REPORT_TIMEOUT_MS = 2000;
+/** A refused link shows a running member for at least this long, which is well above the pause between two dials. */
+const REFUSAL_MS_MIN = 10_000;
 /** Further members wait for their turn. */
 const REQUESTS_MAX = 64;
 
-/** A time in which this process has run without a pause, and the same members have been down. */
-interface Outage {
-  readonly down: readonly NodeId[];
-  readonly sinceMs: number;
-  /** The result of the last check, on the member that proposes. */
-  verdict?: { readonly obstacle: string; readonly dueMs: number };
+/** The result of the last check, on the member that proposes. */
+interface Verdict {
+readonly outage: Outage;
+readonly obstacle: string;
+readonly dueMs: number;
 }
 
 export class AutomaticRemoval implements Mechanism {
   readonly topics: Topics = { outage: async () => OUTAGE_REPORT.encode(this.#report()) };
   readonly #node: LocalNode;
+  readonly #peers: PeerClient;
   readonly #layouts: LayoutManager;
   readonly #afterMs: number;
   readonly #checking: Routine;
-  #outage: Outage = { down: [], sinceMs: 0 };
+  #outage = new Outage([], 0);
+  #verdict: Verdict | undefined;
   /** The version of the removal that this node had accepted at the last check. */
   #acceptedVersion: number | undefined;
 
-  constructor(node: LocalNode, layouts: LayoutManager) {
+  constructor(node: LocalNode, peers: PeerClient, layouts: LayoutManager) {
     this.#node = node;
+this.#peers = peers;
     this.#layouts = layouts;
     this.#afterMs = node.config.removeDeadAfterMs;
     const everyMs = Math.max(CHECK_EVERY_MS_MIN, this.#afterMs / CHECKS_PER_DELAY);
@@ -76,7 +83,8 @@ export class AutomaticRemoval implements Mechanism {
     this.#countAgain();
     events.paused.on(() => this.#countAgain());
     events.viewChanged.on(() => {
-      if (this.#node.view.down.toSorted().join() !== this.#outage.down.join()) this.#countAgain();
+      const { view, clock } = this.#node;
+this.#outage = this.#outage.next(view.down, view.planned.size, clock.monoMs());
     });
     this.#checking.start();
   }
@@ -89,10 +97,11 @@ export class AutomaticRemoval implements Mechanism {
   pending(): PendingRemoval | undefined {
     if (!this.#isProposer()) return undefined;
     const { view, clock } = this.#node;
-    const { down, sinceMs, verdict } = this.#outage;
-    const dueMs = verdict?.dueMs ?? sinceMs + this.#afterMs;
+    const outage = this.#outage;
+const verdict = this.#verdict?.outage === outage ? this.#verdict : undefined;
+    const dueMs = verdict?.dueMs ?? outage.dueMs(this.#afterMs);
     return {
-      nodes: down.map((id) => view.nameOf(id)).sort(),
+      nodes: outage.down.map((id) => view.nameOf(id)).sort(),
       leftMs: Math.max(0, Math.ceil(dueMs - clock.monoMs())),
       obstacle: verdict?.obstacle ?? this.#localObstacle(),
     };
@@ -100,7 +109,7 @@ export class AutomaticRemoval implements Mechanism {
 
   #countAgain(): void {
     const { view, clock } = this.#node;
-    this.#outage = { down: view.down.toSorted(), sinceMs: clock.monoMs() };
+    this.#outage = new Outage(view.down, clock.monoMs());
   }
 
   #isProposer(): boolean {
@@ -110,9 +119,9 @@ export class AutomaticRemoval implements Mechanism {
 
   #report(): OutageReport {
     const { view, clock, copies, store } = this.#node;
-    const { down, sinceMs } = this.#outage;
+    const { down } = this.#outage;
     const { tableBytes, walBytes } = store.stats();
-    const leftMs = Math.max(0, sinceMs + this.#afterMs - clock.monoMs());
+    const leftMs = Math.max(0, this.#outage.dueMs(this.#afterMs) - clock.monoMs());
     return {
       leftMs: this.#afterMs === 0 ? undefined : leftMs,
       down,
@@ -133,7 +142,7 @@ export class AutomaticRemoval implements Mechanism {
       this.#node.store.reportDamage(thrown);
       this.#node.logger.warn("removal_failed", { reason: messageOf(thrown) });
       const obstacle = `the last attempt has failed (${messageOf(thrown)})`;
-      outage.verdict = { obstacle, dueMs: 0 };
+      this.#verdict = { outage, obstacle, dueMs: 0 };
     }
   }
 
@@ -150,7 +159,7 @@ export class AutomaticRemoval implements Mechanism {
 
   async #removeIfDue(outage: Outage): Promise<void> {
     const { view } = this.#node;
-    const known = this.#localObstacle();
+    const known = this.#localObstacle() || (await this.#signOfLife(view));
     if (known !== "") return this.#note(outage, known);
     const own = this.#report();
     const reports = await this.#survey(view, own);
@@ -171,6 +180,15 @@ export class AutomaticRemoval implements Mechanism {
   #localObstacle(): string {
     const { view } = this.#node;
     return membershipObstacle(view) || replicaObstacle(view, this.#factors());
+  }
+
+  /** With a cluster key, a member with a wrong clock seems down, but it shows its clock when it refuses a link. */
+  async #signOfLife(view: ClusterView): Promise<string> {
+    const readings = await survey(view.down, (id) => readClock(this.#node, id));
+    const sinceMs = this.#node.clock.monoMs() - Math.max(this.#afterMs, REFUSAL_MS_MIN);
+    const running = view.down.find((id) => readings.has(id) || (this.#peers.clockRefusalOf(id)?.refusedMs ?? -Infinity) > sinceMs);
+    if (running === undefined) return "";
+    return `${view.nameOf(running)} still responds, so check its clock and its firewall`;
   }
 
   /** A cache has no stored keys to lose. */
@@ -199,8 +217,8 @@ export class AutomaticRemoval implements Mechanism {
 
   #note(outage: Outage, obstacle: string, leftMs = 0): void {
     const { view, clock, logger } = this.#node;
-    const isNews = outage.verdict?.obstacle !== obstacle;
-    outage.verdict = { obstacle, dueMs: clock.monoMs() + leftMs };
+    const isNews = this.#verdict?.outage !== outage || this.#verdict.obstacle !== obstacle;
+    this.#verdict = { outage, obstacle, dueMs: clock.monoMs() + leftMs };
     if (!isNews) return;
     const nodes = outage.down.map((id) => view.nameOf(id)).join();
     if (obstacle === "") logger.warn("removal_pending", { nodes, leftMs: Math.ceil(leftMs) });

@@ -15,6 +15,7 @@ const OVERDUE_MS = AFTER_MS + NOTICE_MS + 2000;
 const WAIT_MS_MAX = 90_000;
 const DAY_MS = 86_400_000;
 const KEYS_PER_ROUND = 16;
+const CLUSTER_KEY = new Uint8Array(32).fill(7);
 
 class RemovalRun {
   readonly cluster: SimCluster;
@@ -25,12 +26,14 @@ class RemovalRun {
   readonly audited: string[] = [];
   readonly #ids: readonly string[];
   readonly #keys: string[] = [];
+/** The members that should be removed by now. */
+#expected: readonly number[] = [];
 
   constructor(seed: number, options: SimClusterOptions) {
     this.prng = new Prng(`removal/${seed}`);
     const cluster = new SimCluster(`removal/${seed}`, {
       ...options,
-      ...(this.prng.pick([true, false]) && { key: new Uint8Array(32).fill(7) }),
+      ...(this.prng.pick([true, false]) && { key: CLUSTER_KEY }),
       flags: { removeDeadAfterMs: `${AFTER_MS}ms` },
       ports: () => ({ auditSink: (_, { who, act }) => void this.audited.push(`${who}: ${act}`) }),
     }).form();
@@ -69,13 +72,16 @@ class RemovalRun {
 
   keepsAll(forMs: number): void {
     this.cluster.world.run(forMs);
-    this.expect(this.removed() === "", `no member is removed, but index ${this.removed()} is`);
+    const [found, wanted] = [this.removed(), this.#expected.join()];
+this.expect(found === wanted, `the removed indexes are [${wanted}], not [${found}]`);
   }
 
   removes(nodes: readonly number[]): void {
-    this.cluster.waitFor("a removal", () => this.removed() !== "", WAIT_MS_MAX);
+const before = this.#expected.join();
+    this.cluster.waitFor("a removal", () => this.removed() !== before, WAIT_MS_MAX);
     for (const node of nodes) this.cluster.goes(node);
-    this.ends(nodes);
+    this.#expected = [...this.#expected, ...nodes].sort((a, b) => a - b);
+this.ends();
   }
 
   finds(code: string, text: string, via = this.others[0]): void {
@@ -93,7 +99,7 @@ class RemovalRun {
 
   returns(): void {
     this.cluster.restart(this.victim);
-    this.ends([]);
+    this.ends();
   }
 
   /** Calls `strike` when `node` has just got its n-th message of a vote. */
@@ -108,10 +114,10 @@ class RemovalRun {
     cluster.world.runUntil(reached.promise, WAIT_MS_MAX);
   }
 
-  ends(removed: readonly number[]): void {
+  ends(): void {
     const { cluster } = this;
     cluster.quiesce(WAIT_MS_MAX);
-    this.expect(this.removed() === removed.join(), `[${this.removed()}] equals [${removed}]`);
+    this.keepsAll(0);
     const via = cluster.present[0]!;
     for (const key of this.#keys) {
       const holders = cluster.explain(via, "app", key).owners.filter(({ dots }) => dots.length > 0);
@@ -155,7 +161,7 @@ function oneCutOff(run: RemovalRun): void {
   const isKept = keys > 0 && cluster.world.runUntil(kept) === keys;
   const hasTables = [...image.visible.keys()].some((path) => fileClass(path) === "table");
   run.expect(isKept && hasTables, "the removed node keeps its data");
-  run.ends([victim]);
+  run.ends();
 }
 
 /** The two share a rack, so every partition keeps its majority without them. */
@@ -169,7 +175,7 @@ function twoCutOff(run: RemovalRun): void {
   cluster.cutOff([rack]);
   run.keepsAll(AFTER_MS - NOTICE_MS);
   cluster.heal();
-  run.ends([]);
+  run.ends();
 }
 
 function powerCut(run: RemovalRun): void {
@@ -209,8 +215,9 @@ function wrongClock(run: RemovalRun): void {
   const stepMs = run.prng.pick([DAY_MS, -DAY_MS]);
   clock.step(stepMs);
   run.keepsAll(OVERDUE_MS);
+run.finds("removal-blocked", "still responds");
   clock.step(-stepMs);
-  run.ends([]);
+  run.ends();
 }
 
 function fewReplicas(run: RemovalRun): void {
@@ -261,7 +268,7 @@ function returnDuringVote(run: RemovalRun): void {
     cluster.restart(victim);
   });
   run.keepsAll(AFTER_MS);
-  run.ends([]);
+  run.ends();
 }
 
 function interruptedVote(run: RemovalRun): void {
@@ -275,10 +282,43 @@ function interruptedVote(run: RemovalRun): void {
   run.removes([victim]);
 }
 
-const blockedBy = (reason: string) => (run: RemovalRun) => {
-  run.isBlocked(reason);
+
+/** Each victim leads strong keys when it dies, and the others hold hints for it when it is removed. */
+function oneAfterAnother(run: RemovalRun): void {
+  const { cluster, others } = run;
+  const [via] = others;
+  run.send("PUT", "/v1/buckets/strong", { strong: true });
+  let round = 0;
+  const advanceStrongKeys = (): void => {
+    for (let at = 0; at < KEYS_PER_ROUND; at++) {
+      const path = `/v1/kv/strong/k${at}`;
+      run.expect(round === 0 || cluster.request(via, path).text === `${round}`, `${path} is ${round}`);
+      expectStatus(cluster.request(via, path, { method: "PUT", body: `${round + 1}` }), 204, path);
+    }
+    round++;
+  };
+  advanceStrongKeys();
+  for (const node of others.slice(1, 3)) {
+    cluster.powerLoss(node);
+    run.keepsAll(NOTICE_MS);
+    run.write(via);
+    run.expect(cluster.hintsAt(via).length > 0, "hints wait for the dead node");
+    if (run.prng.chance(0.5)) advanceStrongKeys();
+    run.removes([node]);
+    advanceStrongKeys();
+  }
+  run.isBlocked("too few nodes");
+  advanceStrongKeys();
   run.returns();
-};
+}
+
+function lastOfRack(run: RemovalRun): void {
+  run.cluster.powerLoss(2);
+  run.keepsAll(OVERDUE_MS);
+  run.finds("removal-blocked", "fewer racks", 0);
+  run.cluster.restart(2);
+  run.ends();
+}
 
 type Scenario = readonly [name: string, shape: SimClusterOptions, play: (run: RemovalRun) => void];
 
@@ -290,24 +330,17 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
   ["a power cut of all machines adds no time", { nodes: 4 }, powerCut],
   ["a pause of all processes adds no time", { nodes: 4 }, allPaused],
   ["one fast clock decides nothing", { nodes: 4 }, fastClock],
-  ["a node with a wrong clock stays", { nodes: 4 }, wrongClock],
+  ["a node with a wrong clock stays", { nodes: 4, key: CLUSTER_KEY }, wrongClock],
   ["a bucket without a majority blocks", { nodes: 4 }, fewReplicas],
   ["a lack of disk space blocks until it ends", { nodes: 4 }, fullDisk],
   ["a staged change blocks, and a cache does not", { nodes: 4, nodesPerHost: 4 }, stagedChange],
   ["a node without the setting blocks", { nodes: 5 }, oneWithoutSetting],
   ["a node that returns early in the vote stays", { nodes: 4 }, returnDuringVote],
   ["an interrupted vote is completed", { nodes: 4 }, interruptedVote],
-  ["three nodes stay three", { nodes: 3, nodesPerHost: 3 }, blockedBy("too few nodes")],
+  ["nodes that die one by one go until three are left", { nodes: 5, nodesPerHost: 5 }, oneAfterAnother],
   ["the last node of a third rack stays", { nodes: 5, racks: 3 }, lastOfRack],
 ];
 
-function lastOfRack(run: RemovalRun): void {
-  run.cluster.powerLoss(2);
-  run.keepsAll(OVERDUE_MS);
-  run.finds("removal-blocked", "fewer racks", 0);
-  run.cluster.restart(2);
-  run.ends([]);
-}
 
 /** Throws if an expectation fails. */
 export function runRemoval(seed: number): string {
