@@ -136,11 +136,21 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "report of an outage",
-covers: ["cluster/layout/removal-conditions.ts OUTAGE_REPORT"],
-valid: fc.record({
-leftMs: fc.option(whole, { nil: undefined }), down: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 3 }), layoutHash: fc.nat(), copiesVersion: fc.nat(), storedBytes: whole, spareBytes: whole }).map(OUTAGE_REPORT.encode),
-...OUTAGE_REPORT, refusals: ["decode"] }),
-decoder({
+    covers: ["cluster/layout/removal-conditions.ts OUTAGE_REPORT"],
+    valid: fc
+      .record({
+        leftMs: fc.option(whole, { nil: undefined }),
+        down: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 3 }),
+        layoutHash: fc.nat(),
+        copiesVersion: fc.nat(),
+        storedBytes: whole,
+        spareBytes: whole,
+      })
+      .map(OUTAGE_REPORT.encode),
+    ...OUTAGE_REPORT,
+    refusals: ["decode"],
+  }),
+  decoder({
     name: "strain of a node",
     covers: ["cluster/admin/strain.ts STRAIN_ANSWER"],
     valid: fc

@@ -15,11 +15,11 @@ test("/v1/cluster/scale asks with what the query says, and shows the advice", as
     of: [{ node: "n1", load: 1.3, weight: 1 }],
   });
   await jsonOf(await send(PATH));
-await jsonOf(await send(`${PATH}?maxChangeTime=6h`));
+  await jsonOf(await send(`${PATH}?maxChangeTime=6h`));
   expect(asked).toEqual([
     { min: 3, max: 8, perNode: 2000, windowMs: 300_000 },
     { min: 1, max: 1024, perNode: 0, windowMs: 1_800_000 },
-{ min: 1, max: 1024, perNode: 0, windowMs: 1_800_000, changeMsMax: 21_600_000 },
+    { min: 1, max: 1024, perNode: 0, windowMs: 1_800_000, changeMsMax: 21_600_000 },
   ]);
 });
 

@@ -10,7 +10,8 @@ import {
   clientCommand,
   jsonOption,
   oneMore,
-  CHANGE_TIME_OPTION, PER_NODE_OPTION,
+  CHANGE_TIME_OPTION,
+  PER_NODE_OPTION,
   viewCommand,
   WINDOW_OPTION,
   YES,
@@ -89,7 +90,7 @@ export const CHANGE_COMMANDS: Commands = {
       .option("--max <NUMBER>", "maximum number of nodes")
       .option(...PER_NODE_OPTION)
       .option(...WINDOW_OPTION)
-.option(...CHANGE_TIME_OPTION)
+      .option(...CHANGE_TIME_OPTION)
       .option(
         "--exec <PROGRAM>",
         "run this program to resize. It gets HUTCH_NODES and HUTCH_WANTED in its environment",

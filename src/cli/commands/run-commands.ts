@@ -3,7 +3,13 @@ import { Option } from "commander";
 import { briefHelp } from "../console/brief-help.ts";
 import { CLUSTER_SETTINGS, addSettingOptions, configFrom } from "../console/setting-options.ts";
 import { applyRuntimeSettings } from "../serve/runtime-settings.ts";
-import { type Commands, CONFIG_OPTION, CHANGE_TIME_OPTION, PER_NODE_OPTION, WINDOW_OPTION } from "./command-parts.ts";
+import {
+  type Commands,
+  CONFIG_OPTION,
+  CHANGE_TIME_OPTION,
+  PER_NODE_OPTION,
+  WINDOW_OPTION,
+} from "./command-parts.ts";
 
 export const RUN_COMMANDS: Commands = {
   serve(program) {
@@ -41,7 +47,7 @@ export const RUN_COMMANDS: Commands = {
       .option("--autoscale <MIN..MAX>", "add and remove nodes according to the load")
       .option(...PER_NODE_OPTION)
       .option(...WINDOW_OPTION)
-.option(...CHANGE_TIME_OPTION)
+      .option(...CHANGE_TIME_OPTION)
       .option("--kill <NODE>", "kill a node of the running cluster, as `kill -9` does")
       .option("--start <NODE>", "restart a killed node")
       .option("--clusters <NAMES>", "run several clusters (eu,us), with a linked bucket")

@@ -11,7 +11,8 @@ import { SYSTEMD_FILES } from "./systemd.generated.ts";
 export const BACKUP_DIRECTORY = "/var/backups/hutch";
 export const BACKUP_FILE = "backup.env";
 
-const OPTIONAL_SETTINGS = `# Removes a machine that stays down, and gives up the writes that only it holds. Set it on all machines.
+const OPTIONAL_SETTINGS = `# Removes a machine that stays down, and gives up the writes that only it holds.
+# Set it on all machines.
 #remove-dead-after = "1h"
 `;
 
@@ -84,7 +85,9 @@ function configText(deployment: Deployment, index: number): string {
     "peer-key": "key.pem",
     "peer-ca": "ca.pem",
   };
-  const lines = Object.entries(settings).map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`);
+  const lines = Object.entries(settings).map(
+    ([key, value]) => `${key} = ${JSON.stringify(value)}\n`,
+  );
   return lines.join("") + OPTIONAL_SETTINGS;
 }
 

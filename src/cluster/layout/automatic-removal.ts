@@ -25,7 +25,7 @@ import { type Topics, hear, survey } from "../peers/topics.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { LayoutManager } from "./layout-manager.ts";
 import type { Proposal } from "./layout-vote.ts";
-import { Outage } from "./outage.ts";
+import { Outage, SETTLE_MS_MAX } from "./outage.ts";
 import {
   OUTAGE_REPORT,
   type OutageReport,
@@ -42,16 +42,16 @@ const CHECKS_PER_DELAY = 20;
 const CHECK_EVERY_MS_MIN = 500;
 const CHECK_EVERY_MS_MAX = 30_000;
 const REPORT_TIMEOUT_MS = 2000;
-/** A refused link shows a running member for at least this long, which is well above the pause between two dials. */
-const REFUSAL_MS_MIN = 10_000;
+/** A call may fail before its link is refused, so the refusal must still count at the next check. */
+const REFUSAL_MS_MAX = 2 * CHECK_EVERY_MS_MAX;
 /** Further members wait for their turn. */
 const REQUESTS_MAX = 64;
 
 /** The result of the last check, on the member that proposes. */
 interface Verdict {
-readonly outage: Outage;
-readonly obstacle: string;
-readonly dueMs: number;
+  readonly outage: Outage;
+  readonly obstacle: string;
+  readonly dueMs: number;
 }
 
 export class AutomaticRemoval implements Mechanism {
@@ -63,12 +63,16 @@ export class AutomaticRemoval implements Mechanism {
   readonly #checking: Routine;
   #outage = new Outage([], 0);
   #verdict: Verdict | undefined;
+  /** Since when this node has called the members of this outage at every check. */
+  #calling: { readonly outage: Outage; readonly sinceMs: number } | undefined;
+  /** When a member that seemed down last responded. */
+  #respondedMs = -Infinity;
   /** The version of the removal that this node had accepted at the last check. */
   #acceptedVersion: number | undefined;
 
   constructor(node: LocalNode, peers: PeerClient, layouts: LayoutManager) {
     this.#node = node;
-this.#peers = peers;
+    this.#peers = peers;
     this.#layouts = layouts;
     this.#afterMs = node.config.removeDeadAfterMs;
     const everyMs = Math.max(CHECK_EVERY_MS_MIN, this.#afterMs / CHECKS_PER_DELAY);
@@ -84,7 +88,7 @@ this.#peers = peers;
     events.paused.on(() => this.#countAgain());
     events.viewChanged.on(() => {
       const { view, clock } = this.#node;
-this.#outage = this.#outage.next(view.down, view.planned.size, clock.monoMs());
+      this.#outage = this.#outage.next(view.down, view.planned.size, clock.monoMs());
     });
     this.#checking.start();
   }
@@ -98,7 +102,7 @@ this.#outage = this.#outage.next(view.down, view.planned.size, clock.monoMs());
     if (!this.#isProposer()) return undefined;
     const { view, clock } = this.#node;
     const outage = this.#outage;
-const verdict = this.#verdict?.outage === outage ? this.#verdict : undefined;
+    const verdict = this.#verdict?.outage === outage ? this.#verdict : undefined;
     const dueMs = verdict?.dueMs ?? outage.dueMs(this.#afterMs);
     return {
       nodes: outage.down.map((id) => view.nameOf(id)).sort(),
@@ -159,15 +163,21 @@ const verdict = this.#verdict?.outage === outage ? this.#verdict : undefined;
 
   async #removeIfDue(outage: Outage): Promise<void> {
     const { view } = this.#node;
-    const known = this.#localObstacle() || (await this.#signOfLife(view));
-    if (known !== "") return this.#note(outage, known);
+    const known = this.#localObstacle();
+    if (known !== "") {
+      this.#calling = undefined;
+      return this.#note(outage, known);
+    }
+    const sign = await this.#signOfLife(view);
+    if (sign !== "") return this.#note(outage, sign);
+    const silenceLeftMs = this.#silenceLeftMs(outage);
     const own = this.#report();
     const reports = await this.#survey(view, own);
     const proposal = this.#removalOf(view);
     const obstacle =
       reportObstacle(view, own, reports) || spaceObstacle(view, proposal.layout, reports);
     if (obstacle !== "") return this.#note(outage, obstacle);
-    const leftMs = majorityLeftMs(view.layout, reports);
+    const leftMs = Math.max(silenceLeftMs, majorityLeftMs(view.layout, reports));
     if (leftMs === Infinity) return this.#note(outage, "no majority of the hosts is up");
     this.#note(outage, "", leftMs);
     if (leftMs > 0 || this.#checking.isStopped) return;
@@ -185,10 +195,22 @@ const verdict = this.#verdict?.outage === outage ? this.#verdict : undefined;
   /** With a cluster key, a member with a wrong clock seems down, but it shows its clock when it refuses a link. */
   async #signOfLife(view: ClusterView): Promise<string> {
     const readings = await survey(view.down, (id) => readClock(this.#node, id));
-    const sinceMs = this.#node.clock.monoMs() - Math.max(this.#afterMs, REFUSAL_MS_MIN);
-    const running = view.down.find((id) => readings.has(id) || (this.#peers.clockRefusalOf(id)?.refusedMs ?? -Infinity) > sinceMs);
+    const sinceMs = this.#node.clock.monoMs() - REFUSAL_MS_MAX;
+    const running = view.down.find(
+      (id) =>
+        readings.has(id) || (this.#peers.clockRefusalOf(id)?.refusedMs ?? -Infinity) > sinceMs,
+    );
     if (running === undefined) return "";
+    this.#respondedMs = this.#node.clock.monoMs();
     return `${view.nameOf(running)} still responds, so check its clock and its firewall`;
+  }
+
+  /** One call without a response proves nothing, because the member may be restarting. */
+  #silenceLeftMs(outage: Outage): number {
+    const nowMs = this.#node.clock.monoMs();
+    if (this.#calling?.outage !== outage) this.#calling = { outage, sinceMs: nowMs };
+    const calledMs = this.#calling.sinceMs + Math.min(this.#afterMs, SETTLE_MS_MAX);
+    return Math.max(calledMs, this.#respondedMs + this.#afterMs) - nowMs;
   }
 
   /** A cache has no stored keys to lose. */
@@ -205,7 +227,9 @@ const verdict = this.#verdict?.outage === outage ? this.#verdict : undefined;
     const turns = new Semaphore(REQUESTS_MAX);
     const askOne = (id: NodeId): Promise<OutageReport | undefined> =>
       hear(this.#node.peers, id, question, OUTAGE_REPORT, REPORT_TIMEOUT_MS, "client");
-    return survey(remainingIn(view), (id) => (id === view.self ? own : turns.run(() => askOne(id))));
+    return survey(remainingIn(view), (id) =>
+      id === view.self ? own : turns.run(() => askOne(id)),
+    );
   }
 
   #removalOf({ state, down }: ClusterView): Proposal {

@@ -247,7 +247,11 @@ export class LayoutManager {
    * Force overrides only a missing majority and an unusable winner. Otherwise two concurrent forced changes are still
    * serialised.
    */
-  private async elected(wanted: Proposal, isForced: boolean, confirm?: () => void): Promise<Proposal> {
+  private async elected(
+    wanted: Proposal,
+    isForced: boolean,
+    confirm?: () => void,
+  ): Promise<Proposal> {
     try {
       const chosen = await this.votes.elect(wanted, confirm);
       const next = this.current.withLayout(chosen.layout, chosen.lost, chosen.absent);

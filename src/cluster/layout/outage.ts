@@ -2,7 +2,7 @@
 import type { NodeId } from "../../gossip/member.ts";
 
 /** After any member has gone down or returned, the others get this time to follow, or the whole delay if it is less. */
-const SETTLE_MS_MAX = 300_000;
+export const SETTLE_MS_MAX = 300_000;
 
 export class Outage {
   /** In the order of the ids. */
@@ -20,7 +20,8 @@ export class Outage {
 
   /** Returns this outage if the same members are down. Time without a majority says nothing about the others. */
   next(down: readonly NodeId[], memberCount: number, nowMs: number): Outage {
-    if (down.length === this.down.length && down.every((id) => this.#downSinceMs.has(id))) return this;
+    if (down.length === this.down.length && down.every((id) => this.#downSinceMs.has(id)))
+      return this;
     const hadMajority = this.down.length * 2 < memberCount;
     return new Outage(down, nowMs, hadMajority ? this : undefined);
   }

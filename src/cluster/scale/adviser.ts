@@ -78,7 +78,10 @@ export function advise(cluster: ClusterLoad, limits: ScaleLimits): ScaleAdvice {
   const isOutside = nodes.length < limits.min || nodes.length > limits.max;
   const target = isOutside ? towards(nodes.length, limits) : targetOf(cluster, limits, load);
   const moves = movesBetween(nodes.length, target, nodes);
-  const hold = target === nodes.length ? overloadHold(cluster, limits, load) : holdOf(cluster, limits, { target, isOutside });
+  const hold =
+    target === nodes.length
+      ? overloadHold(cluster, limits, load)
+      : holdOf(cluster, limits, { target, isOutside });
   return {
     nodes: nodes.length,
     wanted: hold === "" ? target : nodes.length,
@@ -177,7 +180,11 @@ function mean(values: readonly number[]): number {
 }
 
 /** Estimates the bytes that rebalancing moves, and how long its slowest node takes. */
-function movesBetween(count: number, target: number, nodes: readonly NodeLoad[]): ScaleAdvice["moves"] {
+function movesBetween(
+  count: number,
+  target: number,
+  nodes: readonly NodeLoad[],
+): ScaleAdvice["moves"] {
   const stored = nodes.reduce((sum, { bytes }) => sum + bytes, 0);
   const change = target - count;
   // Each joining node will have an equal share of the data, and each leaving node has one now.

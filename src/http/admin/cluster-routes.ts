@@ -82,7 +82,9 @@ const SCALE_QUERY = z.object({
   window: spelledSeconds(z.number().min(WINDOW_SECONDS_MIN).max(WINDOW_SECONDS_MAX))
     .optional()
     .describe("period of load to judge, 30s to 1h, 30m by default"),
-  maxChangeTime: spelledSeconds(z.number().min(1).max(CHANGE_SECONDS_MAX)).optional().describe("longest estimated rebalancing to recommend, 1s to 30d, 2h by default"),
+  maxChangeTime: spelledSeconds(z.number().min(1).max(CHANGE_SECONDS_MAX))
+    .optional()
+    .describe("longest estimated rebalancing to recommend, 1s to 30d, 2h by default"),
 });
 const RING_QUERY = z.object({
   key: z.string().optional().describe("bucket/key"),

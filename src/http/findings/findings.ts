@@ -113,18 +113,38 @@ function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
 }
 
 function removalFindings(nodes: readonly CheckedNode[]): Finding[] {
-  const down = nodes.flatMap(({ removal }) => removal?.nodes.map((name) => ({ ...removal, name })) ?? []);
+  const down = nodes.flatMap(
+    ({ removal }) => removal?.nodes.map((name) => ({ ...removal, name })) ?? [],
+  );
   const without = nodes.filter(({ removeDeadAfterMs }) => removeDeadAfterMs === undefined);
   return [
-    ...about(down.filter(({ obstacle }) => obstacle === ""), {
-      code: "removal-pending", severity: "warning", remedy: "To keep a node, start it before then." },
-      (names, { leftMs }) => `${names} will be removed in ${countdownText(leftMs)}.`),
-    ...about(down.filter(({ obstacle }) => obstacle !== ""), {
-      code: "removal-blocked", severity: "problem", remedy: "Resolve that, or start, replace or remove each node yourself." },
-      (names, { obstacle }) => `${names} cannot be removed automatically: ${obstacle}.`),
-    ...about(without.length < nodes.length ? without : [], {
-      code: "removal-setting-missing", severity: "warning", remedy: "Set `remove-dead-after` on every node, or on none." },
-      (names) => `Automatic removal needs all nodes, but is off on ${names}.`),
+    ...about(
+      down.filter(({ obstacle }) => obstacle === ""),
+      {
+        code: "removal-pending",
+        severity: "warning",
+        remedy: "To keep a node, start it before then.",
+      },
+      (names, { leftMs }) => `${names} will be removed in ${countdownText(leftMs)}.`,
+    ),
+    ...about(
+      down.filter(({ obstacle }) => obstacle !== ""),
+      {
+        code: "removal-blocked",
+        severity: "problem",
+        remedy: "Resolve that, or start, replace or remove each node yourself.",
+      },
+      (names, { obstacle }) => `${names} cannot be removed automatically: ${obstacle}.`,
+    ),
+    ...about(
+      without.length < nodes.length ? without : [],
+      {
+        code: "removal-setting-missing",
+        severity: "warning",
+        remedy: "Set `remove-dead-after` on every node, or on none.",
+      },
+      (names) => `Automatic removal needs all nodes, but is off on ${names}.`,
+    ),
   ];
 }
 

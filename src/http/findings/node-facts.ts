@@ -50,7 +50,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("nodes that are down, and without which this one cannot vote on strong keys again"),
   removeDeadAfterMs: z.number().optional().describe("absent if automatic removal is off"),
-  removal: z.object({ nodes: z.array(z.string()), leftMs: z.number(), obstacle: z.string() }).optional().describe("the automatic removal that this node is waiting to propose"),
+  removal: z
+    .object({ nodes: z.array(z.string()), leftMs: z.number(), obstacle: z.string() })
+    .optional()
+    .describe("the automatic removal that this node is waiting to propose"),
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),

@@ -1,5 +1,10 @@
 import { expect, spyOn, test } from "bun:test";
-import { adviceLines, adviceText, followAdvice, questionFrom } from "../../../src/cli/scale/advice.ts";
+import {
+  adviceLines,
+  adviceText,
+  followAdvice,
+  questionFrom,
+} from "../../../src/cli/scale/advice.ts";
 import { autoscaleFrom, nodesWithin } from "../../../src/cli/cluster/autoscale.ts";
 import type { ScaleSummary } from "../../../src/quorum/scaling.ts";
 
@@ -46,16 +51,27 @@ test("a cluster that scales itself starts with as many nodes as before, within i
 test("followAdvice() passes --max-change-time on, and prints each reason to wait once", async () => {
   const holds = ["", "it is 59s since", "it is 1m since", "n2 is not up", "n3 is not up", ""];
   const paths: string[] = [];
-  const json = async (path: string) => ({ ...ADVICE, wanted: 5, load: paths.push(path), hold: holds.shift() });
+  const json = async (path: string) => ({
+    ...ADVICE,
+    wanted: 5,
+    load: paths.push(path),
+    hold: holds.shift(),
+  });
   const question = { ...questionFrom({ maxChangeTime: "6h" }, { min: 3, max: 8 }), windowMs: 0 };
   const hand = { follow: async () => undefined, isOver: () => holds.length === 0 };
   let printed = "";
-  const spy = spyOn(process.stderr, "write").mockImplementation((text) => (printed += String(text)) !== "");
+  const spy = spyOn(process.stderr, "write").mockImplementation(
+    (text) => (printed += String(text)) !== "",
+  );
   try {
     await followAdvice(() => ({ json }) as never, question, hand);
   } finally {
     spy.mockRestore();
   }
-  expect(printed.match(/(?<=wait: ).*/g)).toEqual(["it is 59s since", "n2 is not up", "n3 is not up"]);
+  expect(printed.match(/(?<=wait: ).*/g)).toEqual([
+    "it is 59s since",
+    "n2 is not up",
+    "n3 is not up",
+  ]);
   expect(paths[0]).toEndWith("maxChangeTime=21600000ms");
 });

@@ -106,9 +106,17 @@ describe("advise() holds back", () => {
       clusterOf(many(4, { busy: 0.9 }, { bytes: 200 * GIB, diskBytes: 2000 * GIB })),
       /^it would take about 196m, which is above --max-change-time$/,
     ],
-    ["shrinking that it would not reverse", clusterOf(many(4, { busy: 0.1 }, { bytes: 100 * GIB, diskBytes: 2000 * GIB })), /^adding the node again would take about 163m/],
+    [
+      "shrinking that it would not reverse",
+      clusterOf(many(4, { busy: 0.1 }, { bytes: 100 * GIB, diskBytes: 2000 * GIB })),
+      /^adding the node again would take about 163m/,
+    ],
     ["growth beyond max", clusterOf(many(12, { busy: 1 })), /but the maximum is 12$/],
-    ["growth for a load that has just begun", clusterOf(many(4, {}, { spans: [{ ...CALM, busy: 1 }] })), /above 1.1 for 7m$/],
+    [
+      "growth for a load that has just begun",
+      clusterOf(many(4, {}, { spans: [{ ...CALM, busy: 1 }] })),
+      /above 1.1 for 7m$/,
+    ],
     [
       "fewer nodes than copies",
       clusterOf(many(5, {}), { copies: 5 }),

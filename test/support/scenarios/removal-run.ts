@@ -26,8 +26,8 @@ class RemovalRun {
   readonly audited: string[] = [];
   readonly #ids: readonly string[];
   readonly #keys: string[] = [];
-/** The members that should be removed by now. */
-#expected: readonly number[] = [];
+  /** The members that should be removed by now. */
+  #expected: readonly number[] = [];
 
   constructor(seed: number, options: SimClusterOptions) {
     this.prng = new Prng(`removal/${seed}`);
@@ -43,13 +43,19 @@ class RemovalRun {
     const order = cluster.clusterOf(0).view.layout.members.map(({ id }) => this.#ids.indexOf(id));
     const [first, second, ...rest] = order.filter((node) => node !== this.victim);
     this.others = [first!, second!, ...rest];
-    this.write(this.victim);
+    // At a quorum, a coordinator that loses its power may lack its own last write until anti-entropy runs.
+    this.write(this.victim, "ALL");
   }
 
-  write(via: number): void {
+  write(via: number, level = "QUORUM"): void {
+    const headers = { "X-Consistency": level };
     for (let count = 0; count < KEYS_PER_ROUND; count++) {
       const key = `k${this.#keys.length}`;
-      const answer = this.cluster.request(via, `/v1/kv/app/${key}`, { method: "PUT", body: key });
+      const answer = this.cluster.request(via, `/v1/kv/app/${key}`, {
+        method: "PUT",
+        headers,
+        body: key,
+      });
       expectStatus(answer, 204, `PUT ${key}`);
       this.#keys.push(key);
     }
@@ -73,15 +79,15 @@ class RemovalRun {
   keepsAll(forMs: number): void {
     this.cluster.world.run(forMs);
     const [found, wanted] = [this.removed(), this.#expected.join()];
-this.expect(found === wanted, `the removed indexes are [${wanted}], not [${found}]`);
+    this.expect(found === wanted, `the removed indexes are [${wanted}], not [${found}]`);
   }
 
   removes(nodes: readonly number[]): void {
-const before = this.#expected.join();
+    const before = this.#expected.join();
     this.cluster.waitFor("a removal", () => this.removed() !== before, WAIT_MS_MAX);
     for (const node of nodes) this.cluster.goes(node);
     this.#expected = [...this.#expected, ...nodes].sort((a, b) => a - b);
-this.ends();
+    this.ends();
   }
 
   finds(code: string, text: string, via = this.others[0]): void {
@@ -199,10 +205,10 @@ function allPaused(run: RemovalRun): void {
 }
 
 function fastClock(run: RemovalRun): void {
-  const { cluster, victim, others, prng } = run;
+  const { cluster, victim, others } = run;
   cluster.powerLoss(victim);
   run.keepsAll(NOTICE_MS);
-  const { clock } = cluster.machines[prng.pick(others)]!;
+  const { clock } = cluster.machines[others[0]]!;
   clock.setDrift(1_000_000);
   run.keepsAll(NOTICE_MS);
   clock.setDrift(0);
@@ -215,8 +221,14 @@ function wrongClock(run: RemovalRun): void {
   const stepMs = run.prng.pick([DAY_MS, -DAY_MS]);
   clock.step(stepMs);
   run.keepsAll(OVERDUE_MS);
-run.finds("removal-blocked", "still responds");
-  clock.step(-stepMs);
+  run.finds("removal-blocked", "still responds");
+  // The old links have stayed open, but new ones are refused.
+  run.cluster.crash(run.victim);
+  run.keepsAll(run.prng.between(1000, NOTICE_MS));
+  run.cluster.restart(run.victim);
+  run.keepsAll(OVERDUE_MS);
+  run.finds("removal-blocked", "still responds");
+  run.cluster.machines[run.victim]!.clock.step(-stepMs);
   run.ends();
 }
 
@@ -282,7 +294,6 @@ function interruptedVote(run: RemovalRun): void {
   run.removes([victim]);
 }
 
-
 /** Each victim leads strong keys when it dies, and the others hold hints for it when it is removed. */
 function oneAfterAnother(run: RemovalRun): void {
   const { cluster, others } = run;
@@ -292,7 +303,10 @@ function oneAfterAnother(run: RemovalRun): void {
   const advanceStrongKeys = (): void => {
     for (let at = 0; at < KEYS_PER_ROUND; at++) {
       const path = `/v1/kv/strong/k${at}`;
-      run.expect(round === 0 || cluster.request(via, path).text === `${round}`, `${path} is ${round}`);
+      run.expect(
+        round === 0 || cluster.request(via, path).text === `${round}`,
+        `${path} is ${round}`,
+      );
       expectStatus(cluster.request(via, path, { method: "PUT", body: `${round + 1}` }), 204, path);
     }
     round++;
@@ -337,10 +351,13 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
   ["a node without the setting blocks", { nodes: 5 }, oneWithoutSetting],
   ["a node that returns early in the vote stays", { nodes: 4 }, returnDuringVote],
   ["an interrupted vote is completed", { nodes: 4 }, interruptedVote],
-  ["nodes that die one by one go until three are left", { nodes: 5, nodesPerHost: 5 }, oneAfterAnother],
+  [
+    "nodes that die one by one go until three are left",
+    { nodes: 5, nodesPerHost: 5 },
+    oneAfterAnother,
+  ],
   ["the last node of a third rack stays", { nodes: 5, racks: 3 }, lastOfRack],
 ];
-
 
 /** Throws if an expectation fails. */
 export function runRemoval(seed: number): string {
