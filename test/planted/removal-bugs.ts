@@ -36,7 +36,11 @@ export const REMOVALS: readonly PlantedBug[] = [
     what: "The time in which a process was paused counts as downtime.",
     foundBy: "automatic removal",
     firstSeed: 5,
-    edits: [{ file: REMOVAL, find: "events.paused.on(() => this.#countAgain());", replace: "" }],
+    edits: [
+      { file: REMOVAL, find: "events.paused.on(() => this.#countAgain());", replace: "" },
+      // With a short delay, the calls that follow a pause take as long as the countdown.
+      { file: REMOVAL, find: "this.#calling = undefined;", replace: "" },
+    ],
   },
   {
     name: "fastest-clock-removes",
