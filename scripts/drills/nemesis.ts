@@ -30,6 +30,7 @@ import {
   whyWithout,
 } from "../../test/nemesis/abilities.ts";
 import { loadHistory } from "../../test/nemesis/history-file.ts";
+import { withJanitor } from "../../test/nemesis/janitor.ts";
 import { judgeHistory } from "../../test/nemesis/judge.ts";
 import { entering, hubOf, makeNamespaces } from "../../test/nemesis/namespaces.ts";
 import {
@@ -41,7 +42,7 @@ import {
 } from "../../test/nemesis/plan.ts";
 import { reportOf } from "../../test/nemesis/report.ts";
 import { type RunOptions, runNemesis } from "../../test/nemesis/run.ts";
-import { makeDirectory, removeRun, runNameOf, sweep } from "../../test/nemesis/scratch.ts";
+import { makeDirectory, runNameOf, sweep } from "../../test/nemesis/scratch.ts";
 
 const MINUTE_MS = 60_000;
 const SEED_MAX = 1_000_000;
@@ -63,9 +64,8 @@ const { values } = parseArgs({
     args: { type: "string", default: "" },
     check: { type: "boolean", default: false },
     judge: { type: "string" },
-    // Of the other two processes.
+    // Of the process that has the run.
     inside: { type: "string" },
-    janitor: { type: "string" },
   },
 });
 
@@ -96,13 +96,7 @@ async function supervise(): Promise<number> {
   console.log(["this machine:", ...describeAbilities(abilities, place)].join("\n"));
   if (values.check) return 0;
   const run = runNameOf(process.pid);
-  const janitor = startJanitor(run);
-  try {
-    return await superviseRun(run, place, abilities);
-  } finally {
-    await janitor.stdin.end();
-    await janitor.exited;
-  }
+  return withJanitor(run, () => superviseRun(run, place, abilities));
 }
 
 async function superviseRun(run: string, place: Place, abilities: Abilities): Promise<number> {
@@ -142,26 +136,6 @@ async function superviseRun(run: string, place: Place, abilities: Abilities): Pr
   return child.signalCode === null ? exitCode : INTERRUPTED;
 }
 
-/** In a session of its own: what ends a terminal does not end it. */
-function startJanitor(run: string) {
-  // With `--no-orphans` the janitor would end with this process.
-  const { BUN_FEATURE_FLAG_NO_ORPHANS: _, ...env } = process.env;
-  return Bun.spawn([process.execPath, import.meta.path, "--janitor", run], {
-    env: { ...env, BUN_BE_BUN: "1" },
-    stdio: ["pipe", "ignore", "inherit"],
-    detached: true,
-  });
-}
-
-/** Its standard input ends when the one that began the run has ended. */
-async function cleanUpAfter(run: string): Promise<number> {
-  const stay = (): void => undefined;
-  process.on("SIGINT", stay).on("SIGTERM", stay).on("SIGHUP", stay);
-  for await (const _ of Bun.stdin.stream()) stay();
-  await removeRun(run);
-  return 0;
-}
-
 async function inside(directory: string): Promise<number> {
   const options = JSON.parse(readFileSync(join(directory, OPTIONS_FILE), "utf8")) as RunOptions;
   const result = await runNemesis(options, (line) => console.log(line));
@@ -181,6 +155,5 @@ async function judgeAgain(directory: string): Promise<number> {
 }
 
 if (values.judge !== undefined) process.exitCode = await judgeAgain(values.judge);
-else if (values.janitor !== undefined) process.exitCode = await cleanUpAfter(values.janitor);
 else if (values.inside !== undefined) process.exit(await inside(values.inside));
 else process.exitCode = await supervise();

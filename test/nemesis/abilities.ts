@@ -111,7 +111,7 @@ export async function whyNoRoutedNamespaces(): Promise<WhyNot> {
   return notRoot() ?? missing("ip", "nsenter") ?? inTrialNamespace(pair);
 }
 
-async function whyNoNamespaces(): Promise<WhyNot> {
+export async function whyNoNamespaces(): Promise<WhyNot> {
   const why = notRoot() ?? missing("ip", "nft", "nsenter");
   if (why !== undefined) return why;
   const rules = `table ip trial {
@@ -142,7 +142,7 @@ async function whyNoPacketRelay(): Promise<WhyNot> {
   return inTrialNamespace(["ip", "tuntap", "add", "dev", RELAY_DEVICE, "mode", "tun"]);
 }
 
-async function whyNoSmallDisk(): Promise<WhyNot> {
+export async function whyNoSmallDisk(): Promise<WhyNot> {
   const why = notRoot() ?? missing("mount");
   if (why !== undefined) return why;
   const trial = makeDirectory(runNameOf(process.pid));

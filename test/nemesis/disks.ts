@@ -19,16 +19,22 @@ export class SmallDisk {
     this.filler = join(mountPoint, "filler");
   }
 
-  static async make(mountPoint: string): Promise<SmallDisk> {
+  static async make(mountPoint: string, sizeMib = SMALL_DISK_MIB): Promise<SmallDisk> {
     mkdirSync(mountPoint, { recursive: true });
-    const options = ["-t", "tmpfs", "-o", `size=${SMALL_DISK_MIB}m`];
+    const options = ["-t", "tmpfs", "-o", `size=${sizeMib}m`];
     await run(["mount", ...options, "hutch-nemesis", mountPoint]);
     return new SmallDisk(mountPoint);
   }
 
   /** Takes all space but `leftBytes`. */
   fill(leftBytes: number): void {
-    const file = openSync(this.filler, "w");
+    this.free();
+    this.topUp(leftBytes);
+  }
+
+  /** The same without a moment in which the disk has space again. */
+  topUp(leftBytes: number): void {
+    const file = openSync(this.filler, "a");
     const chunk = new Uint8Array(CHUNK_BYTES);
     try {
       for (let free = this.freeBytes(); free > leftBytes; free = this.freeBytes())

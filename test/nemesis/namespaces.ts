@@ -20,8 +20,8 @@ import type { CutMode, Network } from "./network.ts";
 import { LOSS_CHANCE } from "./plan.ts";
 import { PacketRelay, RELAY_DEVICE } from "./packet-relay.ts";
 
-const CLIENT_PORT = 7001;
-const PEER_PORT = 7101;
+export const CLIENT_PORT = 7001;
+export const PEER_PORT = 7101;
 const RELAY_TABLE = 100;
 const UNLIMITED = "10gbit";
 /** The first octets of all addresses; only these namespaces know them. */

@@ -15,6 +15,8 @@ import { attempt } from "./command.ts";
 
 const PREFIX = "hutch-nemesis-";
 const RUN_NAME = /^hutch-nemesis-(\d+)/;
+/** The programs that begin runs. */
+const SUPERVISOR = /nemesis|availability/;
 const NAMESPACES = "/run/netns";
 /** Between the kills of what is left and the removal of what it used. */
 const END_MS = 100;
@@ -69,7 +71,7 @@ export async function sweep(): Promise<readonly string[]> {
 /** Is it there, and not another program that got the number since? */
 function isAlive(pid: number): boolean {
   const words = commandLineOf(pid);
-  return words.some((word) => word.includes("nemesis"));
+  return words.some((word) => SUPERVISOR.test(word));
 }
 
 function commandLineOf(pid: number): readonly string[] {
