@@ -30,6 +30,7 @@ import { THIS_CHECKOUT } from "./depth/storage-code.ts";
 import { modelWriteAmplification } from "./depth/write-model.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
 import { inMs, perSecond, printTable, rangeText } from "./support/figures.ts";
+import { refuse } from "./support/options.ts";
 import { compareVersions } from "./support/two-versions.ts";
 
 const ROWS = [
@@ -76,11 +77,6 @@ const checkout = resolve(options.checkout);
 const setting: Setting = { limits: availableLimits(), rounds, seconds, warmupSeconds, patienceMs };
 /** By the text of the row, then by column. */
 const table = new Map<string, Record<string, string>>();
-
-function refuse(message: string): never {
-  console.log(message);
-  process.exit(64);
-}
 
 function availableLimits(): Limit[] {
   const all = ["memory", "disk"] as const;

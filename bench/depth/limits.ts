@@ -1,5 +1,5 @@
 /**
- * Limits of memory and disk for one server process, through control groups.
+ * Limits of memory, disk and CPU for one server process, through control groups.
  *
  * Each group is a new child of the group that the bench is in, so the limits above it stay in force, and it is removed
  * when the server has ended. No existing group is changed. Version 2 therefore works only where the bench's own group
@@ -15,13 +15,15 @@ export const MEMORY_BYTES = 512 * MIB;
 export const READS_PER_SECOND = 3000;
 export const READ_BYTES_PER_SECOND = 125 * MIB;
 
+/** With the usual 100 ms, a server with a small quota would stand still for most of that time at once. */
+const CPU_PERIOD_US = 20_000;
 const GROUPS = "/sys/fs/cgroup";
 /** A process that was killed stays in its group for a moment. */
 const REMOVE_TRIES = 100;
 const REMOVE_PAUSE_MS = 20;
 
-export type Limit = "memory" | "disk";
-const CONTROLLERS_V1 = { memory: "memory", disk: "blkio" } as const;
+export type Limit = "memory" | "disk" | "cpu";
+const CONTROLLERS_V1 = { memory: "memory", disk: "blkio", cpu: "cpu" } as const;
 
 const unremoved = new Set<ControlGroups>();
 let groupCount = 0;
@@ -32,25 +34,28 @@ export class ControlGroups {
   readonly #directories = new Set<string>();
   readonly #name = `hutch-bench-${process.pid}-${++groupCount}`;
 
-  /** @param dataDirectory the disk limit applies to the device that holds it */
-  constructor(limits: readonly Limit[], dataDirectory: string) {
+  /**
+   * @param dataDirectory the disk limit applies to the device that holds it
+   * @param cores the CPU limit
+   */
+  constructor(limits: readonly Limit[], dataDirectory: string, cores = 1) {
     // The handler of `support/cleanup.ts` is older than this one, and kills the servers first.
     if (groupCount === 1) process.on("exit", () => unremoved.forEach((each) => each.remove()));
     unremoved.add(this);
     for (const limit of limits)
       try {
-        this.#set(limit, dataDirectory);
+        this.#set(limit, dataDirectory, cores);
       } catch (thrown) {
         this.refused.set(limit, messageOf(thrown));
       }
   }
 
-  #set(limit: Limit, dataDirectory: string): void {
+  #set(limit: Limit, dataDirectory: string, cores: number): void {
     const { parent, version } = ownGroup(limit);
     const directory = join(parent, this.#name);
     if (!this.#directories.has(directory)) mkdirSync(directory);
     this.#directories.add(directory);
-    for (const [file, value] of Object.entries(settingsOf(limit, version, dataDirectory))) {
+    for (const [file, value] of Object.entries(settingsOf(limit, version, dataDirectory, cores))) {
       if (!existsSync(join(directory, file)))
         throw new Error(`the children of "${parent}" have no ${file}`);
       writeFileSync(join(directory, file), value);
@@ -62,6 +67,12 @@ export class ControlGroups {
     const files = [...this.#directories].map((directory) => join(directory, "cgroup.procs"));
     const enter = files.map(() => 'echo $$ > "$1" && shift && ').join("");
     return ["sh", "-c", `${enter}exec "$@"`, "sh", ...files, ...command];
+  }
+
+  /** Moves a running process into the groups, with all its threads. */
+  add(pid: number): void {
+    for (const directory of this.#directories)
+      writeFileSync(join(directory, "cgroup.procs"), String(pid));
   }
 
   remove(): void {
@@ -83,9 +94,19 @@ function ownGroup(limit: Limit): { parent: string; version: 1 | 2 } {
   throw new Error(`no control group limits the ${limit}`);
 }
 
-function settingsOf(limit: Limit, version: 1 | 2, dataDirectory: string): Record<string, string> {
+function settingsOf(
+  limit: Limit,
+  version: 1 | 2,
+  dataDirectory: string,
+  cores: number,
+): Record<string, string> {
   if (limit === "memory")
     return { [version === 1 ? "memory.limit_in_bytes" : "memory.max"]: String(MEMORY_BYTES) };
+  if (limit === "cpu") {
+    const quotaUs = Math.round(cores * CPU_PERIOD_US);
+    if (version === 2) return { "cpu.max": `${quotaUs} ${CPU_PERIOD_US}` };
+    return { "cpu.cfs_period_us": String(CPU_PERIOD_US), "cpu.cfs_quota_us": String(quotaUs) };
+  }
   const device = deviceOf(dataDirectory);
   if (version === 2)
     return { "io.max": `${device} riops=${READS_PER_SECOND} rbps=${READ_BYTES_PER_SECOND}` };

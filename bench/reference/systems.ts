@@ -54,6 +54,6 @@ function systemOf(servers: Servers): System {
 }
 
 /** The prefix that gives the generator's keys this length. */
-function paddingTo(keyBytes: number): string {
+export function paddingTo(keyBytes: number): string {
   return keyBytes === KEY_BYTES ? "" : `${"k".repeat(keyBytes - KEY_BYTES - 1)}/`;
 }
