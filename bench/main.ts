@@ -17,6 +17,8 @@ const FILES = {
   "catch-up": "catch-up",
   churn: "churn",
   "slow-node": "slow-node",
+  availability: "availability",
+  growth: "growth",
   strong: "strong",
   large: "large",
   links: "links",

@@ -1,0 +1,109 @@
+/**
+ * The application, bundled for Node: PROGRAM STORE URLS RATE CHECKOUT.
+ *
+ * It writes its first keys, prints an empty line, and calls in an open loop. Each line of its standard input names the
+ * phase to which the calls belong that begin from then on. At the end of the input it prints its `Outcome` as JSON.
+ */
+import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../src/base/errors.ts";
+import { HutchClient, HutchError, text } from "../../src/client/index.ts";
+import { Ledger, SLOW_MS, type Store, type Verdict, WrongRead } from "./ledger.ts";
+
+export interface Phase {
+  calls: number;
+  failed: number;
+  /** Calls that succeeded more than a second after they were due. */
+  slow: number;
+  longestMs: number;
+  /** By the kind of call and the error code. */
+  readonly errors: Record<string, { count: number; readonly first: string }>;
+}
+
+export interface Outcome extends Verdict {
+  readonly phases: Readonly<Record<string, Phase>>;
+}
+
+const FIRST_KEYS = 200;
+const WRITE_EVERY = 6;
+/** `etcd3` has no deadline by default. Its four attempts get the 10 s that a call of `hutch/client` has. */
+const ETCD_ATTEMPT_MS = 2500;
+/** Further calls fail without being sent. */
+const CALLS_IN_FLIGHT_MAX = 50_000;
+
+const [storeName, urls, rate, checkout] = process.argv.slice(2) as [string, string, string, string];
+
+function hutchStore(): Store {
+  const bucket = new HutchClient({ urls: urls.split(",") }).bucket("bench", { codec: text() });
+  return {
+    async read(key) {
+      const entry = await bucket.getEntry(key);
+      return (entry.kind === "siblings" ? entry.siblings : [entry]).flatMap(
+        ({ value }) => value ?? [],
+      );
+    },
+    write: (key, value) => bucket.put(key, value),
+  };
+}
+
+function etcdStore(): Store {
+  // The package reads files beside its code, so it cannot be bundled.
+  const { Etcd3 }: typeof import("etcd3") = createRequire(`${checkout}/`)("etcd3");
+  const client = new Etcd3({
+    hosts: urls.split(","),
+    defaultCallOptions: () => ({ deadline: Date.now() + ETCD_ATTEMPT_MS }),
+  });
+  return {
+    read: async (key) => [await client.get(key).string()].filter((value) => value !== null),
+    write: (key, value) => client.put(key).value(value).exec(),
+  };
+}
+
+const newPhase = (): Phase => ({ calls: 0, failed: 0, slow: 0, longestMs: 0, errors: {} });
+
+function codeOf(thrown: unknown): string {
+  if (thrown instanceof HutchError || thrown instanceof WrongRead) return thrown.code;
+  return thrown instanceof Error ? thrown.constructor.name : String(thrown);
+}
+
+const ledger = new Ledger(storeName === "hutch" ? hutchStore() : etcdStore());
+const inFlight = new Set<Promise<unknown>>();
+let current = newPhase();
+const phases: Record<string, Phase> = { "warm-up": current };
+let isOver = false;
+
+async function call(kind: "read" | "write", dueMs: number, phase: Phase): Promise<void> {
+  phase.calls++;
+  try {
+    if (inFlight.size >= CALLS_IN_FLIGHT_MAX) throw new RangeError("Too many calls are in flight");
+    await ledger[kind]();
+    if (performance.now() - dueMs > SLOW_MS) phase.slow++;
+  } catch (thrown) {
+    phase.failed++;
+    const first = `${new Date().toISOString()} ${messageOf(thrown)}`;
+    (phase.errors[`${kind} ${codeOf(thrown)}`] ??= { count: 0, first }).count++;
+  }
+  phase.longestMs = Math.max(phase.longestMs, performance.now() - dueMs);
+}
+
+for (let index = 0; index < FIRST_KEYS; index++) await ledger.write();
+createInterface({ input: process.stdin })
+  .on("line", (name) => (current = phases[name] = newPhase()))
+  .on("close", () => (isOver = true));
+console.log();
+
+const startMs = performance.now();
+const dueMsOf = (index: number): number => startMs + (1000 * index) / Number(rate);
+for (let index = 0; !isOver;) {
+  await sleep(Math.max(1, Math.ceil(dueMsOf(index) - performance.now())));
+  // All calls that are due begin in one turn, so that slow turns do not lower the rate.
+  for (const nowMs = performance.now(); dueMsOf(index) <= nowMs; index++) {
+    const running = call(index % WRITE_EVERY === 0 ? "write" : "read", dueMsOf(index), current);
+    inFlight.add(running);
+    void running.then(() => inFlight.delete(running));
+  }
+}
+await Promise.all(inFlight);
+const outcome: Outcome = { phases, ...(await ledger.check()) };
+process.stdout.write(`${JSON.stringify(outcome)}\n`, () => process.exit(0));

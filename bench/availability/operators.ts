@@ -1,0 +1,168 @@
+/** How an operator starts, checks, adds and removes the nodes of hutch and of etcd. Both keep their default settings. */
+import { join } from "node:path";
+import { messageOf } from "../../src/base/errors.ts";
+import { CHECKOUT } from "../support/clusters.ts";
+import { type Machine, NODE_COUNT, NotRunning } from "./machine.ts";
+
+const WAIT_MS_MAX = 90_000;
+const POLL_MS = 500;
+/** `etcd3` avoids a node for 5 s after a failure, so a faster rolling restart would leave it none. */
+const RESTART_INTERVAL_MS_MIN = 10_000;
+
+export abstract class Operator {
+  readonly machines: readonly Machine[];
+  protected members: readonly Machine[];
+
+  constructor(machines: readonly Machine[]) {
+    this.machines = machines;
+    this.members = machines.slice(0, NODE_COUNT);
+  }
+
+  abstract start(machine: Machine): void;
+  /** Throws unless this member is in good health. */
+  abstract check(machine: Machine): Promise<void>;
+  protected abstract remove(machine: Machine): Promise<unknown>;
+
+  async describe(machine: Machine): Promise<string> {
+    return machine.name;
+  }
+
+  /** Returns the addresses for clients. */
+  async found(): Promise<string[]> {
+    for (const member of this.members) this.start(member);
+    await this.untilHealthy();
+    return this.members.map(({ url }) => url);
+  }
+
+  async untilHealthy(): Promise<void> {
+    for (const member of this.members) await eventually(() => this.check(member));
+  }
+
+  async restartInTurn(): Promise<void> {
+    let pause = Promise.resolve();
+    for (const member of this.members) {
+      await pause;
+      pause = Bun.sleep(RESTART_INTERVAL_MS_MIN);
+      member.signal("SIGTERM");
+      await untilEnded(member);
+      this.start(member);
+      await eventually(() => this.check(member));
+      await this.untilHealthy();
+    }
+  }
+
+  async join(machine: Machine): Promise<void> {
+    this.members = [...this.members, machine];
+    this.start(machine);
+  }
+
+  async leave(machine: Machine): Promise<void> {
+    this.members = this.members.filter((member) => member !== machine);
+    await eventually(() => this.remove(machine));
+    await untilEnded(machine);
+  }
+}
+
+export class HutchOperator extends Operator {
+  start(machine: Machine): void {
+    const seeds = this.machines.slice(0, NODE_COUNT).map(({ peerAddress }) => peerAddress);
+    machine.start([
+      ...[process.execPath, join(CHECKOUT, "src", "cli", "main.ts"), "serve"],
+      ...["--node-id", machine.name, "--host", machine.name, "--seeds", seeds.join()],
+      ...["--listen", machine.clientAddress, "--peer", machine.peerAddress],
+      ...["--data-dir", join(machine.directory, "data"), "--insecure-bind-public"],
+    ]);
+  }
+
+  async check(machine: Machine): Promise<void> {
+    const expect = (isSo: boolean, complaint: string): void => {
+      if (!isSo) throw new Error(`${machine.name} ${complaint}`);
+    };
+    const { closedToWrites } = await machine.json<{ closedToWrites?: string }>("/v1/cluster");
+    expect(closedToWrites === undefined, "refuses writes");
+    await machine.ask("/readyz");
+    const layout = await machine.json<{ nodes: unknown[]; change: unknown }>("/v1/cluster/layout");
+    expect(
+      layout.change === null && layout.nodes.length === this.members.length,
+      "is in a layout change",
+    );
+    const { nodes } = await machine.json<{
+      nodes: { id: string; state: string; hintsFor: number }[];
+    }>("/v1/cluster/nodes");
+    for (const { name } of this.members) {
+      const node = nodes.find(({ id }) => id === name);
+      expect(node?.state === "up", `sees ${name} as ${node?.state}`);
+      expect(node?.hintsFor === 0, `counts ${node?.hintsFor} hints for ${name}`);
+    }
+  }
+
+  protected remove({ name }: Machine): Promise<unknown> {
+    return this.members[0]!.json(`/v1/cluster/nodes/${name}/leave`, {});
+  }
+}
+
+export class EtcdOperator extends Operator {
+  start(machine: Machine): void {
+    const members = this.members.map((member) => `${member.name}=${peerUrlOf(member)}`);
+    const state = this.machines.indexOf(machine) < NODE_COUNT ? "new" : "existing";
+    const peerUrl = peerUrlOf(machine);
+    machine.start([
+      ...["etcd", "--name", machine.name, "--data-dir", join(machine.directory, "data")],
+      ...["--listen-client-urls", machine.url, "--advertise-client-urls", machine.url],
+      ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
+      ...["--initial-cluster", members.join(), "--initial-cluster-state", state],
+      ...["--logger", "zap", "--log-level", "warn"],
+    ]);
+  }
+
+  async check(machine: Machine): Promise<void> {
+    const { health } = await machine.json<{ health: string }>("/health");
+    if (health !== "true") throw new Error(`${machine.name} is not healthy`);
+  }
+
+  override async describe(machine: Machine): Promise<string> {
+    if (!machine.isRunning) return machine.name;
+    const { header, leader } = await statusOf(machine);
+    return header.member_id === leader ? `${machine.name}, the leader` : machine.name;
+  }
+
+  /** etcd refuses a change until all members have been connected for five seconds. */
+  override async join(machine: Machine): Promise<void> {
+    const body = { peerURLs: [peerUrlOf(machine)] };
+    await eventually(() => this.members[0]!.json("/v3/cluster/member/add", body));
+    // The new node exits if it asks a member that has not applied the change yet.
+    await this.untilHealthy();
+    await super.join(machine);
+  }
+
+  protected async remove(machine: Machine): Promise<unknown> {
+    const { header } = await statusOf(machine);
+    return this.members[0]!.json("/v3/cluster/member/remove", { ID: header.member_id });
+  }
+}
+
+const peerUrlOf = ({ peerAddress }: Machine): string => `http://${peerAddress}`;
+
+function statusOf(machine: Machine): Promise<{ header: { member_id: string }; leader: string }> {
+  return machine.json("/v3/maintenance/status", {});
+}
+
+function untilEnded(machine: Machine): Promise<void> {
+  return eventually(async () => {
+    if (machine.isRunning) throw new Error(`${machine.name} still runs`);
+  });
+}
+
+/** Repeats a step until it succeeds. */
+async function eventually(step: () => Promise<unknown>): Promise<void> {
+  const deadlineMs = performance.now() + WAIT_MS_MAX;
+  for (;;)
+    try {
+      return void (await step());
+    } catch (cause) {
+      if (cause instanceof NotRunning) throw cause;
+      if (performance.now() > deadlineMs)
+        throw new Error(`${messageOf(cause)} after ${WAIT_MS_MAX} ms`, { cause });
+      await Bun.sleep(POLL_MS);
+    }
+}
