@@ -61,7 +61,11 @@ async function begin(store: keyof typeof OPERATORS): Promise<Side> {
   );
   const urls = await operator.found();
   const words = [program, store, urls.join(), String(plan.ratePerSecond), CHECKOUT];
-  const { stdin, stdout } = spawn("node", words, { stdio: ["pipe", "pipe", "inherit"] });
+  // Linux shares the CPU between sessions, and each node has its own too.
+  const { stdin, stdout } = spawn("node", words, {
+    stdio: ["pipe", "pipe", "inherit"],
+    detached: true,
+  });
   const output = createInterface({ input: stdout })[Symbol.asyncIterator]();
   const side: Side = { store, operator, input: stdin, output, courses: new Map() };
   await nextLine(side);
