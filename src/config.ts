@@ -320,7 +320,7 @@ export const SETTINGS = {
     "The period in which anti-entropy aims to compare every partition with its other replicas. A shorter one makes " +
     "replicas converge sooner and causes more background reads."),
   driftMaxMs: setting("cluster", duration("100ms", "1h"), ms("10s"),
-    "The largest tolerated clock skew between two nodes. A node whose clock is further from the majority's stays " +
+    "How far a node's clock may be from the majority's, in either direction. A node whose clock is further off stays " +
     "out of service until it is corrected. It limits how short gc-delay can be."),
   linkCheckMs: setting("cluster", duration("100ms", "1h"), ms("1m"),
     "The time between two checks for writes that a linked cluster lacks. A shorter one delivers lost writes sooner " +

@@ -1,11 +1,11 @@
 /**
  * Decides whether this node believes that the cluster has declared it down. A faulty node declares all others down, so
- * one verdict is not enough while another member could confirm it (healthy majority).
+ * one verdict is not enough while another host could confirm it (healthy majority).
  */
 import type { NodeId } from "./member.ts";
 import type { MemberTable } from "./member-table.ts";
 
-/** `alleged` is the verdict of a single member, and `confirmed` is one that this node believes. */
+/** `alleged` is the verdict of a single host, and `confirmed` is one that this node believes. */
 export type Verdict = "alleged" | "confirmed";
 
 /** Verdicts that are further apart are about different incidents. */
@@ -32,7 +32,8 @@ export class Accusers {
   hear(by: NodeId, incarnation: number, nowMs: number): Verdict | undefined {
     if (incarnation <= this.#confirmedUpTo) return undefined;
     const last = this.#last;
-    const isSecond = last !== undefined && last.by !== by && nowMs - last.atMs < this.#incidentMs;
+    const isRecent = last !== undefined && nowMs - last.atMs < this.#incidentMs;
+    const isSecond = isRecent && this.#table.voters.areIndependent(last.by, by);
     if (isSecond || !this.#hasWitnessBeside(by)) {
       this.#last = undefined;
       this.#confirmedUpTo = Math.max(incarnation, isSecond ? last.incarnation : 0);
@@ -47,7 +48,11 @@ export class Accusers {
   /** A suspicion counts only if it is this node's own, because the accuser may suspect all members. */
   #hasWitnessBeside(accuser: NodeId): boolean {
     for (const { id, liveness, suspicion } of this.#table.entries())
-      if (id !== accuser && liveness !== "down" && suspicion?.isAccusedBy(this.#self) !== true)
+      if (
+        this.#table.voters.areIndependent(id, accuser) &&
+        liveness !== "down" &&
+        suspicion?.isAccusedBy(this.#self) !== true
+      )
         return true;
     return false;
   }

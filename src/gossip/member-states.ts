@@ -3,7 +3,7 @@
  *
  *   a later record            replaces the earlier one; a new generation is a new process, and is alive
  *   "suspect", same inc.      alive -> suspect; the suspect is told; each further accuser shortens the timeout
- *   "down", same inc.         one more accuser; the node is declared down only if two nodes have concluded that
+ *   "down", same inc.         one more accuser; the node is declared down only if two hosts have concluded that
  *   timeout                   suspect -> down
  *   incarnation + 1           suspect -> alive; down -> alive after three further heartbeats, so that a flapping node
  *                             stays down
@@ -30,6 +30,7 @@ import { Entry, MemberTable } from "./member-table.ts";
 import { UnknownNodes } from "./unknown-nodes.ts";
 import { confirmationsNeeded, Suspicion, suspicionMaxMs } from "./suspicion.ts";
 import { encodeUpdate, type Opinion } from "./update.ts";
+import { Voters } from "./voters.ts";
 
 /** A generation that is more than this many seconds ahead of the local clock is accepted only from the node itself. */
 const GENERATION_AHEAD_MAX = 86_400;
@@ -142,6 +143,7 @@ export class MemberStates {
   }
 
   setNamed(named: readonly NamedMember[], effects: Effects): void {
+    this.table.voters = new Voters(named);
     const ids = new Set(named.map(({ id }) => id));
     for (const entry of [...this.table.entries()])
       if (!ids.has(entry.id)) this.#markLeft(entry, effects);
@@ -192,7 +194,8 @@ export class MemberStates {
     if (incarnation === 0 || incarnation !== entry.incarnation) return;
     if (entry.liveness === "alive") this.suspect(entry, by, effects);
     else if (entry.suspicion?.confirm(by) === true) this.#spread(opinion);
-    if (opinion.kind === "down" && (entry.suspicion?.voiceCount ?? 0) >= 2)
+    const confirms = (accuser: NodeId): boolean => this.table.voters.areIndependent(accuser, by);
+    if (opinion.kind === "down" && entry.suspicion?.accusers.some(confirms) === true)
       this.#convict(entry, effects);
   }
 

@@ -19,6 +19,7 @@ import {
 import { PhiAccrual } from "./phi-accrual.ts";
 import { ProbeSchedule } from "./probe-schedule.ts";
 import type { Suspicion } from "./suspicion.ts";
+import { Voters } from "./voters.ts";
 
 /** One other node. Its `member` is written by `member-states.ts` only. */
 export class Entry {
@@ -93,6 +94,7 @@ export class MemberTable {
   digest = 0;
   /** The number of members that were never heard from. */
   unheardCount = 0;
+  voters: Voters = new Voters([]);
 
   constructor(prng: Prng) {
     this.schedule = new ProbeSchedule<Entry>(prng);

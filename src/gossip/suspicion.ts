@@ -34,8 +34,8 @@ export class Suspicion {
     this.#voices = new Set([by]);
   }
 
-  get voiceCount(): number {
-    return this.#voices.size;
+  get accusers(): readonly NodeId[] {
+    return [...this.#voices];
   }
 
   get deadlineMs(): number {

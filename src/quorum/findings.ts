@@ -32,6 +32,7 @@ export const FINDING_CODES = [
   "too-few-partitions",
   "clock-wrong",
   "clocks-differ",
+  "clocks-apart",
   "clock-stepped",
 ] as const;
 
@@ -76,6 +77,9 @@ export interface SkewedClock {
   readonly isOutvoted: boolean;
 }
 
+/** The clock of a serving node, with its offset from that of the reporting node. */
+export type DistantClock = Omit<SkewedClock, "isOutvoted">;
+
 /** Why tombstones that are older than `gc-delay` stay, and for how much longer than that they have. */
 export interface CollectionHeldUp {
   readonly forMs: number;
@@ -103,6 +107,7 @@ export interface SelfFacts {
   readonly lastBackupMs: number;
   readonly writeRefusal: string;
   readonly skewedClocks?: SkewedClock[];
+  readonly distantClock?: DistantClock;
   readonly clockStepMs?: number;
   readonly collectionHeldUp?: CollectionHeldUp;
   readonly quarantinedKeys?: number;

@@ -31,6 +31,8 @@ const LOOK_MS_MIN = 10;
 const LOOK_MS_MAX = 60_000;
 /** The interval between checks of the tables that are unmapped since an unclean stop. */
 export const UNMAPPED_LOOK_MS = 1000;
+/** A kept time that is further ahead was read from a wrong clock. */
+const AHEAD_MS_MAX = 60_000;
 
 export interface ScrubResult {
   readonly tables: number;
@@ -212,6 +214,7 @@ export class Scrubber {
     const { options } = this.tables;
     const tables = this.openTables();
     if (tables.length === 0) return undefined;
+    if (this.turnsMs > this.nowMs + AHEAD_MS_MAX) this.roundStartedMs = this.turnsMs = this.nowMs;
     const oldest = tables.reduce((a, b) => (this.verifiedMs(b) < this.verifiedMs(a) ? b : a));
     const ageMs = this.nowMs - this.verifiedMs(oldest);
     if (ageMs >= options.scrubIntervalMs) return oldest;
@@ -220,9 +223,10 @@ export class Scrubber {
     return ageMs >= this.roundMs || isItsTurn ? oldest : undefined;
   }
 
-  /** Never in the future, however wrong a clock was. */
+  /** Never in the future. A table that a wrong clock has dated is due, because its real age is unknown. */
   private verifiedMs({ metadata, createdMs }: Table): number {
     const recordedMs = this.tables.manifest.state.verifiedMs.get(metadata.id) ?? createdMs;
+    if (recordedMs > this.nowMs + AHEAD_MS_MAX) return this.nowMs - this.roundMs;
     return Math.min(recordedMs, this.nowMs);
   }
 

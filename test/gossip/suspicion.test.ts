@@ -19,7 +19,7 @@ describe("Suspicion", () => {
     expect(suspicion.confirm("b")).toBeTrue();
     expect(suspicion.confirm("b")).toBeFalse();
     expect(suspicion.confirm("c")).toBeFalse();
-    expect(suspicion.voiceCount).toBe(2);
+    expect(suspicion.accusers).toHaveLength(2);
     expect(suspicion.isAccusedBy("c")).toBeFalse();
   });
 

@@ -27,6 +27,7 @@ import { RECOVERY } from "./recovery-bugs.ts";
 import { REMOVALS } from "./removal-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
+import { SECOND_FAULTS } from "./second-fault-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
 import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
@@ -103,6 +104,7 @@ export const OWN_RUN_NAMES = [
   "ingestion",
   "shipping",
   "faulty node",
+  "second faults",
   "recovery",
   "recovery apart",
   "shared turns",
@@ -781,6 +783,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...OLD_VALUES,
   ...HORIZON_BUGS,
   ...FAULTY_NODES,
+  ...SECOND_FAULTS,
   ...RECOVERY,
   ...TRIMMING,
   ...STAGES,

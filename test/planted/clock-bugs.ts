@@ -41,8 +41,8 @@ export const CLOCKS: readonly PlantedBug[] = [
   ]),
   bug("majority-of-all-from-a-sample", "A sample has to yield a majority of all members.", [
     CHECK,
-    "const verdict = this.#judge(readings, sample.length + 1);",
-    "const verdict = this.#judge(readings, this.#node.view.planned.size);",
+    "const verdict = this.#judge(sample.votesOf(readings), sample.voterCount);",
+    "const verdict = this.#judge(sample.votesOf(readings), this.#node.view.planned.size);",
   ]),
   bug("no-spot-checks", "Clocks are compared only after a step.", [
     CHECK,

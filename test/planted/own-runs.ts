@@ -44,6 +44,7 @@ import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
 import { runRemoval } from "../support/scenarios/removal-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
+import { runSecondFaults } from "../support/scenarios/second-fault-run.ts";
 import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runShortLives } from "../support/scenarios/short-lives-run.ts";
@@ -150,6 +151,7 @@ export const OWN_RUNS = {
   ingestion: (seed) => runIngestion(seed),
   shipping: (seed) => runShipping(seed),
   "faulty node": (seed) => runFaultyNode(seed),
+  "second faults": (seed) => runSecondFaults(seed),
   recovery: (seed) => runRecovery(seed),
   "recovery apart": (seed) => runOwnClusters(seed),
   "shared turns": (seed) => runSharedTurns(seed),

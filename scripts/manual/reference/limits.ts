@@ -197,7 +197,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["[quarantined values](runbooks.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
     ["downtime that holds up no collection of tombstones", `about ${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, "deleted and expired keys keep their disk space until the node returns or is removed"],
     ["history that a watch can replay", `${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
-    ["clock skew between nodes", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a node that a majority contradicts is [out of service](runbooks.md#clock-skew), and responds with ${code("clock-skew")}`],
+    ["skew from the majority's clock", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a node that a majority contradicts is [out of service](runbooks.md#clock-skew), and responds with ${code("clock-skew")}`],
     ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],
     ["access tokens", `${count(TOKENS_MAX)}, each with ${SCOPES_MAX} scopes`, "the token file is refused"],
     ["cluster keys", String(keyRing.KEYS_MAX), "`hutch keys install` is refused"],

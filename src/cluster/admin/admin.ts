@@ -119,11 +119,16 @@ export class Admin {
     return this.#node.store.refusal;
   }
 
-  clockFacts(): Pick<SelfFacts, "skewedClocks" | "clockStepMs"> {
+  clockFacts(): Pick<SelfFacts, "skewedClocks" | "distantClock" | "clockStepMs"> {
     const { isWrong, isOutvoted, offsetMs } = this.#node.trusted;
     const isStepped = isWrong && !isOutvoted;
     const skewedClocks = this.#cluster?.clocks.skewed() ?? [];
-    return { skewedClocks, ...(isStepped && { clockStepMs: offsetMs }) };
+    const distantClock = this.#cluster?.clocks.distant();
+    return {
+      skewedClocks,
+      ...(distantClock && { distantClock }),
+      ...(isStepped && { clockStepMs: offsetMs }),
+    };
   }
 
   collectionFacts(): Pick<SelfFacts, "collectionHeldUp" | "quarantinedKeys"> {

@@ -284,7 +284,7 @@ export class AntiEntropy implements Mechanism {
   }
 
   /**
-   * Repairs local partitions from all of their other replicas that are up.
+   * Repairs local partitions from all of their other replicas that are up and can be called.
    *
    * @returns true if, for each tree, enough replicas completed the exchange to cover every acknowledged write.
    * Otherwise the caller retries, which resumes where this call ended.
@@ -304,8 +304,10 @@ export class AntiEntropy implements Mechanism {
     const mayHoldDeleted = hasForgotten || this.node.state.owesComparison;
     let complete = 0;
     let heard = 0;
+    let asked = 0;
     for (const peer of this.votersFirst(tree, others)) {
-      if (!this.node.view.isUp(peer)) continue;
+      if (!this.node.view.isUp(peer) || !this.node.peers.isReachable(peer)) continue;
+      asked++;
       const result = await this.exchange(peer, tree, how);
       // An intact node has no deleted keys to withdraw, and a verdict may need its vote as a serving replica.
       if (mayHoldDeleted ? result.isComplete : result.isCompleteButForVerdicts) complete++;
@@ -313,7 +315,21 @@ export class AntiEntropy implements Mechanism {
     }
     // If several replicas have lost the same range, the union of all of them is all that can be recovered.
     if (heal !== undefined && others.length > 0 && heard === others.length) return true;
+    if (complete === asked && !hasForgotten && this.canSpare(tree, others.length - asked))
+      return true;
     return complete >= witnessesNeeded(others.length, hasForgotten);
+  }
+
+  /**
+   * True if so many other replicas are no quorum by themselves, such as one of two. This node has to be a replica in
+   * every layout, and not one that was passed over, which may have become a replica without the data.
+   */
+  private canSpare({ partition, n }: TreeId, skippedCount: number): boolean {
+    const { view, id } = this.node;
+    const isOwner = view
+      .ownerSets(partition, n)
+      .every((set) => set.length === n && set.includes(id));
+    return 2 * skippedCount <= n && isOwner && !view.state.absences.has(id);
   }
 
   /** Serving replicas know the GC floor. Without it, restored and new replicas exchange deleted keys unchecked. */

@@ -128,7 +128,7 @@ export class ExchangeAnswers {
     await slices.rest();
     await scan.whenDurable(sequenceMax);
     const { isIncomplete } = scan;
-    const ownedSince = this.side.facts.ownedSinceOf(message.partition);
+    const ownedSince = this.side.facts.vouchedSinceOf(message.partition);
     return { isIncomplete, reached, ownedSince, lacking: asked.unmatched(), records: page.records };
   }
 

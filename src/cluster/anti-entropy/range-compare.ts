@@ -212,7 +212,7 @@ export class RangeCompare {
   private async sendPage({ records }: RecordPage): Promise<void> {
     if (records.length === 0) return;
     const { partition } = this.job.tree;
-    const ownedSince = this.side.facts.ownedSinceOf(partition);
+    const ownedSince = this.side.facts.vouchedSinceOf(partition);
     const body = STORE.encode({ partition, ownedSince, records });
     const reply = storeReply(records.length).decode(await this.calls.ask("store", body));
     const { result } = this.calls;

@@ -1,5 +1,5 @@
 /**
- * Compares this node's clocks with those of the majority (docs/decisions/clock-drift.md).
+ * Compares this node's clocks with those of the majority of the hosts (docs/decisions/clock-drift.md).
  *
  *   its wall clock is within drift-max     the clock is confirmed, also after a step in either direction
  *   it is further off                      the node is outvoted: `TrustedClock` runs on the majority's time, and the
@@ -18,7 +18,7 @@ import type { Metrics } from "../../base/metrics.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs, wallMsOfHlc } from "../../causality/hlc.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
-import type { SkewedClock } from "../../quorum/findings.ts";
+import type { DistantClock, SkewedClock } from "../../quorum/findings.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Mechanism } from "../node/mechanism.ts";
 import { Routine } from "../pacing/routine.ts";
@@ -32,10 +32,9 @@ import {
   readingOf,
   sentWallMs,
 } from "./clock-messages.ts";
+import { ClockSample } from "./clock-sample.ts";
 import { type HybridVerdict, hybridVerdict, majorityReading } from "./majority-time.ts";
 
-/** In a larger cluster, this node and this many others stand for all members. */
-export const COMPARED_MAX = 8;
 /** The interval at which a node with a confirmed clock reads one member. It is also the longest pause of retries. */
 export const SPOT_CHECK_MS = 30_000;
 const BEAT_MS = 250;
@@ -49,6 +48,8 @@ const REFUSAL_MS_MAX = 4000;
 const STEP_MS_MIN = 50;
 /** A hybrid clock that is ahead has to move, for terms and caches, and has to let the wall clock catch up. */
 const FLOOR_SPEED = 0.5;
+/** Two serving nodes whose clocks differ by more than this share of drift-max are reported. */
+const WARNED_SHARE = 0.5;
 
 interface Verdict {
   readonly majority: ClockReading | undefined;
@@ -61,7 +62,7 @@ export class ClockCheck implements Mechanism {
   readonly #node: LocalNode;
   readonly #peers: PeerClient;
   readonly #beats: Routine;
-  /** The readings of the last comparison or spot check: at most `COMPARED_MAX`. */
+  /** The readings of the last comparison or spot check, for the members of one sample. */
   readonly #readings = new Map<NodeId, ClockReading & { readonly atMs: number }>();
   /** The `baseMs` that each member's last request showed, with its delay. At most one entry for each member. */
   readonly #told = new Map<NodeId, number>();
@@ -143,30 +144,46 @@ export class ClockCheck implements Mechanism {
       }));
   }
 
+  /** The serving member whose clock is furthest from this one, if that deserves a warning and is no problem yet. */
+  distant(): DistantClock | undefined {
+    const { clock, config, trusted, view } = this.#node;
+    if (trusted.isWrong || this.#skewMs !== 0) return undefined;
+    let furthest: DistantClock | undefined;
+    let limitMs = WARNED_SHARE * config.driftMaxMs;
+    for (const [member, { atMs, baseMs, errorMs }] of this.#readings) {
+      const offsetMs = Math.round(baseMs - this.#ownBaseMs);
+      const isCurrent = view.isServing(member) && clock.monoMs() - atMs <= REPORTED_MS_MAX;
+      if (!isCurrent || Math.abs(offsetMs) - errorMs <= limitMs) continue;
+      limitMs = Math.abs(offsetMs) - errorMs;
+      furthest = { name: view.nameOf(member), offsetMs };
+    }
+    return furthest;
+  }
+
   /** Compares the clocks now. It takes one round trip if a majority agrees, and at most `ROUND_TRIP_MS_MAX`. */
   async compare(): Promise<void> {
     const { clock, trusted } = this.#node;
     this.#isRequested = false;
     this.#comparedBaseMs = this.#ownBaseMs;
-    const sample = this.#sample();
+    const sample = new ClockSample(this.#node.view);
     for (const member of this.#readings.keys())
-      if (!sample.includes(member)) this.#readings.delete(member);
-    const readings: ClockReading[] = [];
+      if (!sample.members.includes(member)) this.#readings.delete(member);
+    const readings = new Map<NodeId, ClockReading>();
     const agreed = Promise.withResolvers<void>();
-    const all = sample.map(async (member) => {
+    const all = sample.members.map(async (member) => {
       const reading = await this.#read(member);
       if (reading === undefined) return;
-      readings.push(reading);
-      const { isRight, hybrid } = this.#judge(readings, sample.length + 1);
+      readings.set(member, reading);
+      const { isRight, hybrid } = this.#judge(sample.votesOf(readings), sample.voterCount);
       if (isRight && hybrid?.floorHlc === 0) agreed.resolve();
     });
     await Promise.race([Promise.all(all), agreed.promise]);
     // The monotonic clock stands still while the machine sleeps, which would falsify the readings.
     if (this.#hasStepped || this.#beats.isStopped) return;
-    const verdict = this.#judge(readings, sample.length + 1);
+    const verdict = this.#judge(sample.votesOf(readings), sample.voterCount);
     // A single node has no witness, and keeps the rules of `TrustedClock`.
-    if (sample.length > 0) this.#carryOut(verdict, readings);
-    this.#isSettled = sample.length > 0 && verdict.isRight && verdict.hybrid !== undefined;
+    if (sample.voterCount > 1) this.#carryOut(verdict, [...readings.values()]);
+    this.#isSettled = sample.voterCount > 1 && verdict.isRight && verdict.hybrid !== undefined;
     const pauseMs = this.#isSettled ? SPOT_CHECK_MS : trusted.isOutvoted ? RETRY_MS : this.#retryMs;
     this.#retryMs = this.#isSettled ? RETRY_MS : Math.min(2 * this.#retryMs, SPOT_CHECK_MS);
     this.#dueMs = clock.monoMs() + pauseMs;
@@ -183,7 +200,7 @@ export class ClockCheck implements Mechanism {
   async #spotCheck(): Promise<void> {
     const { clock, replica, view } = this.#node;
     this.#dueMs = clock.monoMs() + SPOT_CHECK_MS;
-    const sample = this.#sample();
+    const sample = new ClockSample(view).members;
     const turn = this.#spotCheckCount++ % sample.length;
     const isDoubted = (member: NodeId): boolean => {
       const last = this.#readings.get(member);
@@ -194,22 +211,6 @@ export class ClockCheck implements Mechanism {
     const isOdd = (reading: ClockReading): boolean =>
       this.#differs(reading, this.#ownBaseMs) || replica.observe(reading.hlc ?? 0) === "rejected";
     if (readings.some((reading) => reading && isOdd(reading))) this.#isRequested = true;
-  }
-
-  /**
-   * The members that follow this one in the order of their ids, which are random; those that are up come first. The
-   * sample is stable, so that it needs few links.
-   */
-  #sample(): readonly NodeId[] {
-    const { id, view } = this.#node;
-    const sorted = view.others.toSorted();
-    const start = Math.max(
-      0,
-      sorted.findIndex((member) => member > id),
-    );
-    const following = [...sorted.slice(start), ...sorted.slice(0, start)];
-    const up = following.filter((member) => view.isUp(member));
-    return [...up, ...following.filter((member) => !view.isUp(member))].slice(0, COMPARED_MAX);
   }
 
   async #read(member: NodeId): Promise<ClockReading | undefined> {

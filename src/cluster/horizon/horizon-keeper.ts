@@ -17,6 +17,7 @@ import { type Topics, hear } from "../peers/topics.ts";
 import { HorizonAnswers, type PeerRepair, roundLayoutOf } from "./horizon-answers.ts";
 import { HORIZON_QUESTION, type HorizonQuestion } from "./horizon-messages.ts";
 import { HorizonRound } from "./horizon-round.ts";
+import { checkDisk } from "./rollback-check.ts";
 
 const ROUNDS_PER_DELAY = 4;
 const ROUND_EVERY_MS_MAX = 3_600_000;
@@ -84,6 +85,7 @@ export class HorizonKeeper implements Mechanism {
     const node = this.#node;
     const { view, versions, horizon } = node;
     await horizon.dropIfAhead();
+    if (horizon.isDiskInDoubt) await checkDisk(node);
     const members = [...view.planned.keys()];
     horizon.hasOlderMember = members.some((id) => (versions.of(id) ?? Infinity) < HORIZON_VERSION);
     if (horizon.hasOlderMember) horizon.noteOlderMember();

@@ -3,6 +3,7 @@
  * that was merely switched off, and other nodes can report its rollback only if the node has restarted in between.
  *
  * Invariant: no round ends without every member, so the horizon never passes the last time that a member's disk knows.
+ * A node vouches for no old value between its start and the answer of this check.
  */
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -25,6 +26,7 @@ const TELL = { topic: "horizon", body: HORIZON_QUESTION.encode({ kind: "tell" })
 export function notePresenceAtStart(node: LocalNode, lastAliveMs: number | undefined): void {
   const ceilingMs = wallMsOfHlc(node.replica.clock.last);
   node.horizon.notePresence(Math.max(lastAliveMs ?? node.nowMs(), ceilingMs));
+  node.horizon.isDiskInDoubt = lastAliveMs !== undefined && node.view.others.length > 0;
 }
 
 /** Adopts the horizon of another member. If it has passed this disk, the node rebuilds. */
@@ -40,13 +42,26 @@ export function adoptHorizon(node: LocalNode, times: HorizonTimes): Promise<void
   return horizon.learn(times);
 }
 
+/** Tries to end the doubt about the disk. It waits neither for hints nor for a right wall clock. */
+export async function checkDisk(node: LocalNode): Promise<void> {
+  const { horizon, peers, trusted, versions, view } = node;
+  const isRecent = trusted.isVerified && !horizon.mayHavePassedDisk;
+  const hasNoWitness = view.others.every((id) => (versions.of(id) ?? Infinity) < HORIZON_VERSION);
+  if (isRecent || hasNoWitness) horizon.isDiskInDoubt = false;
+  else
+    await askForHorizon(
+      node,
+      view.others.filter((member) => peers.isReachable(member)),
+    );
+}
+
 /**
  * Asks some of the members for their horizons, if this disk is old enough for one to have passed it. Returns false if
  * that has to be repeated.
  */
 export async function askForHorizon(node: LocalNode, members: Iterable<NodeId>): Promise<boolean> {
   const { horizon, peers, versions } = node;
-  if (!horizon.mayHavePassedDisk) return true;
+  if (!horizon.mayHavePassedDisk && !horizon.isDiskInDoubt) return true;
   const witnesses = [...members]
     .filter((member) => (versions.of(member) ?? 0) >= HORIZON_VERSION && node.view.isUp(member))
     .slice(0, WITNESSES_MAX);
@@ -55,5 +70,8 @@ export async function askForHorizon(node: LocalNode, members: Iterable<NodeId>):
   );
   // A full disk must not keep the node from serving, and the horizon is true without its entry.
   await Promise.allSettled([...told.values()].map((times) => adoptHorizon(node, times)));
+  // A horizon in the future proves nothing, because the local clock may be the wrong one.
+  if (told.size > 0 && told.values().every(({ writesMs }) => writesMs <= node.nowMs()))
+    horizon.isDiskInDoubt = false;
   return told.size > 0 || witnesses.length === 0;
 }

@@ -107,7 +107,7 @@ export class ShipSender {
   private async ask(page: ShipPage | undefined): Promise<ShipProgress> {
     const { tree, version } = this;
     const { facts } = this.side;
-    const ownedSince = facts.ownedSinceOf(tree.partition);
+    const ownedSince = facts.vouchedSinceOf(tree.partition);
     const gcFloor = facts.gcFloorOf(tree.partition);
     const body = SHIP.encode({ tree, version, ownedSince, gcFloor, page });
     return SHIP_PROGRESS.decode(await this.calls.ask("ship", body));

@@ -4,8 +4,8 @@
  *
  * Each datagram says whether its sender can call this node, and this node knows whether it can call the sender. A
  * healthy node has broken links only with the faulty one, and the faulty one has them with most nodes that it hears.
+ * The nodes of one host count as one sender (`gossip/voters.ts`).
  */
-import type { NodeId } from "../../gossip/member.ts";
 
 /** The number of senders that are remembered, the latest ones. */
 const SENDERS_MAX = 5;
@@ -22,7 +22,7 @@ export interface HeardSender {
 
 export class BrokenLinks {
   /** In the order of their latest datagrams. */
-  readonly #senders = new Map<NodeId, HeardSender>();
+  readonly #senders = new Map<string, HeardSender>();
   readonly #heardMs: number;
   /** The time since which most links are broken; `Infinity` if they are not. */
   #sinceMs = Infinity;
@@ -32,7 +32,7 @@ export class BrokenLinks {
   }
 
   /** Records a datagram. Returns true, at most once in `LASTING_MS`, if this node is the faulty one. */
-  heard(sender: NodeId, heard: HeardSender): boolean {
+  heard(sender: string, heard: HeardSender): boolean {
     const nowMs = heard.atMs;
     const senders = this.#senders;
     senders.delete(sender);

@@ -183,7 +183,7 @@ export class GossipService {
     this.membership.setUncallable(id, isUncallable);
     const isBroken = cannotCall || isUncallable;
     const heard = { isBroken, isServing: this.view.isServing(id), atMs: this.#nowMs() };
-    if (this.#links.heard(id, heard)) this.#node.events.linksBroken.tell();
+    if (this.#links.heard(this.view.voters.of(id), heard)) this.#node.events.linksBroken.tell();
   }
 
   #tick(): void {

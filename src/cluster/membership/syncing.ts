@@ -15,7 +15,7 @@
  * A node that cannot call this one reports a hint, so a node that cannot be called stays syncing.
  *
  * After the verdict of a single member, the node asks in the same way, but keeps serving. It stops serving if any other
- * node holds hints for it, because that confirms the verdict.
+ * host holds hints for it, because that confirms the verdict.
  *
  * A node whose clock a majority contradicts stays syncing until the clock is right (`clocks/clock-check.ts`).
  *
@@ -30,7 +30,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { MinuteLog } from "../../ports/minute-log.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
-import { askForHorizon } from "../horizon/rollback-check.ts";
+import { askForHorizon, checkDisk } from "../horizon/rollback-check.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
@@ -201,6 +201,7 @@ export class Syncing {
   }
 
   private async round(session: SyncSession): Promise<void> {
+    if (this.node.horizon.isDiskInDoubt) await checkDisk(this.node);
     if (this.node.trusted.isOutvoted) return;
     const open = this.node.view.others.filter((id) => !session.done.has(id));
     const awaited: NodeId[] = [];
@@ -221,7 +222,8 @@ export class Syncing {
   /** True if the responses confirm the verdict of a single member. */
   private isConfirmed({ accuser, held }: SyncSession): boolean {
     if (accuser === undefined) return false;
-    return [...held].some(([node, count]) => node !== accuser && count > 0);
+    const { voters } = this.node.view;
+    return [...held].some(([node, count]) => voters.areIndependent(node, accuser) && count > 0);
   }
 
   /** Without a majority that is done, this node may be the faulty one, and keeps waiting. */

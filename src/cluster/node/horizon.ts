@@ -26,6 +26,8 @@ export const HORIZON_TIMES = struct({
 });
 export type HorizonTimes = ValueOf<typeof HORIZON_TIMES>;
 const ENTRY: Message<HorizonTimes> = message(HORIZON_TIMES, 1);
+/** Six weeks of hourly rounds. Beyond that, the oldest one that is remembered stands for the earlier ones. */
+const PAST_HORIZONS_MAX = 1024;
 const GRACES_PER_DELAY = 8;
 const NO_HORIZON: HorizonTimes = { writesMs: 0, earlierMs: 0 };
 
@@ -40,6 +42,10 @@ export class Horizon {
   times: HorizonTimes;
   /** A member is known to run a version that takes no part in rounds, so `gc-delay` alone decides. */
   hasOlderMember = false;
+  /** The disk may have been rolled back before this start, and `rollback-check.ts` has no answer yet. */
+  isDiskInDoubt = false;
+  /** The earlier horizons of this process, each with the store's sequence number at its replacement. */
+  readonly #past: { readonly writesMs: number; readonly untilSequence: number }[] = [];
   readonly #parts: Parts;
   /** Until then, tombstones may have been collected without this node's knowing a horizon. */
   #unknownUntilMs: number;
@@ -94,6 +100,16 @@ export class Horizon {
     return sinceMs < this.#parts.nowMs() - this.#parts.config.gcDelayMs;
   }
 
+  /**
+   * A write before this time had reached all replicas when the store was at `sequence`. A node that knew no horizon
+   * then, such as a new one, assumes that of the writes that were older than `gc-delay` at its start.
+   */
+  reachedMsAt(sequence: number): number {
+    if (!this.isAwaited) return Infinity;
+    const then = this.#past.find(({ untilSequence }) => sequence < untilSequence) ?? this.times;
+    return then.writesMs || this.#unknownUntilMs - this.#parts.config.gcDelayMs;
+  }
+
   /** A removal before this time may be forgotten: it is older than `gc-delay`, and so is all that competed with it. */
   settledMs(nowMs: number): number {
     const earlierMs = this.isAwaited ? this.times.earlierMs : Infinity;
@@ -114,6 +130,9 @@ export class Horizon {
   /** Adopts a later horizon. It is true whether or not the disk takes it. */
   async learn(times: HorizonTimes): Promise<void> {
     if (times.writesMs <= this.times.writesMs || this.#isAhead(times)) return;
+    const untilSequence = this.#parts.store.lastSequence;
+    this.#past.push({ writesMs: this.times.writesMs, untilSequence });
+    if (this.#past.length > PAST_HORIZONS_MAX) this.#past.shift();
     this.times = times;
     await this.save();
   }

@@ -85,9 +85,12 @@ export class KeyEvidence {
       !view.isServing(id) &&
       knowledge.every((word) => word === "lacks");
     const isIntact = record !== undefined && !isUnfilled;
+    const isServing = isIntact && view.isServing(id) && view.ownersOf(place).includes(id);
+    // Only a serving replica vouches. On any other, 0 would say that it is rebuilding.
+    const since = isServing ? facts.vouchedSinceOf(partition) : facts.ownedSinceOf(partition);
     return {
-      isServing: isIntact && view.isServing(id) && view.ownersOf(place).includes(id),
-      ownedSince: isIntact ? facts.ownedSinceOf(partition) : 0,
+      isServing,
+      ownedSince: isIntact ? since : 0,
       gcFloor: facts.gcFloorOf(partition),
       knowledge,
     };

@@ -145,6 +145,11 @@ export class PartitionFacts {
     return this.node.state.owesComparison ? 0 : this.ownedSinces[partition]!;
   }
 
+  /** The `ownedSince` with which this node vouches for its values: 0 while its disk may have been rolled back. */
+  vouchedSinceOf(partition: number): number {
+    return this.node.horizon.isDiskInDoubt ? 0 : this.ownedSinceOf(partition);
+  }
+
   /**
    * Adds the floor to a batch that drops tombstones whose newest dot is `newest`. The entry is written even if the
    * floor was already higher, because the batch that raised it may still be rolled back.

@@ -11,6 +11,7 @@
  * of them are asked, and which fallback nodes are used.
  */
 import { type Member, NO_ADDRESS, type NodeId } from "../../gossip/member.ts";
+import { Voters } from "../../gossip/voters.ts";
 import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Layout, LayoutMember } from "../../ring/layout.ts";
 import { preferenceList, preferredAt } from "../../ring/preference-list.ts";
@@ -60,6 +61,10 @@ export class ClusterView {
   /** All other nodes that may hold data, including those that are down. */
   get others(): readonly NodeId[] {
     return (this.knownOthers ??= [...this.planned.keys()].filter((id) => id !== this.self));
+  }
+
+  get voters(): Voters {
+    return votersOfMembers.getOrInsertComputed(this.planned, (all) => new Voters(all.values()));
   }
 
   /** Those of `others` that are not up. */
@@ -183,6 +188,7 @@ export class ClusterView {
   }
 }
 
+const votersOfMembers = new WeakMap<ClusterView["planned"], Voters>();
 const idsOfLayouts = new WeakMap<Layout, ReadonlySet<NodeId>>();
 
 function idsIn({ members }: Layout): ReadonlySet<NodeId> {

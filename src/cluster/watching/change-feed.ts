@@ -7,9 +7,10 @@
  * A response names keys, not values, and only durable changes. It has a position at which the next request resumes:
  * `sequence` within this process, and `ms` after a restart (`sequence-clock.ts`).
  *
- * A state whose newest write is older than gc-delay is not reported, so a node that joins or is rebuilt does not report
- * everything that it receives. There are two exceptions, which may arrive at any age: writes of another cluster, and
- * the keys of a bucket that a restore or an import has recently begun to fill.
+ * A state whose newest write is older than gc-delay and preceded the horizon at the watcher's position is not reported,
+ * so a node that joins or is rebuilt does not report everything that it receives. There are two exceptions, which may
+ * arrive at any age: writes of another cluster, and the keys of a bucket that a restore or an import has recently begun
+ * to fill.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -193,7 +194,7 @@ export class ChangeFeed implements RecordObserver {
     const { keys, end } = this.#notes.since(since, prefix);
     const fetching = this.#node.store.whenAllCached([...keys]);
     if (fetching !== undefined) await fetching;
-    const news = new ChangedKeys(this.#node, this.#node.store);
+    const news = new ChangedKeys(this.#node, this.#node.store, since);
     for (const internalKey of keys) {
       const stored = this.#node.store.get(internalKey);
       // Skip a change that the disk has refused, or the key would be reported again and again.
@@ -214,7 +215,7 @@ export class ChangeFeed implements RecordObserver {
     const endMs = clock.monoMs() + SCAN_MS_MAX;
     const turn = new ScanTurn();
     using scan = new ChangeScan(store, since, prefix, after);
-    const news = new ChangedKeys(this.#node, scan);
+    const news = new ChangedKeys(this.#node, scan, since);
     try {
       for (; await scan.hasEntry(); scan.next()) {
         const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
@@ -257,10 +258,13 @@ class ChangedKeys {
   #sequenceMax = 0;
 
   /** @param source where the keys are read */
-  constructor(node: LocalNode, source: Pick<Store, "whenDurable">) {
+  constructor(node: LocalNode, source: Pick<Store, "whenDurable">, since: number) {
     this.#node = node;
     this.#source = source;
-    this.#oldestMs = node.nowMs() - node.config.gcDelayMs;
+    this.#oldestMs = Math.min(
+      node.nowMs() - node.config.gcDelayMs,
+      node.horizon.reachedMsAt(since),
+    );
   }
 
   get count(): number {

@@ -15,10 +15,12 @@ import { ByteReader } from "../../base/byte-reader.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { messageOf } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
+import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { Routine } from "../pacing/routine.ts";
+import { STEP_MS_MAX } from "../replica/trusted-clock.ts";
 
 /** `lost-history.ts` amends it. */
 export const HOURS = new OwnTable("sequence-clock/", {
@@ -46,7 +48,7 @@ export class SequenceClock {
   /** Both in ascending order: the stored pairs, and the per-second ones. */
   #pairs: SequencePair[] = [];
   #fine: SequencePair[] = [];
-  /** The time never decreases, even if the wall clock was set back while the node was down. */
+  /** Only a majority can set the time back. A wall clock that was set back, even between two starts, does not. */
   #floorMs: number;
   readonly ticks: Routine;
 
@@ -61,14 +63,36 @@ export class SequenceClock {
 
   /** The Unix ms with which this node dates its changes. */
   nowMs(): number {
-    const { replica } = this.#node;
-    const nowMs = Math.max(this.#node.nowMs(), wallMsOfHlc(replica.clock.last), this.#floorMs);
-    this.#floorMs = nowMs;
-    return nowMs;
+    const { replica, trusted } = this.#node;
+    const wallMs = this.#node.nowMs();
+    const ownMs = Math.max(wallMs, wallMsOfHlc(replica.clock.last));
+    const limitMs = wallMs + this.#leadMsMax;
+    // The hybrid clock stays ahead if the whole cluster was, and then the markers of the watchers are ahead too.
+    if (trusted.isVerified && ownMs <= limitMs && this.#floorMs > limitMs) this.#setBack(ownMs);
+    return (this.#floorMs = Math.max(ownMs, this.#floorMs));
+  }
+
+  /** A time that is further ahead was read from a wrong clock. */
+  get #leadMsMax(): number {
+    return 2 * this.#node.config.driftMaxMs + STEP_MS_MAX;
+  }
+
+  /** Drops the pairs that a wrong clock has dated, with their hours. */
+  #setBack(toMs: number): void {
+    const { logger, store } = this.#node;
+    const gone = this.#pairs.splice(bisect(this.#pairs.length, (at) => this.#pairs[at]!.ms < toMs));
+    this.#pairs.push({ ms: toMs, sequence: store.lastSequence });
+    this.#fine = [];
+    this.#floorMs = toMs;
+    const batch = new WriteBatch();
+    for (const hour of new Set(gone.map(({ ms }) => hourOf(ms)))) batch.delete(keyOf(hour));
+    if (batch.count > 0)
+      void unattended(logger, "sequence_clock_not_stored", async () => store.apply(batch));
   }
 
   /** Everything stored at or after `ms` has a greater sequence number. */
   sequenceAt(ms: number): number {
+    if (ms > this.nowMs() + this.#leadMsMax) return 0;
     const first = this.#pairs[0]!; // the constructor adds one
     // The node that chose the time may not have known this one yet, and its clock may be ahead of the local one.
     if (ms <= first.ms + this.#node.config.driftMaxMs) return 0;
@@ -115,7 +139,7 @@ export class SequenceClock {
   #isNews({ ms, sequence }: SequencePair): boolean {
     const last = this.#pairs.at(-1)!;
     // The clock's own entry takes one sequence number.
-    return ms >= last.ms && sequence > last.sequence + 1;
+    return ms >= last.ms && ms <= this.#floorMs && sequence > last.sequence + 1;
   }
 
   /** Before a pair is added, drops the older of the last two, unless it is a minute after its predecessor. */

@@ -183,6 +183,9 @@ function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
     ({ name, reporter, isOutvoted }) => isOutvoted && (name === reporter || !checked.has(name)),
   );
   const wrong = [...new Map(reported.map((clock) => [clock.name, clock])).values()];
+  const apart = nodes
+    .flatMap(({ name, distantClock }) => (distantClock ? [{ name, other: distantClock }] : []))
+    .sort((a, b) => Math.abs(b.other.offsetMs) - Math.abs(a.other.offsetMs));
   const wrongNames = new Set(namesOf(wrong));
   const offsets = wrong.map(
     ({ name, offsetMs }) => `${name} is ${offsetText(offsetMs)} the majority`,
@@ -206,6 +209,13 @@ function clockFindings(nodes: readonly CheckedNode[]): Finding[] {
       },
       (_names, { name, offsetMs, reporter }) =>
         `The clock of ${name} is ${offsetText(offsetMs)} that of ${reporter}, and no majority agrees on the time.`,
+    ),
+    ...about(
+      apart,
+      { code: "clocks-apart", severity: "warning", remedy: "Check NTP on these machines." },
+      (_names, { name, other }) =>
+        `The clock of ${other.name} is ${offsetText(other.offsetMs)} that of ${name}, ` +
+        "so values and leases may expire that much early.",
     ),
     ...about(
       nodes.filter(({ clockStepMs }) => clockStepMs !== undefined),

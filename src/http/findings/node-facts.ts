@@ -65,6 +65,10 @@ export const NODE_FACTS = z.object({
     .array(z.object({ name: z.string(), offsetMs: z.number(), isOutvoted: z.boolean() }))
     .optional()
     .describe("clocks that are off by more than drift-max, as far as this node has compared them"),
+  distantClock: z
+    .object({ name: z.string(), offsetMs: z.number() })
+    .optional()
+    .describe("the serving node whose clock is furthest from this one's, beyond half of drift-max"),
   clockStepMs: z
     .number()
     .optional()

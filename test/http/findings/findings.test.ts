@@ -57,6 +57,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["removal-pending", { removal: { nodes: ["b"], leftMs: HOUR, obstacle: "" } }],
   ["removal-blocked", { removal: { nodes: ["b"], leftMs: 0, obstacle: "the layout is changing" } }],
   ["values-quarantined", { quarantinedKeys: 3 }],
+  ["clocks-apart", { distantClock: { name: "n9", offsetMs: 9000 } }],
   ["clock-stepped", { clockStepMs: HOUR }],
   ["writes-refused", { writeRefusal: "the disk is full" }],
 ];

@@ -147,6 +147,7 @@ interface Side {
 export class PeerRelay {
   private readonly places: readonly Place[];
   private readonly cuts = new Set<string>();
+  private readonly uncallable = new Set<number>();
   private readonly passages = new Set<Passage>();
   private readonly links = new Map<string, ShapedLink>();
 
@@ -190,6 +191,12 @@ export class PeerRelay {
     if (mode === "reset") this.resetBetween(from, to);
   }
 
+  /** Connections to node `to` hear nothing from now on. Its datagrams and its own connections pass. */
+  dropCallsTo(to: number): void {
+    this.uncallable.add(to);
+    for (const passage of this.passages) if (passage.to === to) passage.reset();
+  }
+
   /** Cuts every node of one side from every node of the other, both ways. */
   partition(one: readonly number[], other: readonly number[], mode: CutMode = "hold"): void {
     for (const a of one)
@@ -203,6 +210,7 @@ export class PeerRelay {
   heal(mode: CutMode = "hold"): void {
     const cuts = [...this.cuts].map((cut) => cut.split(">").map(Number));
     this.cuts.clear();
+    this.uncallable.clear();
     if (mode === "reset") for (const [from, to] of cuts) this.resetBetween(from!, to!);
     for (const passage of this.passages) {
       if (passage.callee === undefined) void this.dial(passage);
@@ -278,7 +286,7 @@ export class PeerRelay {
     caller.data = { passage, isCaller: true };
     if (passage === undefined) return void caller.terminate();
     this.passages.add(passage);
-    if (!this.isCut(from, to)) void this.dial(passage);
+    if (!this.isCut(from, to) && !this.uncallable.has(to)) void this.dial(passage);
   }
 
   private async dial(passage: Passage): Promise<void> {

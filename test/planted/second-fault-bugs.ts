@@ -1,0 +1,100 @@
+/** Mistakes that only a second event during a fault shows, or a cluster of a certain shape. */
+import type { PlantedBug } from "./bugs.ts";
+
+const REPAIR = "cluster/anti-entropy/anti-entropy.ts";
+const SYNCING = "cluster/membership/syncing.ts";
+const FEED = "cluster/watching/change-feed.ts";
+const SCRUBBER = "storage/scrubber.ts";
+
+/** @param firstSeed the position of the scenario that finds it */
+function bug(
+  name: string,
+  firstSeed: number,
+  what: string,
+  [file, find, replace]: readonly [string, string, string],
+): PlantedBug {
+  return { name, what, foundBy: "second faults", firstSeed, edits: [{ file, find, replace }] };
+}
+
+export const SECOND_FAULTS: readonly PlantedBug[] = [
+  bug("catch-up-calls-faulty-node", 1, "A catch-up tries an uncallable node for every tree.", [
+    REPAIR,
+    " || !this.node.peers.isReachable(peer)",
+    "",
+  ]),
+  bug("pair-needs-witness", 2, "One of two replicas does not serve without the other.", [
+    REPAIR,
+    "2 * skippedCount <= n",
+    "2 * skippedCount < n",
+  ]),
+  bug("machine-confirms-own-clock", 3, "Each process has a vote on the time.", [
+    "cluster/clocks/clock-sample.ts",
+    "HOST_COUNT_MIN = 2",
+    "HOST_COUNT_MIN = Infinity",
+  ]),
+  bug("default-host-is-a-machine", 4, "The nodes of a rack without host names share a vote.", [
+    "gossip/voters.ts",
+    "names.size === 1 || ",
+    "",
+  ]),
+  bug("machine-confirms-own-verdict", 5, "A node believes two accusers of one host.", [
+    "gossip/accusers.ts",
+    "this.#table.voters.areIndependent(last.by, by)",
+    "last.by !== by",
+  ]),
+  bug("machine-convicts-alone", 15, "Two accusers of one host get a third node declared down.", [
+    "gossip/member-states.ts",
+    "this.table.voters.areIndependent(accuser, by)",
+    "accuser !== by",
+  ]),
+  bug("machine-confirms-by-hints", 14, "Hints on the host of the accuser confirm its verdict.", [
+    SYNCING,
+    "voters.areIndependent(node, accuser)",
+    "node !== accuser",
+  ]),
+  bug("broken-links-by-process", 6, "Broken links with one host count once for each node.", [
+    "cluster/membership/gossip-service.ts",
+    "this.view.voters.of(id)",
+    "id",
+  ]),
+  bug("rollback-check-waits", 7, "The check for a rollback waits for the clock and the hints.", [
+    SYNCING,
+    "if (this.node.horizon.isDiskInDoubt) await checkDisk(this.node);",
+    "",
+  ]),
+  bug("unchecked-disk-vouches", 8, "A node vouches before the check for a rollback has ended.", [
+    "cluster/tombstones/partition-facts.ts",
+    "this.node.horizon.isDiskInDoubt ? 0 : ",
+    "",
+  ]),
+  bug("late-write-not-watched", 9, "A watch skips every state that is older than gc-delay.", [
+    FEED,
+    "node.horizon.reachedMsAt(since)",
+    "Infinity",
+  ]),
+  bug("watch-by-latest-horizon", 9, "A watch that resumes skips by the horizon of now.", [
+    FEED,
+    "node.horizon.reachedMsAt(since)",
+    "node.horizon.reachedMs",
+  ]),
+  bug("watch-time-stays-ahead", 10, "The time of the watches is never set back.", [
+    "cluster/watching/sequence-clock.ts",
+    "this.#setBack(ownMs);",
+    "{}",
+  ]),
+  bug("scrub-round-stays-ahead", 10, "The scrub keeps the start of a round in the future.", [
+    SCRUBBER,
+    "this.turnsMs > this.nowMs + AHEAD_MS_MAX",
+    "false",
+  ]),
+  bug("future-table-not-scrubbed", 12, "A table that is dated ahead counts as just verified.", [
+    SCRUBBER,
+    "recordedMs > this.nowMs + AHEAD_MS_MAX",
+    "false",
+  ]),
+  bug("clocks-apart-not-reported", 13, "Only clocks beyond the tolerated skew are reported.", [
+    "cluster/clocks/clock-check.ts",
+    "WARNED_SHARE = 0.5",
+    "WARNED_SHARE = 2",
+  ]),
+];
