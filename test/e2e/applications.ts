@@ -156,5 +156,7 @@ export async function typesAreWhole({ home }: OtherMachine): Promise<void> {
   expect(await check(TYPED_ADAPTERS, inWorkers)).toContain("No type errors");
   unlinkSync(cloudflare);
   expect(await check(TYPED.replace("amount: 1", 'amount: "one"'))).toContain("TS2322");
-  expect(await check(TYPED_WITH_NODE.replace('"data"', "1"))).toContain("TS2322");
+  expect(await check(TYPED_WITH_NODE.replace('"data"', "1"))).toContain(
+    "Type 'number' is not assignable to type 'string'",
+  );
 }
