@@ -88,9 +88,12 @@ test("with three quarters of the reserve free, the runbook's deletes and compact
 
 test("writes resume by themselves when the burst that has filled three unequal disks expires", () =>
   onSmallDisks(`${SIZES} ${SHORT_DELAYS}`, async (cluster) => {
+    const startMs = performance.now();
     for (let at = 0, isFull = false; !isFull; at += 8) {
+      // With a fixed TTL, a slow machine would free expired values as fast as it writes them.
+      const ttl = `${10 + Math.floor((performance.now() - startMs) / 1000)}s`;
       const puts = Array.from({ length: 8 }, (_, i) =>
-        send(cluster, "PUT", at + i, { "X-TTL": "5s" }),
+        send(cluster, "PUT", at + i, { "X-TTL": ttl }),
       );
       isFull = (await Promise.all(puts)).every((status) => status === 507);
     }

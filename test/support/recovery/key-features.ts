@@ -66,7 +66,7 @@ export const actors: Feature = {
 
 /** The tombstones of the early deletions are collected before the loss, and those of the late ones are not. */
 export const deletedKeys: Feature = {
-  tables: ["facts/", "floor/", "floors-accounted", "suspect/"],
+  tables: ["expiry/", "facts/", "floor/", "floors-accounted", "suspect/"],
   steps(stage) {
     const [early, late] = [stage.places("plain", KEY_COUNT), stage.places("plain", KEY_COUNT)];
     const all = [...early, ...late];
