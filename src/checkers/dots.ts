@@ -1,7 +1,8 @@
 /**
  * Dots and clocks: S5 and S6.
  *
- *   S5  a dot never stands for two values: in reads, in responses, in every message between nodes
+ *   S5  a dot never stands for two values: in reads, in responses, in every message between nodes. Only
+ *       trimming may turn a value into a tombstone, which has the same timestamp and expiry
  *   S6  the clock of a node never goes back: of two writes that it coordinated in sequence, the second has the
  *       greater counter. A new incarnation may start a little lower if power was lost before the clock's ceiling was
  *       durable; a write is still never stamped below the versions of its key
@@ -26,6 +27,9 @@ export class DotBook {
   readonly violations: Violation[] = [];
   private readonly meanings = new Map<string, string>();
   private readonly dots = new Map<string, string[]>();
+  /** The first timestamp and expiry of each dot in a message. */
+  private readonly lifetimes = new Map<string, string>();
+  private readonly trimmed = new Set<string>();
   /** Values with a time to live. */
   readonly expiring = new Set<string>();
 
@@ -65,8 +69,15 @@ export class DotBook {
   noteRecord(record: Record, kind: string): void {
     for (const { actor, values } of record)
       for (const { counter, payload } of values) {
-        const meaning = payload.isTombstone ? DELETED : UTF8.decode(payload.value);
-        this.note(dotText(actor, counter), meaning, kind);
+        const dot = dotText(actor, counter);
+        const { isTombstone, piece, hlc, expiresAtMs, value } = payload;
+        if (isTombstone && piece === undefined && expiresAtMs !== 0) this.trimmed.add(dot);
+        else this.note(dot, isTombstone ? DELETED : UTF8.decode(value), kind);
+        const lifetime = `${hlc} to ${expiresAtMs}`;
+        const first = this.lifetimes.getOrInsert(dot, lifetime);
+        if (first === lifetime || !this.trimmed.has(dot)) continue;
+        const message = `the trimmed dot ${dot} lives from ${first} and from ${lifetime}`;
+        this.violations.push({ invariant: "S5", message, key: kind });
       }
   }
 

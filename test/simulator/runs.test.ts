@@ -53,6 +53,7 @@ describe("every invariant holds:", () => {
     ["a removed table is lost only when its node stops using the map", 370796397],
     ["only a read shows the second dot of a write that two nodes have coordinated", 370796468],
     ["a node that leaves restarts behind a network partition", 904045356],
+    ["expired siblings are trimmed, and keep their dots", 404585331],
   ])("%s", (_, seed) => void held(seed), 120_000);
 
   test("seven nodes in three racks", () => {
