@@ -102,7 +102,8 @@ export function writesGoOnBesideFullNode(seed: number): void {
   let at = 0;
   const put = (bytes: number): unknown =>
     run.expect(204, `PUT kv/lww/k${at++}`, { body: run.value(bytes), headers: EXPIRING });
-  while (at < 80) put(4000);
+  // These values are too short to be trimmed, so only collection frees them.
+  while (at < 350) put(900);
   run.cluster.world.run(500);
   run.shrink((index) => (index === seed % 3 ? 0.95 : ROOMY));
   run.expect(204, "PUT kv/lww/lasting", { body: "v" });
