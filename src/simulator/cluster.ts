@@ -133,6 +133,13 @@ export class SimCluster {
     return this.names.map((_, i) => i).filter((i) => !this.gone.has(i));
   }
 
+  /** The nodes that share a host with this one, including itself. */
+  onHostOf(index: number): readonly number[] {
+    const { nodesPerHost = 1 } = this.options;
+    const hostOf = (node: number): number => Math.floor(node / nodesPerHost);
+    return this.present.filter((other) => hostOf(other) === hostOf(index));
+  }
+
   goes(index: number): void {
     if (!this.gone.has(index)) this.goneMs.set(index, this.nowMs);
     this.gone.add(index);

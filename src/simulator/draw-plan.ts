@@ -133,7 +133,7 @@ function drawLongPlan(seed: number | string, prng: Prng, options: DrawOptions): 
 }
 
 /** Their tombstones can be collected while a node is away, even in a small cluster. */
-function drawOtherCopies(
+export function drawOtherCopies(
   prng: Prng,
   nodes: number,
   changes: readonly ChangeKind[],

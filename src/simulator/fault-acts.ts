@@ -60,7 +60,9 @@ export class FaultActs {
       case "long outage":
         return this.keepDown(fault, victims[0]!);
       case "wrong clock":
-        return this.bootWithWrongClock(fault, victims[0]!);
+        for (const index of this.cluster.onHostOf(victims[0]!))
+          this.bootWithWrongClock(fault, index);
+        return;
       default:
         return this.cutOff(fault, victims);
     }

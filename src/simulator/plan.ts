@@ -222,6 +222,18 @@ const changeSchema = z.strictObject({
   chance: z.string(),
 });
 
+export const SECOND_EVENTS = ["restart", "pause", "clock step"] as const;
+
+/** The last part of a run (`faulty-host.ts`). */
+const faultyHostSchema = z.strictObject({
+  /** The fault strikes all nodes of this node's host. */
+  node: count,
+  /** The rules of its firewall. Without any, the host is dead. */
+  drops: z.array(z.enum(FIREWALL_RULES)),
+  /** What happens to a healthy node meanwhile. */
+  second: z.enum(SECOND_EVENTS),
+});
+
 export const planSchema = z.strictObject({
   format: z.literal(PLAN_FORMAT),
   /** What this plan is for, in one line. */
@@ -231,6 +243,10 @@ export const planSchema = z.strictObject({
   durationMs: ms,
   nodes: count.min(1).max(64),
   racks: count.min(1),
+  /** The number of consecutive nodes that share a host; 1 if omitted. */
+  nodesPerHost: count.min(1).optional(),
+  /** The nodes have a cluster key. */
+  hasKey: z.boolean().optional(),
   /** Nodes that are killed, or whose disk is lost, at the same time. */
   downAtOnceMax: count,
   /** In the form of flags. */
@@ -240,6 +256,7 @@ export const planSchema = z.strictObject({
   counters: z.array(counterSchema).optional(),
   changes: z.array(changeSchema),
   faults: z.array(faultSchema),
+  faultyHost: faultyHostSchema.optional(),
 });
 
 export type Plan = Readonly<z.infer<typeof planSchema>>;
@@ -248,6 +265,7 @@ export type PlannedClient = Plan["clients"][number];
 export type PlannedCounter = z.infer<typeof counterSchema>;
 export type Step = PlannedClient["steps"][number];
 export type Fault = Plan["faults"][number];
+export type FaultyHost = z.infer<typeof faultyHostSchema>;
 export type Outage = z.infer<typeof outageSchema>;
 export type Change = Plan["changes"][number];
 

@@ -3,7 +3,7 @@
  * checked from outside by its history, and from inside by the contents of the disks.
  *
  *   form -> buckets -> clients, changes, faults -> heal -> rest, replicas and trees equal, nothing dead left -> read
- *     every key at ALL -> judge
+ *     every key at ALL -> judge -> one faulty host
  *
  * A run reports violations and never throws for them. A cluster that does not quiesce, a node that exits by itself and
  * a forbidden response are violations like any other.
@@ -18,6 +18,7 @@ import { COUNT_BUCKETS, Counting } from "./counting.ts";
 import { ClientRun } from "./clients.ts";
 import { SimCluster } from "./cluster.ts";
 import { differencesIn, hasAnythingDead, hasLosses } from "./contents.ts";
+import { checkBesideFaultyHost } from "./faulty-host.ts";
 import { judge } from "./judge.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
@@ -45,6 +46,7 @@ const LOOK_AT_HINTS_EVERY_MS = 500;
 const CLIENTS_END_MS = 10_000;
 const CHANGES_END_MS = 120_000;
 const EQUAL_MS_MAX = 60_000;
+const CLUSTER_KEY = new Uint8Array(32).fill(1);
 
 export function runPlan(plan: Plan, options: RunOptions = {}): Verdict {
   return new Run(plan, options).run();
@@ -71,6 +73,8 @@ class Run {
     this.cluster = new SimCluster(plan.chance, {
       nodes: plan.nodes,
       racks: plan.racks,
+      nodesPerHost: plan.nodesPerHost ?? 1,
+      ...(plan.hasKey === true && { key: CLUSTER_KEY }),
       flags: plan.knobs,
       ...drawColdDisks(plan.chance),
       ...(words !== undefined && { words }),
@@ -214,6 +218,8 @@ class Run {
     this.burnt = found.burnt;
     this.violations.push(...found.violations, ...cluster.world.runUntil(this.counting.check()));
     this.violations.push(...checkRecovered(cluster));
+    if (plan.faultyHost !== undefined && this.violations.length === 0)
+      this.violations.push(...checkBesideFaultyHost(cluster, plan.faultyHost));
     if (cluster.isFailed) throw cluster.broken("a node ended", cluster.failures.join("; "));
   }
 

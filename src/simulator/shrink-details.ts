@@ -37,6 +37,8 @@ const FAULT_EXTRAS = ["paths", "offsetMs", "driftPpm", "isJournaled", "calls", "
 /** Everything that is not plain yet. */
 export function plainPlaces(plan: Plan): readonly PlainPlace[] {
   const places: PlainPlace[] = [{ path: ["racks"], value: 1 }];
+  for (const name of ["faultyHost", "hasKey", "nodesPerHost"])
+    places.push({ path: [name], value: undefined });
   for (const [at, { properties }] of plan.buckets.entries()) {
     const bucket = ["buckets", at];
     places.push({ path: [...bucket, "strict"], value: false });

@@ -40,6 +40,7 @@ export function tellPlan(plan: Plan): readonly string[] {
   return [
     ...(plan.title === "" ? [] : [plan.title]),
     ...clusterLines(plan),
+    ...shapeLines(plan),
     ...section("faults", plan.faults.toSorted(byTime).map(faultCells)),
     ...section("changes, one after the other", plan.changes.map(changeCells)),
     ...(sizesOf(plan).steps <= STEPS_TOLD_MAX
@@ -57,6 +58,15 @@ function clusterLines({ nodes, racks, durationMs, downAtOnceMax, buckets, knobs 
     `buckets ${buckets.map(({ name }) => name).join(", ")}`,
     ...(flags.length === 0 ? [] : [`knobs ${flags.join(" ")}`]),
   ];
+}
+
+function shapeLines({ nodesPerHost = 1, hasKey, faultyHost }: Plan): string[] {
+  const lines = nodesPerHost > 1 ? [`${nodesPerHost} nodes on each host`] : [];
+  if (hasKey === true) lines.push("with a cluster key");
+  if (faultyHost === undefined) return lines;
+  const { node, drops, second } = faultyHost;
+  const fault = drops.length === 0 ? "is dead" : `drops ${drops.join(", ")}`;
+  return [...lines, `at the end, the host of ${node} ${fault}, and another node has a ${second}`];
 }
 
 /** In order of time. Triggered faults come last, in the order of the plan. */

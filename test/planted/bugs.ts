@@ -51,6 +51,7 @@ export const OWN_RUN_NAMES = [
   "deep store",
   "trees",
   "moving ring",
+  "shapes",
   "hasty operators",
   "uneven copies",
   "deletions",

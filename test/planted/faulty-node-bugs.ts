@@ -35,6 +35,19 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "only-pairs-spare-half",
+    what: "A catch-up waits for a faulty host that has two of four replicas.",
+    foundBy: "shapes",
+    firstSeed: 7,
+    edits: [
+      {
+        file: "cluster/anti-entropy/anti-entropy.ts",
+        find: "2 * skippedCount <= n",
+        replace: "n === 2",
+      },
+    ],
+  },
+  {
     name: "ready-before-callable",
     what: "A restarted node reports ready although no other node can call it.",
     foundBy: "faulty node",

@@ -1,7 +1,7 @@
 /**
  * Looks for the first seed of the simulator that a planted bug breaks: processes side by side, each with every n-th seed, until one of them has it.
  *
- * The runs are those of `hutch sim --seed N`, the same plans and the same judges, where a bug does not name others. Only here is said how a process with a bug is
+ * The runs are those of `drawPlan`, which `hutch sim` varies in shape, with the same judges, where a bug does not name others. Only here is said how a process with a bug is
  * started.
  */
 import { messageOf } from "../../src/base/errors.ts";

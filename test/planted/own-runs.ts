@@ -1,6 +1,7 @@
 /** The simulations besides that of `hutch sim`. Each brings about a situation that its plans seldom reach. */
 import { messageOf } from "../../src/base/errors.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
+import { drawShapedPlan } from "../../src/simulator/draw-shape.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { runRecovery } from "../support/recovery/matrix.ts";
 import { runOwnClusters } from "../support/recovery/own-clusters.ts";
@@ -98,6 +99,10 @@ export const OWN_RUNS = {
   "deep store": (seed) => brokenStore(seed, { isDeep: true, callsMax: 4000 }),
   trees: (seed) => new MerkleCrashRun(seed).run(),
   "moving ring": brokenRing,
+  shapes: (seed, words) =>
+    runPlan(drawShapedPlan(seed), { words })
+      .violations.map(({ invariant, message }) => `${invariant}: ${message}`)
+      .join("; "),
   "hasty operators": (seed) => runHasty(seed),
   "uneven copies": (seed) => runUneven(seed),
   deletions: (seed) => runDeletions(seed),
