@@ -110,7 +110,7 @@ export class Store {
     this.admission = new Admission(tables, this.writePath, this.space);
     this.quarantine = new Quarantine(tables);
     this.scrubber = new Scrubber(tables, this.quarantine);
-    this.compactor = new Compactor(tables, this.quarantine, this.admission);
+    this.compactor = new Compactor(tables, this.quarantine, this.admission, this.space);
     this.idleCompaction = new IdleCompaction(tables, this.writePath, this.compactor, this.space);
     const { writePath, flusher, space } = this;
     this.diskSnapshots = new DiskSnapshots(tables, owner, writePath, flusher, space);

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until, untilAllUp } from "../support/cluster-eyes.ts";
 import { testUnless } from "../support/skips.ts";
-import { type ClusterProcess, hutch, withCluster } from "./node-process.ts";
+import { type ClusterProcess, NodeProcess, freePort, hutch, withCluster } from "./node-process.ts";
 
 setDefaultTimeout(240_000);
 
@@ -66,6 +66,7 @@ test("with three quarters of the reserve free, the runbook's deletes and compact
         expect(await run(`maintain compact --node ${node}`)).toMatchObject({ exitCode: 0 });
     };
     await compactAll();
+    expect(await run("snapshot take old")).toMatchObject({ exitCode: 0 });
     for (const { path } of disks) {
       const { bavail, bsize } = statfsSync(path);
       writeFileSync(join(path, "filler"), new Uint8Array(bavail * bsize - 0.75 * RESERVE_BYTES));
@@ -76,7 +77,8 @@ test("with three quarters of the reserve free, the runbook's deletes and compact
       ({ stdout }) => stdout.includes("Writes are refused on n1, n2 and n3"),
     );
     expect(await send(cluster, "PUT", 0)).toBe(507);
-    expect(await run("snapshot ls")).toMatchObject({ exitCode: 0 });
+    expect((await run("snapshot ls")).stdout).toContain("old");
+    expect(await run("snapshot rm old --yes")).toMatchObject({ exitCode: 0 });
     for (let at = 0; at < 30; at++)
       expect([await send(cluster, "DELETE", at), await send(cluster, "GET", at)]).toEqual([
         204, 404,
@@ -84,6 +86,27 @@ test("with three quarters of the reserve free, the runbook's deletes and compact
     expect(await run("delete b --prefix k --yes")).toMatchObject({ exitCode: 0 });
     await compactAll();
     await untilWritable(cluster);
+  }));
+
+test("when the live data does not fit, the runbook's new nodes let writes resume", () =>
+  onSmallDisks(SIZES, async (cluster) => {
+    const run = (command: string) => hutch([...command.split(" "), "--url", cluster.url(0)]);
+    let count = 0;
+    while ((await send(cluster, "PUT", count, { "X-Consistency": "ALL" })) === 204) count++;
+    expect((await run("doctor")).stdout).toContain("Writes are refused on n1");
+    const added: NodeProcess[] = [];
+    try {
+      for (const name of ["n4", "n5", "n6"]) {
+        const place = `--node-id ${name} --rack ${name} --peer 127.0.0.1:${freePort()} --seeds ${cluster.peerAddress(0)}`;
+        const args = `${SIZES} --preset local ${place}`.split(" ");
+        added.push(await NodeProcess.start(join(cluster.directory, name), { args }));
+      }
+      await untilWritable(cluster);
+      for (let at = 0; at < count; at++) expect(await send(cluster, "GET", at)).toBe(200);
+    } finally {
+      for (const { child } of added) child.kill("SIGKILL");
+      await Promise.all(added.map(({ child }) => child.exited));
+    }
   }));
 
 test("writes resume by themselves when the burst that has filled three unequal disks expires", () =>

@@ -20,6 +20,14 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     "isDeletion(decoded(encoded)) || ",
     "",
   ]),
+  {
+    ...bug("compaction-never-fits", "A full node repeats a compaction for which it has no room.", [
+      "storage/compaction/fit-compaction.ts",
+      "levelBytes(inputs) <= freeBytes * FREE_SHARE_MAX",
+      "true",
+    ]),
+    firstSeed: 5,
+  },
   bug("ticket-admitted-as-put", "A replica below its reserve refuses to mark chunks as unused.", [
     RESERVE,
     " || isTicketKey(internalKey) ?",

@@ -1,6 +1,6 @@
 /** Dead data gives its space back, also on full disks and in a cluster that never runs for long. */
 import { expect, test } from "bun:test";
-import { FULL_DISK_SCENARIOS } from "../support/scenarios/full-disk-run.ts";
+import { FULL_DISK_SCENARIOS, nodesAreAdded } from "../support/scenarios/full-disk-run.ts";
 import { SHORT_LIFE_SCENARIOS } from "../support/scenarios/short-lives-run.ts";
 import { RESERVE_BYTES, SmallDisks } from "../support/small-disks.ts";
 import { DiskError } from "../../src/ports/disk.ts";
@@ -11,6 +11,12 @@ for (const scenario of [...FULL_DISK_SCENARIOS, ...SHORT_LIFE_SCENARIOS])
     (seed) => expect(() => scenario(seed)).not.toThrow(),
     120_000,
   );
+
+test(
+  "a full node frees what it has handed over, although level 0 overlaps more than is free",
+  () => expect(() => nodesAreAdded(5)).not.toThrow(),
+  120_000,
+);
 
 test("a burst between two periodic checks leaves room for deletes", () => {
   const run = new SmallDisks("burst", 1);

@@ -2,7 +2,7 @@
  * One step of compaction as plain data, and the ways to build one that keep the order of the levels: of two entries of
  * a key, the newer one lies higher.
  *
- * - Level 0 gives all its tables at once. They overlap, and an older one that stayed would hide newer data below.
+ * - Level 0 gives its oldest tables first. They overlap, and an older one that stayed would hide newer data below.
  * - Tables never pass a level that is not empty.
  * - All tables of the target level that overlap the source take part.
  */
@@ -24,6 +24,8 @@ export interface Compaction {
   readonly isBottommost: boolean;
   /** The inputs change their level by an edit of the manifest. No file is read or written. */
   readonly isMove?: boolean;
+  /** See `MergeJob`. */
+  readonly splitKey?: Uint8Array;
   /** If omitted, no value moves out of a blob. */
   readonly wastedBlobs?: ReadonlySet<number>;
 }

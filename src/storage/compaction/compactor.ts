@@ -5,7 +5,8 @@
  *     unlinked after the last pin
  *
  * Work that a level needs comes first (`pick-compaction.ts`), then blobs that are mostly unused, then idle work from
- * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A full disk is waited out.
+ * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A step for which the
+ * disk has no room is made smaller (`fit-compaction.ts`), and a disk without room for the smallest is waited out.
  */
 import { CorruptionError, messageOf } from "../../base/errors.ts";
 import { Histogram } from "../../base/metrics.ts";
@@ -15,11 +16,12 @@ import type { CompactJob } from "../jobs.ts";
 import { sumsOf } from "../levels/level-sums.ts";
 import type { Levels } from "../levels/levels.ts";
 import { blobValueBytesAt, type StoreOptions } from "../options.ts";
-import { largestCompactionBytes } from "../space-guard.ts";
+import { largestCompactionBytes, type SpaceGuard } from "../space-guard.ts";
 import type { Quarantine } from "../quarantine.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import type { TableSet } from "../table-set.ts";
 import type { Compaction } from "./compaction.ts";
+import { fitCompaction } from "./fit-compaction.ts";
 import { LevelSizes } from "./level-sizes.ts";
 import type { MergeResult } from "./merge-tables.ts";
 import { InheritedBytes, pickCompaction, pickWasteful } from "./pick-compaction.ts";
@@ -37,6 +39,7 @@ export class Compactor {
   private readonly tables: TableSet;
   private readonly quarantine: Quarantine;
   private readonly admission: Admission;
+  private readonly space: SpaceGuard;
   private readonly inherited = new InheritedBytes();
   private running: Promise<void> | undefined;
   private isMerging = false;
@@ -48,10 +51,11 @@ export class Compactor {
   bytesFreed = 0;
   readonly times = new Histogram();
 
-  constructor(tables: TableSet, quarantine: Quarantine, admission: Admission) {
+  constructor(tables: TableSet, quarantine: Quarantine, admission: Admission, space: SpaceGuard) {
     this.tables = tables;
     this.quarantine = quarantine;
     this.admission = admission;
+    this.space = space;
   }
 
   get isRunning(): boolean {
@@ -152,8 +156,9 @@ export class Compactor {
     } else throw error;
   }
 
-  private async compact(compaction: Compaction | undefined): Promise<boolean> {
-    if (compaction === undefined) return false;
+  private async compact(step: Compaction | undefined): Promise<boolean> {
+    if (step === undefined) return false;
+    const compaction = fitCompaction(this.tables.manifest.state.levels, step, this.space.freeBytes);
     if (compaction.isMove === true) await this.install(compaction, compaction.inputs);
     else {
       this.isMerging = true;
@@ -197,6 +202,7 @@ export class Compactor {
       firstOutputId: manifest.reserveFileIds(OUTPUTS_MAX),
       outputIdCount: OUTPUTS_MAX,
       tableBytesMax: sizes.tableBytes(compaction.targetLevel),
+      splitKey: compaction.splitKey,
       blockBytes: options.blockBytes,
       tableVersion: options.tableVersion,
       isBottommost: compaction.isBottommost,

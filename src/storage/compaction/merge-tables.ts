@@ -12,7 +12,7 @@
  * - A delete entry may be dropped only if no older table can hold its key (`isBottommost`). Only `retain` knows what a
  *   value means, and whether it may be dropped.
  */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES, compareBytes } from "../../base/bytes.ts";
 import type { JobEnvironment } from "../../ports/workers.ts";
 import { BlobReader } from "../blobs/blob-reader.ts";
 import { type BlobReference, decodeReference } from "../blobs/blob.ts";
@@ -43,6 +43,8 @@ export interface MergeJob {
   readonly outputIdCount: number;
   /** Where an output is ended; exceeded by one entry and the tail of the file. */
   readonly tableBytesMax: number;
+  /** No output has both a smaller key and one from this key on. */
+  readonly splitKey?: Uint8Array | undefined;
   readonly blockBytes: number;
   /** Of the outputs. */
   readonly tableVersion: number;
@@ -107,6 +109,10 @@ export async function mergeTables(
   }
 }
 
+function hasReached({ keyBytes, keyStart, keyEnd }: EntryIterator, key: Uint8Array): boolean {
+  return compareBytes(keyBytes.subarray(keyStart, keyEnd), key) >= 0;
+}
+
 function referenceOf(entry: EntryIterator): BlobReference | undefined {
   if (entry.kind !== BLOB_ENTRY) return undefined;
   return decodeReference(entry.valueBytes, entry.valueStart, entry.valueEnd);
@@ -156,7 +162,12 @@ class MergeOutputs {
       this.job.hurry,
     );
     let stepBytes = 0;
+    let { splitKey } = this.job;
     for (source.seekToFirst(); source.isValid; source.next()) {
+      if (splitKey !== undefined && hasReached(source, splitKey)) {
+        this.endTable();
+        splitKey = undefined;
+      }
       const reference = referenceOf(source);
       if (isRetained(source, reference, retain)) stepBytes += this.put(source, reference);
       else if (!this.job.isBottommost) this.delete(source);

@@ -100,6 +100,43 @@ test.each([
   expect(scene.diskBytes).toBeLessThan(fullBytes / 100);
 });
 
+test.each(["by itself", "on request"])(
+  "scattered deletes free a full disk %s, although their merge is larger than the free space",
+  async (way) => {
+    const scene = await Scene.filled({ diskReserveBytes: 100_000, levelBaseBytes: 1 << 20 });
+    await scene.store.compact();
+    const fullBytes = scene.diskBytes;
+    await scene.remove(ALL.filter((i) => i % 3 === 0));
+    scene.disk.faults.quotaBytes = scene.disk.image.usedBytes() + 70_000;
+    scene.clock.tick(1000);
+    expect(scene.store.hasRoomFor("put")).toBe(false);
+    await (way === "by itself" ? scene.idle(15) : scene.store.compact());
+    expect(scene.diskBytes).toBeLessThan(0.75 * fullBytes);
+    expect(scene.present).toEqual(ALL.filter((i) => i % 3 !== 0));
+    await scene.idle(5);
+    expect(scene.store.hasRoomFor("put")).toBe(true);
+  },
+);
+
+test.each([256, 65_536, 1 << 20])(
+  "overwrites on a nearly full disk keep the newest values, with a base level of %d bytes",
+  async (levelBaseBytes) => {
+    const scene = await Scene.filled({ diskReserveBytes: 1, levelBaseBytes });
+    const { totalBytes } = scene.disk.space();
+    scene.disk.space = () => ({ totalBytes, freeBytes: 40_000 });
+    scene.clock.tick(1000);
+    const put = (i: number, value: Uint8Array) =>
+      scene.apply(new WriteBatch().put(keyOf(i), value));
+    for (const i of ALL) {
+      await put(i, valueOf(-i));
+      if (i >= 50) await put(i - 50, valueOf(i - 50));
+    }
+    await scene.remove(ALL.slice(-50));
+    await scene.store.compact();
+    expect(scene.present).toEqual(ALL.slice(0, -50));
+  },
+);
+
 test("a few deletions cause neither a flush nor a compaction", async () => {
   const scene = await Scene.filled();
   await scene.store.compact();
