@@ -25,6 +25,8 @@ import {
 /** A disk that was lost, wiped, corrupted or rolled back. */
 export interface DiskLoss {
   readonly atMs: number;
+  /** For a node that ran on until `atMs`: the time of its forced removal, from which no other node reads its disk. */
+  readonly removedMs?: number;
   /** The versions of each key on the other disks at that moment. */
   readonly known: ReadonlyMap<string, Seen>;
   /** The node cannot detect the loss, and responds as if there were none. */
@@ -87,7 +89,8 @@ export class Amnesty {
   private isBurnt(place: string, dot: string, byMs: number): boolean {
     const assignedMs = this.timeOf(dot);
     return this.options.losses.some(
-      ({ atMs, known }) => atMs >= assignedMs && atMs <= byMs && !knows(known.get(place), dot),
+      ({ atMs, removedMs = atMs, known }) =>
+        atMs >= assignedMs && removedMs <= byMs && !knows(known.get(place), dot),
     );
   }
 

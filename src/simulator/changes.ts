@@ -27,7 +27,7 @@ const LIFE_MS_MIN = 1000;
 const BEGIN_MS_MAX = 20_000;
 const FOLLOW_MS_MAX = 60_000;
 
-type Loss = DiskLoss & Omit<LostCopies, "untilMs"> & { untilMs: number };
+type Loss = DiskLoss & Omit<LostCopies, "untilMs"> & { untilMs: number; removedMs?: number };
 
 export class Changes {
   readonly losses: Loss[] = [];
@@ -276,13 +276,15 @@ export class Changes {
     if (isAway) cluster.crash(index);
     cluster.mayEnd.add(index);
     await cluster.sleep(prng.between(0, 2000));
+    const askedMs = cluster.nowMs;
     this.asked("fence", index, await operator.remove(index, { force: !isAway }));
     await this.until(() => this.isOut(index));
     if (isAway) cluster.restart(index);
     await this.until(() => !cluster.isUp(index));
     cluster.goes(index);
     // The node may have exited long before all others have adopted the layout (seeds 70496 and 70805).
-    this.noteLoss(index, false, cluster.goneMs.get(index));
+    const loss = this.noteLoss(index, false, cluster.goneMs.get(index));
+    loss.removedMs = Math.min(askedMs, loss.atMs);
   }
 
   /**

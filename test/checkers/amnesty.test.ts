@@ -204,6 +204,16 @@ describe("where the amnesty draws its lines", () => {
     expect(burnt(150, 200, seen({ [A]: 100 }), "b/other")).toBe(true);
   });
 
+  test("the disk of a node that runs on is lost from its forced removal, and only what no other disk has", () => {
+    const burnt = (byMs: number, known: Seen): boolean => {
+      const losses = [{ atMs: 300, removedMs: 150, known: new Map([["b/k", known]]) }];
+      return covers(() => undefined, byMs, { losses }, `${A}.100`);
+    };
+    expect(burnt(149, seen({}))).toBe(false);
+    expect(burnt(150, seen({}))).toBe(true);
+    expect(burnt(150, seen({ [A]: 100 }))).toBe(false);
+  });
+
   test("a disk that was put back in silence breaks quorums from the first operation to the end of the last", () => {
     const broken = (atMs: number, isSilent = true): boolean => {
       const losses = [{ atMs, known: new Map(), isSilent }];

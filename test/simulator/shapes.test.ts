@@ -35,7 +35,10 @@ test("a shape changes nothing that the options have decided", () => {
   }
 });
 
-test.each([...freshSeeds(sliced(10, 2))])(
+/** In seed 15, the only replica of a key is removed by force and runs on. */
+const KEPT_SEEDS = [15];
+
+test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 2))])(
   "every invariant holds in the shape of seed %d",
   (seed) => expect(runPlan(drawShapedPlan(seed)).story).toBe(""),
   120_000,
