@@ -36,8 +36,10 @@ const VALUE_BYTES = 100;
 const KEYS = 300;
 /** Enough for the requests that are due during a stop. */
 const CONNECTIONS = 32;
-/** The compiler takes ten seconds to warm hutch up; a shorter time would flatter the ratio. */
-const WARMUP_MS = { hutch: 10_000, etcd: 1000 };
+/** Each kind runs this long at its highest rate, because the low rates of a round leave the compiler at work. */
+const WARMUP_SECONDS = 3;
+/** From the start of the open loops, or the end of the stops, until the calm measurement. */
+const SETTLE_MS = 2000;
 /** From the first stop until the measurement. */
 const NOTICE_MS = { hutch: 5000, etcd: 0 };
 const STOPPED_MS = 200;
@@ -124,13 +126,17 @@ async function measure(cluster: StoreCluster, roundCount: number): Promise<Round
   const loads = new Map<string, RunningLoad>();
   for (const [kind, loadOf] of kinds) {
     const workload = only(kind === "GET" ? "read" : "write", uniform(new Prng(kind), KEYS));
+    const warmUp = loadOf({ ...common, workload });
+    await warmUp.start();
+    await Bun.sleep(WARMUP_SECONDS * 1000);
+    await warmUp.stop();
     const load = loadOf({ ...common, workload, ratePerSecond: Number(values.rate) });
     loads.set(kind, load);
     await load.start();
   }
   const rounds: Round[] = [];
   while (rounds.length < roundCount) {
-    const calm = await talliesAfter(WARMUP_MS[cluster.name], loads);
+    const calm = await talliesAfter(SETTLE_MS, loads);
     const endStutter = stutter(cluster.pid(SLOW));
     rounds.push({ calm, slow: await talliesAfter(NOTICE_MS[cluster.name], loads) });
     await endStutter();

@@ -16,6 +16,8 @@ import { directoryOf } from "../../test/nemesis/scratch.ts";
 import { spawnServer } from "../support/cleanup.ts";
 import { type Ports, asks, freePorts } from "../support/clusters.ts";
 
+/** A change of the members is not idempotent, so its response is awaited longer than that of a check. */
+const CHANGE_MS_MAX = 30_000;
 export const NODE_COUNT = 5;
 /** The last machine is for the node that joins. */
 export const MACHINE_COUNT = NODE_COUNT + 1;
@@ -93,7 +95,12 @@ export class Machine {
   async ask(path: string, body?: object): Promise<Response> {
     if (!this.isRunning) throw new NotRunning(`${this.name} does not run`);
     const headers = { "Content-Type": "application/json" };
-    const post = body && { method: "POST", headers, body: JSON.stringify(body) };
+    const post = body && {
+      method: "POST",
+      headers,
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(CHANGE_MS_MAX),
+    };
     const response = await asks(this.url + path, { ...post, keepalive: false });
     if (response === undefined) throw new Error(`${this.name} does not respond`);
     if (response.ok) return response;

@@ -20,12 +20,15 @@ import { PipelinedSets } from "./pipelined-sets.ts";
 import { referenceRate } from "./reference-rate.ts";
 
 const START_SECONDS = 10;
+/** Five rounds fill two memtables of the default size. */
+const PUTS_PER_MEMORY_SAMPLE = 120_000;
 const BURST = 1000;
 /** The share of the warm-up for a load that needs little code compiled. */
 const SHORT_WARMUP = 0.4;
 
 export const SCENARIOS = [
   { rows: ["start", "put", "get", "memory", "single", "strong", "down"], run: threeNodes },
+  { rows: ["equal-memory"], run: memoryAfterEqualWork },
   { rows: ["client"], run: clientPuts },
   { rows: ["five"], run: fiveNodes },
   { rows: ["one-put", "one-get", "redis"], run: oneNode },
@@ -67,6 +70,21 @@ async function memory(comparison: Comparison, clusters: Pair<Cluster>): Promise<
     for (const side of SIDES) samples[side].push(meanResidentMib(clusters[side]));
   }
   comparison.add("memory, MiB a node", "at most 1x", samples);
+}
+
+/** A memtable takes its pages as it fills, and in equal times the faster version fills more of it. */
+async function memoryAfterEqualWork(comparison: Comparison): Promise<void> {
+  const { plan } = comparison;
+  const clusters = await comparison.startBoth(3);
+  const samples: Pair<number[]> = [[], []];
+  for (let round = 1; round <= plan.roundCount; round++) {
+    for (let puts = 0; puts < PUTS_PER_MEMORY_SAMPLE; puts += plan.keyCount)
+      await fill(plan, clusters);
+    const mebibytes = both(clusters, meanResidentMib);
+    for (const side of SIDES) samples[side].push(mebibytes[side]);
+    console.log(`round ${round}: ${mebibytes.map(Math.round).join(" / ")} MiB`);
+  }
+  comparison.add("memory after as many PUTs, MiB a node", "at most 1x", samples);
 }
 
 function meanResidentMib(cluster: Cluster): number {

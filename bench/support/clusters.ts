@@ -145,7 +145,7 @@ export class Processes {
 
 export async function asks(url: string, init: RequestInit = {}): Promise<Response | undefined> {
   try {
-    return await fetch(url, { ...init, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
+    return await fetch(url, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS), ...init });
   } catch {
     return undefined;
   }

@@ -2,8 +2,8 @@
  * The rates of PUTs with an `Idempotency-Key`, from the load generator and from `hutch/client`, beside plain PUTs. The
  * client shares the cores with the nodes.
  */
+import { HutchClient, bytes } from "hutch/client";
 import { Prng } from "../../src/base/prng.ts";
-import { HutchClient, bytes } from "../../src/client/index.ts";
 import { uniform } from "../../src/load/key-choice.ts";
 import { KEY_TEXT, type Protocol } from "../../src/load/protocol.ts";
 import type { Cluster } from "./clusters.ts";
