@@ -1,10 +1,12 @@
 /** Three real nodes, one of which boots with a clock that libfaketime has moved by two hours. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "bun:test";
 import { writeKeyFile } from "../../src/cli/console/key-file.ts";
 import { clockEnvironment, faketimePath } from "../nemesis/abilities.ts";
 import { untilAllUp } from "../support/cluster-eyes.ts";
 import { testUnless } from "../support/skips.ts";
+import { testTls } from "../support/test-certificates.ts";
 import { ClusterProcess, hutch, withDirectory } from "./node-process.ts";
 
 const HOUR_MS = 3_600_000;
@@ -86,5 +88,41 @@ test(
 test(
   "a node with a cluster key learns of its wrong clock from the links that are refused",
   () => bootsWrong(2 * HOUR_MS, "2.0 hours ahead of", true),
+  TIMEOUT_MS,
+);
+
+test(
+  "a node whose clock precedes the certificates is cut off, and its log names the clocks",
+  () =>
+    withDirectory(async (directory) => {
+      const keyFile = join(directory, "cluster.key");
+      writeKeyFile(keyFile, [crypto.getRandomValues(new Uint8Array(32))]);
+      const tlsArgs = ["n1", "n2", "n3"].map((name) =>
+        Object.entries(testTls(name)).flatMap(([part, pem]) => {
+          const file = join(directory, `${name}.${part}`);
+          writeFileSync(file, pem, { mode: 0o600 });
+          return [`--peer-${part}`, file];
+        }),
+      );
+      let isWrong = false;
+      const cluster = await ClusterProcess.start(3, directory, {
+        args: ["--partitions", "16", "--cluster-key-file", keyFile],
+        argsOf: (index) => tlsArgs[index]!,
+        environmentOf: () => (isWrong ? clockEnvironment(faketime!, -2 * HOUR_MS) : {}),
+      });
+      try {
+        await untilAllUp(cluster);
+        await cluster.kill(2, "SIGTERM");
+        isWrong = true;
+        const node = await cluster.restart(2);
+        const init = { method: "PUT", body: "x", headers: { "X-TTL": "30m" } };
+        expect((await fetch(cluster.key(2, "sessions", "k0"), init)).status).toBe(503);
+        await writeSessions(cluster, 0, "while wrong");
+        await cluster.kill(2, "SIGTERM");
+        expect(await node.log()).toContain("not valid yet: compare the clocks");
+      } finally {
+        await cluster.stop();
+      }
+    }),
   TIMEOUT_MS,
 );
